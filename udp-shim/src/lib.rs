@@ -40,6 +40,7 @@ pub use join::{
     Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
 };
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
+pub use sys::{allow_fragments, drop_count};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

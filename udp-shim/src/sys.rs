@@ -9,7 +9,7 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr;
 
 /// The number of datagrams that the kernel has dropped at a socket, modulo 2^32.
-pub(crate) fn drop_count(socket: BorrowedFd<'_>) -> io::Result<u32> {
+pub fn drop_count(socket: BorrowedFd<'_>) -> io::Result<u32> {
     const DROPS: usize = libc::SK_MEMINFO_DROPS as usize;
     let mut info = [0_u32; DROPS + 1];
     let mut len = size_of_val(&info) as libc::socklen_t;
@@ -136,6 +136,17 @@ pub(crate) fn join_source(
     let level = if group.is_ipv6() { libc::SOL_IPV6 } else { libc::SOL_IP };
     let request = libc::group_source_req { gsr_interface: interface, gsr_group, gsr_source };
     set_option(socket, (level, libc::MCAST_JOIN_SOURCE_GROUP), request)
+}
+
+/// Lets this host and routers split a socket's datagrams where a link is too small for them.
+pub fn allow_fragments(socket: BorrowedFd<'_>, is_ipv6: bool) -> io::Result<()> {
+    if is_ipv6 {
+        // Routers of IPv6 split nothing, so the host has to heed what they say of the path.
+        let discover = (libc::IPPROTO_IPV6, libc::IPV6_MTU_DISCOVER);
+        set_option(socket, discover, libc::IPV6_PMTUDISC_WANT)?;
+        set_option::<libc::c_int>(socket, (libc::IPPROTO_IPV6, libc::IPV6_DONTFRAG), 0)?;
+    }
+    set_option(socket, (libc::IPPROTO_IP, libc::IP_MTU_DISCOVER), libc::IP_PMTUDISC_DONT)
 }
 
 fn set_option<T: Copy>(

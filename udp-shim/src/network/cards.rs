@@ -1,6 +1,6 @@
 //! Which network cards of this host are ready for a tunnel.
 
-use super::rules::DEVICE_PREFIX;
+use super::links::Devices;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -13,7 +13,8 @@ pub fn cards_for(groups: &[IpAddr]) -> BTreeSet<String> {
     };
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let names = text.lines().skip(headings).filter_map(|line| line.split_whitespace().nth(column));
+    let devices = Devices::list();
     // A route without a device, such as a black hole, has a star.
-    let is_card = |name: &&str| !matches!(*name, "lo" | "*") && !name.starts_with(DEVICE_PREFIX);
+    let is_card = |name: &&str| !matches!(*name, "lo" | "*") && !devices.has(name);
     names.filter(is_card).map(str::to_owned).collect()
 }

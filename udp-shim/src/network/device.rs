@@ -3,10 +3,11 @@
 //! The device, its addresses and its routes are gone as soon as nobody has its file open. So a killed node leaves nothing
 //! in the kernel, and no state file is needed.
 
+use super::links::{self, Devices};
 use super::netlink;
 use super::prefix::Prefix;
 use super::programs::run;
-use super::rules::{DEVICE_PREFIX, Step};
+use super::rules::Step;
 use crate::interface::Interfaces;
 use crate::sys;
 use std::io;
@@ -38,7 +39,7 @@ pub struct Resolver {
 /// The device of a network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceSpec {
-    /// Its name, which begins with [`DEVICE_PREFIX`].
+    /// Its name: see [`is_device_name`].
     pub name: String,
     /// The addresses of this host in the network, with the network's range.
     pub addresses: Vec<Prefix>,
@@ -58,9 +59,7 @@ pub struct OpenDevice {
 impl DeviceSpec {
     /// Why nobody may ask for such a device.
     pub(super) fn problem(&self) -> Option<String> {
-        let rest = self.name.strip_prefix(DEVICE_PREFIX).unwrap_or_default();
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-        if rest.is_empty() || self.name.len() > MAX_DEVICE_NAME || !rest.bytes().all(is_plain) {
+        if !is_device_name(&self.name) {
             return Some(format!("{:?} is no name for a private network's device", self.name));
         }
         if self.addresses.len() > MAX_ADDRESSES {
@@ -79,7 +78,7 @@ impl DeviceSpec {
         foreign.map(|prefix| format!("{prefix} has addresses that are not for private use"))
     }
 
-    /// Creates the device with its addresses. Needs `CAP_NET_ADMIN`.
+    /// Creates the device with its addresses, but for those of IPv6 on a host without that. Needs `CAP_NET_ADMIN`.
     ///
     /// # Errors
     /// If one of its ranges overlaps with a route of this host.
@@ -97,9 +96,12 @@ impl DeviceSpec {
         }
         let device = open_tun(&self.name)?;
         let index = Interfaces::index_of(&self.name)?;
-        netlink::set_up(index, DEVICE_MTU)?;
+        links::set_up(index, DEVICE_MTU)?;
         for address in &self.addresses {
-            netlink::add_address(index, *address)?;
+            match netlink::add_address(index, *address) {
+                Err(e) if address.address.is_ipv6() && is_without_ipv6(&e) => {}
+                added => added?,
+            }
         }
         if let Some(resolver) = self.resolver.clone().filter(|_| Path::new(RESOLVED).exists()) {
             let name = self.name.clone();
@@ -110,6 +112,23 @@ impl DeviceSpec {
     }
 }
 
+/// Whether an address was refused because IPv6 is turned off (`disable_ipv6`), or not in the kernel. Who lacks the
+/// privilege gets `EPERM`.
+fn is_without_ipv6(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EACCES | libc::EOPNOTSUPP | libc::EAFNOSUPPORT))
+}
+
+/// Whether a device may have this name. It is written into rules, and names a folder of the kernel's settings beside `all`
+/// and `default`.
+pub fn is_device_name(name: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    name.len() <= MAX_DEVICE_NAME
+        && name.bytes().all(is_plain)
+        && name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && !name.ends_with('-')
+        && !matches!(name, "all" | "default")
+}
+
 /// Creates a device of the kernel's `tun` driver, whose packets come behind a `virtio_net_hdr`.
 fn open_tun(name: &str) -> io::Result<OpenDevice> {
     // The library would create the driver's file, and attach to a persistent device of somebody else.
@@ -118,7 +137,8 @@ fn open_tun(name: &str) -> io::Result<OpenDevice> {
         io::Error::new(e.kind(), format!("/dev/net/tun: {e}: {how}"))
     })?;
     if Interfaces::index_of(name).is_ok() {
-        return Err(rustix::io::Errno::BUSY.into());
+        let text = "this host has an interface of that name: give another one as --dev";
+        return Err(io::Error::new(io::ErrorKind::ResourceBusy, text));
     }
     let device = tun_rs::DeviceBuilder::new()
         .name(name)
@@ -131,13 +151,13 @@ fn open_tun(name: &str) -> io::Result<OpenDevice> {
 
 /// Whether an interface is the device of a private network.
 pub(super) fn is_device(index: u32) -> bool {
-    Interfaces::name_of(index).is_ok_and(|name| name.starts_with(DEVICE_PREFIX))
+    Interfaces::name_of(index).is_ok_and(|name| Devices::list().has(&name))
 }
 
 /// Whether an address is one that this host has in a private network.
 pub fn is_device_address(address: IpAddr) -> bool {
     let entries = sys::interface_entries().unwrap_or_default();
-    entries.iter().any(|it| it.address == Some(address) && it.name.starts_with(DEVICE_PREFIX))
+    entries.iter().any(|it| it.address == Some(address) && Devices::list().has(&it.name))
 }
 
 /// Has systemd-resolved ask the network's resolver for names of its domain. It forgets that with the device.
@@ -163,8 +183,10 @@ mod tests {
             addresses: vec![prefix(address)],
             resolver: None,
         };
-        assert_eq!(spec("syn-office", "10.1.1.1/24").problem(), None);
-        for name in ["", "eth0", "syn-", "syn-../x", "syn-aaaaaaaaaaaa"] {
+        for name in ["syn-office", "vpn0", "my_net"] {
+            assert_eq!(spec(name, "10.1.1.1/24").problem(), None);
+        }
+        for name in ["", "all", "-x", "tun%d", "a b", "syn-", "syn-../x", "syn-aaaaaaaaaaaa"] {
             assert!(spec(name, "10.1.1.1/24").problem().unwrap().contains("no name"), "{name}");
         }
         assert!(spec("syn-a", "1.1.1.1/24").problem().unwrap().contains("private"));

@@ -3,7 +3,8 @@
 //! Nothing of this outlives its process. The routes are gone with the device, and the rules belong to a program of nftables
 //! that holds their table open (`flags owner`) and ends when its input does.
 
-use super::device::MAX_DEVICE_NAME;
+use super::device::is_device_name;
+use super::links::Devices;
 use super::netlink;
 use super::prefix::Prefix;
 use super::rules::DEVICE_PREFIX;
@@ -53,9 +54,7 @@ impl Drop for Rules {
 impl Gateway {
     /// Why nobody may ask for it.
     pub(super) fn problem(&self) -> Option<String> {
-        let is_device =
-            self.device.starts_with(DEVICE_PREFIX) && self.device.len() <= MAX_DEVICE_NAME;
-        if !is_device || !self.device.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {
+        if !is_device_name(&self.device) {
             return Some(format!("{:?} is no private network's device", self.device));
         }
         if self.to.len().max(self.behind.len()) > MAX_RANGES {
@@ -68,7 +67,11 @@ impl Gateway {
     /// The rules: they hide the members behind this host's address, since hosts of the range know no way to them.
     fn rules(&self) -> String {
         let Self { device, behind, .. } = self;
-        let table = format!("ip synod_{}", device.replace('-', "_"));
+        let table = match device.starts_with(DEVICE_PREFIX) && !device.contains('_') {
+            true => format!("ip synod_{}", device.replace('-', "_")),
+            // The dot keeps it apart from those above, and from the tables of tunnels.
+            false => format!("ip synod_dev.{device}"),
+        };
         let ranges: Vec<_> = behind.iter().map(Prefix::to_string).collect();
         let ranges = ranges.join(", ");
         format!(
@@ -91,6 +94,12 @@ impl Gateways {
     pub fn set(&mut self, gateway: &Gateway) -> io::Result<()> {
         if let Some(why) = gateway.problem() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        if !Devices::list().has(&gateway.device) {
+            // It may have been one, until somebody removed it.
+            self.0.remove(&gateway.device);
+            let text = format!("{:?} is no private network's device", gateway.device);
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
         let routed = lead(gateway);
         let ruled = self.rule(gateway);
@@ -185,8 +194,11 @@ mod tests {
             behind: vec![range.parse().unwrap()],
         };
         assert_eq!(gateway("syn-a", "192.168.5.0/24").problem(), None);
+        for device in ["eth0", "lo"] {
+            let refused = Gateways::default().set(&gateway(device, "192.168.5.0/24"));
+            assert!(refused.unwrap_err().to_string().contains("no private network's device"));
+        }
         for (device, range) in [
-            ("eth0", "192.168.5.0/24"),
             ("syn-a\" x", "192.168.5.0/24"),
             ("syn-a", "0.0.0.0/0"),
             ("syn-a", "8.8.8.0/24"),

@@ -1,5 +1,6 @@
 //! The kernel's lists of who has joined which group on which interface.
 
+use super::links::Devices;
 use super::rules::DEVICE_PREFIX;
 use super::sockets::is_source_specific;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -15,10 +16,12 @@ pub(super) struct Members {
     count: u32,
 }
 
-/// The members of this host.
+/// The members of this host, but for those in private networks, which no tunnel serves.
 pub(super) fn list() -> Vec<Members> {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default();
-    parse(&read(IPV4), &read(IPV6))
+    let (mut all, devices) = (parse(&read(IPV4), &read(IPV6)), Devices::list());
+    all.retain(|one| !devices.has(&one.interface));
+    all
 }
 
 /// Leaves one member of a group on an interface out, which is no application.

@@ -28,7 +28,7 @@
 //!   complete.
 
 use super::gso::{own_marks, set_ports_rule};
-use super::rules::{DEVICE_PREFIX, MARK, VIRTUAL, delete_table, untracked};
+use super::rules::{DEVICE_GROUP, DEVICE_PREFIX, MARK, VIRTUAL, delete_table, untracked};
 use crate::tunnel::segment::BEACON_TIMEOUT;
 use crate::tunnel::{Family, Groups, Ports, SUBNET_BROADCAST, is_virtual};
 use std::fmt::Write as _;
@@ -253,6 +253,7 @@ impl Mirror {
              {} accept\n\
              {is_copy} accept\n\
              {is_local} accept\n\
+             oifgroup {DEVICE_GROUP} accept\n\
              oifname \"{DEVICE_PREFIX}*\" accept\n{}}}\n",
             own_marks(),
             from.collect::<String>()
@@ -328,6 +329,7 @@ impl Mirror {
             "chain mirrored {{ type filter hook output priority {MIRRORED}; policy accept;\n\
              {marks} accept\n\
              {is_copy} accept\n\
+             oifgroup {DEVICE_GROUP} accept\n\
              oifname \"{DEVICE_PREFIX}*\" accept\n\
              {others}{copied}}}\n\
              chain marked {{ type filter hook output priority -449; policy accept;\n\

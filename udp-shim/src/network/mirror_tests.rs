@@ -52,6 +52,7 @@ fn both_tables_are_put_in_at_once() {
          meta mark 5462348-5462350 accept\n\
          meta mark and 0xffff0000 == 0x535a0000 accept\n\
          meta mark and 0xffff0000 == 0x53590000 accept\n\
+         oifgroup 5462350 accept\n\
          oifname \"syn-*\" accept\n\
          udp sport { 1044, 20005-20006 } jump answers\n\
          udp sport @speakers jump answers\n\
@@ -59,6 +60,7 @@ fn both_tables_are_put_in_at_once() {
          chain mirrored { type filter hook output priority 10000; policy accept;\n\
          meta mark 5462348-5462350 accept\n\
          meta mark and 0xffff0000 == 0x535a0000 accept\n\
+         oifgroup 5462350 accept\n\
          oifname \"syn-*\" accept\n\
          ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 accept\n\
          ip ttl 0 accept\n\
@@ -124,6 +126,7 @@ fn both_tables_are_put_in_at_once() {
          meta mark 5462348-5462350 accept\n\
          meta mark and 0xffff0000 == 0x535a0000 accept\n\
          meta mark and 0xffff0000 == 0x53590000 accept\n\
+         oifgroup 5462350 accept\n\
          oifname \"syn-*\" accept\n\
          udp sport { 1044, 20005-20006 } jump answers\n\
          udp sport @speakers jump answers\n\
@@ -131,6 +134,7 @@ fn both_tables_are_put_in_at_once() {
          chain mirrored { type filter hook output priority 10000; policy accept;\n\
          meta mark 5462348-5462350 accept\n\
          meta mark and 0xffff0000 == 0x535a0000 accept\n\
+         oifgroup 5462350 accept\n\
          oifname \"syn-*\" accept\n\
          ip6 hoplimit 0 accept\n\
          oifname \"lo\" ip6 daddr != @on_lo accept\n\

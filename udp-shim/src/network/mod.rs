@@ -35,6 +35,7 @@ mod inject;
 mod interface_sender;
 mod kernel_config;
 mod leftovers;
+mod links;
 mod listeners;
 mod local_segment;
 mod members;
@@ -63,6 +64,7 @@ pub use capture::{Capture, Captured};
 pub use cards::cards_for;
 pub use device::{
     DEVICE_MTU, DeviceSpec, MAX_DEVICE_NAME, OpenDevice, Resolver, is_device_address,
+    is_device_name,
 };
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
@@ -71,6 +73,7 @@ pub use gateway::{Gateway, Gateways, forwards};
 pub use gso::Foreign;
 pub use inject::{Injector, try_recv_reply};
 pub use leftovers::{Leftovers, left_over, remove_leftovers, restore};
+pub use links::dropped_by;
 pub use local_segment::LocalSegment;
 pub use mode::Mode;
 pub use namespace::Namespace;

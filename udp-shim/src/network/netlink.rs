@@ -27,7 +27,7 @@ const MIN_RANGE_BITS: u8 = 8;
 const REPLY_BYTES: usize = 64 << 10;
 
 /// NETLINK_ROUTE, which is protocol 0.
-const ROUTE: Option<Protocol> = None;
+pub(super) const ROUTE: Option<Protocol> = None;
 /// Bytes of `struct nlmsghdr`.
 const HEADER_BYTES: usize = 16;
 
@@ -111,7 +111,10 @@ fn routes<T>(family: c_int, pick: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec
     let mut body = vec![0; ROUTE_BYTES];
     body[0] = family as u8;
     let mut found = Vec::new();
-    request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| found.extend(pick(body)))?;
+    request(ROUTE, RTM_GETROUTE, NLM_F_DUMP, &body, |body| {
+        // A kernel that lacks the family answers with the routes of all others.
+        found.extend(pick(body).filter(|_| body.first() == Some(&(family as u8))));
+    })?;
     Ok(found)
 }
 
@@ -125,17 +128,6 @@ fn own_route(body: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
         (address(RTA_DST)?, address(RTA_PREFSRC).unwrap_or(Ipv4Addr::UNSPECIFIED));
     let is_own = group.is_multicast() && (source.is_loopback() || source.is_unspecified());
     is_own.then_some((group, source))
-}
-
-/// Sets the size of an interface's packets, and sets it up.
-pub(super) fn set_up(interface: u32, mtu: u32) -> io::Result<()> {
-    let up = (libc::IFF_UP as u32).to_ne_bytes();
-    // `struct ifinfomsg`: family, type, index, flags, and which flags to change.
-    let mut body = vec![0; 4];
-    body.extend(interface.to_ne_bytes());
-    body.extend([up, up].concat());
-    push_attribute(&mut body, libc::IFLA_MTU, &mtu.to_ne_bytes());
-    request(ROUTE, libc::RTM_NEWLINK, NLM_F_ACK, &body, |_| {})
 }
 
 /// Gives an address to an interface, and with it a route to its range.
@@ -314,14 +306,14 @@ fn flow_to(attributes: &[u8], groups: &[Ipv4Addr]) -> Option<Vec<u8>> {
     Some(key)
 }
 
-fn push_attribute(body: &mut Vec<u8>, kind: u16, content: &[u8]) {
+pub(super) fn push_attribute(body: &mut Vec<u8>, kind: u16, content: &[u8]) {
     body.extend_from_slice(&(content.len() as u16 + 4).to_ne_bytes());
     body.extend_from_slice(&kind.to_ne_bytes());
     body.extend_from_slice(content);
     body.resize(body.len().next_multiple_of(4), 0);
 }
 
-fn find(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
+pub(super) fn find(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
     while let Some((head, _)) = attributes.split_first_chunk::<4>() {
         let len = usize::from(u16::from_ne_bytes([head[0], head[1]]));
         let kind = u16::from_ne_bytes([head[2], head[3]]) & NLA_TYPE_MASK as u16;
@@ -350,7 +342,7 @@ fn open(protocol: Option<Protocol>) -> io::Result<OwnedFd> {
 }
 
 /// Sends a request, and passes the body of each reply to `each`.
-fn request(
+pub(super) fn request(
     protocol: Option<Protocol>,
     kind: u16,
     flags: c_int,

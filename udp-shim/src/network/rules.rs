@@ -36,9 +36,11 @@ pub(super) const MARK: u32 = 0x0053_594e;
 /// The mark of datagrams that a redirecting tunnel sends again. It is another, since its rules confine it to `lo`, and
 /// mirroring tunnels of the same host deliver elsewhere.
 pub const REDIRECT_MARK: u32 = MARK + 1;
-/// What the names of private networks' devices begin with, so that people and rules recognize them and nobody else's
-/// is taken.
+/// What the names of private networks' devices begin with, unless their user says otherwise. Those of 0.2.0 have no other
+/// mark.
 pub const DEVICE_PREFIX: &str = "syn-";
+/// The group of interfaces that these devices are in, by which rules recognize them whatever their names.
+pub(super) const DEVICE_GROUP: u32 = MARK;
 /// The longest name of a table: that of an iptables chain.
 pub(super) const MAX_TABLE_BYTES: usize = 28;
 
@@ -174,6 +176,7 @@ fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Stri
          meta mark {REDIRECT_MARK} {to} fib saddr type local notrack accept\n\
          meta mark {REDIRECT_MARK} oifname != \"lo\" drop\n\
          oifname \"{DEVICE_PREFIX}*\" {to} notrack\n\
+         oifgroup {DEVICE_GROUP} {to} notrack\n\
          {by_lo}{untracked}}}\n\
          chain captured {{ type nat hook output priority -100; policy accept;\n\
          meta mark {REDIRECT_MARK} accept\n"
@@ -248,7 +251,13 @@ fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec
         ));
     }
     add(format!("-t nat -I OUTPUT -p udp -j {chain}"));
-    add(format!("-t nat -I {}", keep_source_rule(chain)));
+    // A kernel may lack this match, which only devices with names of their user's choice need.
+    steps.extend(redirects.iter().map(|Redirected { to, .. }| {
+        let to = format!("-d {} --dport {}", to.ip(), to.port());
+        let by = format!("-m devgroup --dst-group {DEVICE_GROUP}");
+        iptables(&format!("-t raw -A {chain} -p udp {to} {by} -j NOTRACK"), true)
+    }));
+    steps.push(iptables(&format!("-t nat -I {}", keep_source_rule(chain)), false));
     steps
 }
 
@@ -300,6 +309,7 @@ mod tests {
              fib saddr type local notrack accept\n\
              meta mark 5462351 oifname != \"lo\" drop\n\
              oifname \"syn-*\" ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
+             oifgroup 5462350 ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } notrack\n\
              oifname \"lo\" ip saddr != 127.70.1.2 ip daddr . udp dport { 239.0.0.2 . 20005 } notrack\n\
              meta mark 5462351 notrack accept\n\
              ip saddr 127.64.0.0/10 ip saddr != 127.70.1.2 ip daddr . udp dport \
