@@ -69,6 +69,8 @@ mod members;
 mod mesh;
 #[cfg(all(feature = "mesh", feature = "tunnels"))]
 mod mesh_hazards;
+#[cfg(all(feature = "mesh", feature = "tunnels"))]
+mod mesh_hosts;
 mod migrations;
 mod min_index;
 #[cfg(feature = "tunnels")]

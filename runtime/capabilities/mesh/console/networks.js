@@ -19,7 +19,7 @@ import { table } from '/console/table.js';
  * @property {number} [path_seconds]
  * @property {number} [latency_us]
  */
-/** @typedef {{name: string, space: string, address: string, device: string, open: boolean, peers: Peer[], remarks?: string[]}} Network */
+/** @typedef {{name: string, space: string, address: string, device: string, open: boolean, peers: Peer[], drops?: Record<string, number>, remarks?: string[]}} Network */
 
 /** @param {Peer} peer */
 function way(peer) {
@@ -53,7 +53,8 @@ export function create(panel, api) {
     });
     shown.set(name, (network) => {
       const state = network.open ? 'open' : 'closed';
-      const texts = [network.address, network.device, `space ${network.space}`, state, ...(network.remarks ?? [])];
+      const drops = Object.entries(network.drops ?? {}).map(([reason, count]) => `${number(count)} dropped: ${reason}`);
+      const texts = [network.address, network.device, `space ${network.space}`, state, ...drops, ...(network.remarks ?? [])];
       about.textContent = texts.filter(Boolean).join(' · ');
       peers.show(network.peers);
     });

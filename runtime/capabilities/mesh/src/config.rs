@@ -9,7 +9,7 @@ use synod_capability::Host;
 use synod_space::Space;
 use synod_store::folder::{FolderError, random_key, write_json};
 use synod_store::json::read_or_default;
-use synod_udp_shim::network::{DEVICE_PREFIX, MAX_DEVICE_NAME, Prefix};
+use synod_udp_shim::network::{DEVICE_PREFIX, MAX_DEVICE_NAME, Prefix, is_device_name};
 
 const FILE: &str = "networks.json";
 
@@ -34,6 +34,12 @@ pub(crate) struct Config {
     /// Whether this host uses the ranges behind others.
     #[serde(default)]
     pub(crate) accepts: bool,
+    /// The name of the device, if the user has chosen it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) dev: Option<String>,
+    /// Whether packets travel only in the connections between the nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) relay_only: bool,
 }
 
 /// A stock client of WireGuard, which reaches the network by this node.
@@ -116,9 +122,12 @@ impl Config {
         format!("{}.synod", self.name)
     }
 
-    /// The name of the device: that of the network, or its beginning and a hash.
+    /// The name of the device: the one that was chosen, or that of the network, or its beginning and a hash.
     pub(crate) fn device(&self) -> String {
         const HASH: usize = 4;
+        if let Some(dev) = &self.dev {
+            return dev.clone();
+        }
         let room = MAX_DEVICE_NAME - DEVICE_PREFIX.len();
         if self.name.len() <= room {
             return format!("{DEVICE_PREFIX}{}", self.name);
@@ -158,6 +167,38 @@ pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     }
     let text = "a network's name has 1 to 63 small letters, digits and hyphens, as in office";
     Err(error(Code::Name, text))
+}
+
+/// Checks a name that a user wants for a device.
+pub(crate) fn check_device(name: &str) -> Result<(), ErrorBody> {
+    if is_device_name(name) {
+        return Ok(());
+    }
+    let text = format!(
+        "{name:?} is no name for a device: take up to {MAX_DEVICE_NAME} letters, digits, hyphens and underscores, with a \
+         letter first, as in vpn0"
+    );
+    Err(error(Code::Name, text))
+}
+
+/// Checks that a network's settings go together, and with those of the node's other networks.
+pub(crate) fn check_among(config: &Config, all: &[Config]) -> Result<(), ErrorBody> {
+    let Config { name, .. } = config;
+    let device = config.device();
+    if let Some(other) = all.iter().find(|other| other.name != *name && other.device() == device) {
+        let text = format!("{device} is the device of {}: give another one as --dev", other.name);
+        return Err(error(Code::Exists, text));
+    }
+    match config.guests.first().filter(|_| config.relay_only) {
+        Some(Guest { name: guest, .. }) => {
+            let text = format!(
+                "a guest needs a direct path, which --relay-only forbids: `synod net export {name} {guest} --remove`, and \
+                 export it on another member"
+            );
+            Err(error(Code::Net, text))
+        }
+        None => Ok(()),
+    }
 }
 
 /// The file of a data folder.

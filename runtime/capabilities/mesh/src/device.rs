@@ -1,5 +1,7 @@
 //! The network device: packets, each behind the header of its offload.
 
+use super::offload::{HEADER_BYTES, Header};
+use super::plane::{Drops, Reason};
 use rustix::io::{read, write};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -11,15 +13,14 @@ pub(crate) struct Device {
     file: OwnedFd,
     /// Whether the kernel takes many datagrams of UDP as one.
     pub(crate) joins_udp: bool,
-}
-
-impl From<OpenDevice> for Device {
-    fn from(OpenDevice { file, joins_udp }: OpenDevice) -> Self {
-        Self { file, joins_udp }
-    }
+    drops: Drops,
 }
 
 impl Device {
+    pub(crate) fn new(OpenDevice { file, joins_udp }: OpenDevice, drops: Drops) -> Self {
+        Self { file, joins_udp, drops }
+    }
+
     /// Reads a packet and its header. `WouldBlock` if none waits.
     pub(crate) fn read(&self, into: &mut [u8]) -> io::Result<usize> {
         Ok(read(&self.file, into)?)
@@ -29,6 +30,8 @@ impl Device {
     pub(crate) fn write(&self, packet: &[u8]) {
         if let Err(e) = write(&self.file, packet) {
             tracing::trace!("a packet is lost: {e}");
+            let parts = Header::read(packet).map_or(1, |it| it.parts(packet.len() - HEADER_BYTES));
+            self.drops.add(Reason::DeviceRefused, parts);
         }
     }
 }

@@ -46,13 +46,27 @@ fn network(network: &NetworkInfo) -> Vec<Finding> {
         Finding::new("private network", level, found, how)
     };
     let direct = peers.iter().filter(|peer| is_direct(peer)).count();
-    let about = format!(
-        "{name}: {address} on {device}, UDP port {port}; {direct} of {} members are reached directly",
-        peers.len()
-    );
+    let about = match network.relay_only {
+        true => format!("{name}: {address} on {device}; no direct path is tried (--relay-only)"),
+        false => format!(
+            "{name}: {address} on {device}, UDP port {port}; {direct} of {} members are reached directly",
+            peers.len()
+        ),
+    };
     let mut all = vec![finding(Finding::OK, about, None)];
     all.extend(remarks.iter().map(|why| finding(Finding::BAD, format!("{name}: {why}"), None)));
     all.extend(peers.iter().filter_map(|peer| {
+        let node = &peer.node;
+        if peer.other_key {
+            let found = format!("{name}: {node} answers with a key that this node lacks");
+            let how = "connect this node with any member that has it, as by `synod peer add`: it then asks for the key";
+            return Some(finding(Finding::BAD, found, Some(how.to_owned())));
+        }
+        if network.relay_only || peer.relay_only {
+            let found = format!("{name}: {node} is reached only by the connection between the nodes, and was not heard of lately");
+            let how = "start its node; `synod peer connections` shows it once it is connected";
+            return (!peer.is_reached()).then(|| finding(Finding::BAD, found, Some(how.to_owned())));
+        }
         let (level, way) = match peer {
             _ if is_direct(peer) => return None,
             NetworkPeer { path: Some(_), .. } => {
@@ -91,6 +105,25 @@ mod tests {
         });
         let said = json!(network(&serde_json::from_value(info).unwrap())).to_string();
         assert!(said.contains("1 of 2 members are reached directly"), "{said}");
+    }
+
+    #[test]
+    fn no_firewall_is_blamed_for_a_missed_key_or_for_a_stream_that_is_wanted() {
+        let said = |more: serde_json::Value| {
+            let mut peer = json!({
+                "node": "b", "peer": "", "address": "", "ipv6": "", "sent": 0, "received": 0, "silent": ["192.0.2.1:1"],
+            });
+            peer.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            let info = json!({
+                "name": "office", "space": "home", "address": "", "ipv6": "", "device": "", "port": 1,
+                "accepts": false, "open": true, "peers": [peer],
+            });
+            json!(network(&serde_json::from_value(info).unwrap())).to_string()
+        };
+        assert!(said(json!({})).contains("firewall"));
+        let key = said(json!({"other_key": true}));
+        assert!(key.contains("a key that this node lacks") && !key.contains("firewall"), "{key}");
+        assert!(!said(json!({"relay_only": true, "path": "stream"})).contains("firewall"));
     }
 
     #[test]

@@ -117,6 +117,12 @@ fn secret_of(epoch: &Epoch, secrets: &Secrets) -> Option<Key> {
     secrets.get(&epoch.number).filter(|secret| hash_of(secret) == epoch.hash).copied()
 }
 
+/// Returns those of a member's keys after a number that it may be using: the one that counts, and those before and after it.
+pub(crate) fn later(secrets: &Secrets, after: u64) -> Secrets {
+    let newest = secrets.iter().rev().take(3).filter(|(number, _)| **number > after);
+    newest.map(|(number, secret)| (*number, *secret)).collect()
+}
+
 /// Returns the epochs whose keys a node lacks.
 pub(crate) fn missing(epochs: &[Epoch], secrets: &Secrets) -> Vec<Epoch> {
     epochs.iter().filter(|epoch| secret_of(epoch, secrets).is_none()).copied().collect()
@@ -181,6 +187,14 @@ mod tests {
         assert_eq!(missing(&[epoch(9, 11), epoch(2, 9)], &secrets), [epoch(9, 11)]);
         let wrong = Secrets::from([(2, [0; 32])]);
         assert_eq!(missing(&[epoch(2, 9)], &wrong), [epoch(2, 9)]);
+    }
+
+    #[test]
+    fn who_was_away_is_given_the_newest_keys_however_far_behind_it_is() {
+        let secrets: Secrets = (5000..5008).map(|n| (n, [0; 32])).collect();
+        let numbers = |after| later(&secrets, after).into_keys().collect::<Vec<_>>();
+        assert_eq!(numbers(1), [5005, 5006, 5007]);
+        assert_eq!((numbers(5006), numbers(5007)), (vec![5007], vec![]));
     }
 
     #[test]

@@ -78,6 +78,13 @@ impl Networks {
             );
             return Err(error(Code::Exists, text));
         }
+        if config.relay_only {
+            let text = format!(
+                "a guest needs a direct path, and this node accepts none: export it on another member, or `synod net set \
+                 {name} --relay-only no`"
+            );
+            return Err(error(Code::Net, text));
+        }
         if config.guests.len() >= MAX_GUESTS {
             return Err(error(
                 Code::Busy,

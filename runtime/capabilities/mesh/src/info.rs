@@ -2,20 +2,21 @@
 
 use super::claim::Claim;
 use super::config::Guest;
-use super::plane::{Path, PeerStats};
+use super::plane::{Path, PeerStats, Reason};
 use super::running::{Running, shared};
 use super::types::{NetworkGuest, NetworkInfo, NetworkPeer};
 use std::net::SocketAddr;
 use std::time::Duration;
 use synod_capability::lock;
+use synod_udp_shim::network::dropped_by;
 
 /// Describes a network that is open.
 pub(crate) fn info(running: &Running) -> NetworkInfo {
     let stats = running.worker.plane().stats();
     let members = running.members();
     let peer = |claim: &Claim| {
-        let PeerStats { path: found, handshake, latency, bytes: (sent, received), silent, .. } =
-            stats.get(&claim.key).cloned().unwrap_or_default();
+        let of = stats.get(&claim.key).cloned().unwrap_or_default();
+        let PeerStats { path: found, handshake, latency, bytes: (sent, received), .. } = of;
         let (path, relay) = named(found.map(|(path, _)| path), &members);
         let guests = claim.routes.iter().filter(|range| range.overlaps(&running.address));
         NetworkPeer {
@@ -28,7 +29,10 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
             path,
             relay,
             path_seconds: found.map(|(_, since)| since.elapsed().as_secs()),
-            silent: silent.iter().map(SocketAddr::to_string).collect(),
+            silent: of.silent.iter().map(SocketAddr::to_string).collect(),
+            relay_only: lock(&running.relay_only).contains(&claim.peer),
+            narrow: of.is_narrow,
+            other_key: of.has_other_key,
             latency_us: latency.map(micros),
             session_seconds: handshake.map(|since| since.as_secs()),
             sent,
@@ -37,16 +41,20 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
     };
     let with_stats = |it: &Guest| guest(it, it.public_key().and_then(|key| stats.get(&key)));
     let guests = lock(&running.guests).iter().map(with_stats).collect();
+    let drops = running.worker.drops();
+    drops.raise_to(Reason::DeviceFull, dropped_by(&running.config.device()).unwrap_or(0));
     NetworkInfo {
         name: running.config.name.clone(),
         space: running.config.space.clone(),
         address: running.address.to_string(),
-        ipv6: running.ipv6.address.to_string(),
+        ipv6: if running.has_ipv6 { running.ipv6.address.to_string() } else { String::new() },
         device: running.config.device(),
         port: running.config.port,
         routes: running.config.ranges.clone(),
         accepts: running.config.accepts,
+        relay_only: running.config.relay_only,
         open: true,
+        drops: drops.by_name(),
         peers: members.iter().map(peer).collect(),
         guests,
         remarks: running.trouble().into_iter().collect(),

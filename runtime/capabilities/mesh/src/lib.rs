@@ -25,6 +25,7 @@ mod networks;
 pub mod offload;
 mod part;
 pub mod plane;
+mod ports;
 mod reach;
 mod rotation;
 mod routes;
@@ -37,5 +38,5 @@ mod worker;
 pub use part::CAPABILITY;
 pub use types::{
     GuestRequest, GuestSettings, KeyInfo, KeyRequest, NetworkChange, NetworkGuest, NetworkInfo,
-    NetworkPeer, NetworkRequest, ReachRequest, Reached,
+    NetworkPeer, NetworkRequest, Ports, ReachRequest, Reached,
 };

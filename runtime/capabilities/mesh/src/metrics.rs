@@ -19,4 +19,14 @@ const NETWORKS: &[Metric<NetworkInfo>] = &[
 
 pub(super) fn write(out: &mut Metrics, networks: &[NetworkInfo]) {
     out.family("network", NETWORKS, networks, |network| vec![("network", &network.name)]);
+    if networks.is_empty() {
+        return;
+    }
+    let name = "synod_network_dropped_packets_total";
+    out.head(name, Kind::Counter, "Packets dropped, by the reason.");
+    for network in networks {
+        for (reason, n) in &network.drops {
+            out.value(name, &[("network", &network.name), ("reason", reason)], *n as f64);
+        }
+    }
 }

@@ -1,10 +1,11 @@
 //! The networks of a node: adding, changing, removing, and opening them again after a start.
 
-use super::config::{Config, File, check_name, read_ranges};
+use super::config::{Config, File, check_among, check_device, check_name, read_ranges};
 use super::epochs::Epoch;
 use super::info::{guest, info};
 use super::join::{Wanted, claim, networks_of_others, read_wanted, withdraw};
 use super::plane::Plane;
+use super::ports::{choose_port, read_ports};
 use super::running::Running;
 use super::socket::free_port;
 use super::types::{KeyInfo, KeyRequest, NetworkChange, NetworkInfo, NetworkRequest};
@@ -124,27 +125,28 @@ impl Networks {
         check_name(&request.name)?;
         let wanted = request.ip.as_deref().map(read_wanted).transpose()?;
         let ranges = wanted_ranges(&request.routes)?;
+        let ports = request.port.as_ref().map(read_ports).transpose()?;
+        request.dev.as_deref().map(check_device).transpose()?;
         let space = host.shared_space(request.space.as_deref())?;
         let _changing = self.changing.lock().await;
         let mut networks = self.file.read()?;
         if networks.iter().any(|known| known.name == request.name) {
             let name = &request.name;
             let text = format!(
-                "this node takes part in {name} already: `synod net set {name}` changes its --ip, --route and --accept"
+                "this node takes part in {name} already: `synod net set {name}` changes its settings"
             );
             return Err(error(Code::Exists, text));
         }
         if networks.len() >= MAX_NETWORKS {
             return Err(error(Code::Busy, format!("a node has at most {MAX_NETWORKS} networks")));
         }
-        // One port for all, so that a router in front of the host has to let one through.
-        let port = match networks.first() {
-            Some(known) => known.port,
-            None => free_port().map_err(|e| error(Code::Net, e.to_string()))?,
-        };
+        let own: Vec<u16> = networks.iter().map(|known| known.port).collect();
+        let port = choose_port(ports, &own, free_port)?;
         let config = Config::new(&request.name, (space.name(), space.id()), port);
         let mut config = config.map_err(|e| error(Code::Internal, e.to_string()))?;
         (config.ranges, config.accepts) = (ranges, request.accept);
+        (config.dev, config.relay_only) = (request.dev, request.relay_only);
+        check_among(&config, &networks)?;
         let running = match self.claim_and_open(config, net, &space, host, wanted).await {
             Ok(running) => running,
             Err(why) => {
@@ -162,7 +164,7 @@ impl Networks {
         Ok(added)
     }
 
-    /// Changes this node's address in a network, or what its host connects.
+    /// Changes this node's address in a network, what its host connects, or how.
     pub(crate) async fn set(
         self: &Arc<Self>,
         net: &Arc<Net>,
@@ -172,17 +174,29 @@ impl Networks {
     ) -> Result<NetworkInfo, ErrorBody> {
         let wanted = change.ip.as_deref().map(read_wanted).transpose()?;
         let ranges = change.routes.as_deref().map(wanted_ranges).transpose()?;
+        let ports = change.port.as_ref().map(read_ports).transpose()?;
+        change.dev.as_deref().map(check_device).transpose()?;
         let _changing = self.changing.lock().await;
         let mut networks = self.file.read()?;
-        let config = networks.iter_mut().find(|known| known.name == name);
-        let config = config.ok_or_else(|| unknown(name))?;
+        let at = networks.iter().position(|known| known.name == name);
+        let at = at.ok_or_else(|| unknown(name))?;
+        let mut other = networks[at].clone();
+        other.ranges = ranges.unwrap_or(other.ranges);
+        other.accepts = change.accept.unwrap_or(other.accepts);
+        other.dev = change.dev.clone().or(other.dev);
+        other.relay_only = change.relay_only.unwrap_or(other.relay_only);
+        if ports.is_some() {
+            // The port of a network that is not open may be somebody else's by now.
+            let mut own: Vec<u16> = self.open_ones(None).iter().map(|it| it.config.port).collect();
+            own.sort_by_key(|port| *port != other.port);
+            other.port = choose_port(ports, &own, free_port)?;
+        }
+        check_among(&other, &networks)?;
+        let config = &mut networks[at];
         let space = config.space_on(&**host)?;
         let before = lock(&self.all).remove(name);
         let was_open = matches!(before, Some(Ok(_)));
         close(before.and_then(Result::ok)).await;
-        let mut other = config.clone();
-        other.ranges = ranges.unwrap_or(other.ranges);
-        other.accepts = change.accept.unwrap_or(other.accepts);
         let changed = self.claim_and_open(other, net, &space, host, wanted).await;
         let (running, refused) = match changed {
             Ok(running) => (Ok(running), None),
@@ -395,7 +409,9 @@ fn closed_info((config, why): &(Config, String)) -> NetworkInfo {
         port: config.port,
         routes: config.ranges.clone(),
         accepts: config.accepts,
+        relay_only: config.relay_only,
         open: false,
+        drops: BTreeMap::new(),
         peers: Vec::new(),
         guests: config.guests.iter().map(|it| guest(it, None)).collect(),
         remarks: vec![format!("{why}; it is tried again when this host's routes change")],

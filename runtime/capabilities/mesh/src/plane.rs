@@ -2,20 +2,26 @@
 //! WireGuard session with it.
 //!
 //! Packets of the device are encrypted for the peer to which their destination belongs, and those to a multicast group
-//! for all. Packets of peers are accepted if their source belongs to the peer (*cryptokey routing*, Donenfeld, NDSS 2017).
+//! or a broadcast address for all. Packets of peers are accepted if their source belongs to the peer (*cryptokey routing*, Donenfeld, NDSS 2017).
 
+mod carrying;
 mod control;
+mod drops;
+mod fragments;
 mod header;
 mod help;
 mod names;
 mod paths;
 mod peer;
 mod probe;
+mod refusal;
 mod routes;
 #[cfg(test)]
 mod tests;
+mod width;
 
 use bytes::BytesMut;
+pub use drops::{Drops, Reason};
 use gotatun::noise::handshake::parse_handshake_anon;
 use gotatun::noise::index_table::IndexTable;
 use gotatun::noise::rate_limiter::RateLimiter;
@@ -23,7 +29,10 @@ use gotatun::noise::{Tunn, TunnResult};
 use gotatun::packet::{Packet, WgKind};
 use gotatun::tun::MtuWatcher;
 use gotatun::x25519::{PublicKey, StaticSecret};
-use header::{destination, is_membership, source, udp_source_port, without_padding};
+pub(crate) use header::is_data;
+use header::{
+    destination, is_membership, is_solicitation, source, udp_source_port, without_padding,
+};
 pub use names::{Addresses, Names};
 use paths::Due;
 pub use paths::Path;
@@ -32,7 +41,7 @@ pub use peer::{PeerConfig, PeerStats};
 use probe::Probe;
 use routes::Routes;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Instant;
 use synod_udp_shim::network::Prefix;
@@ -50,6 +59,10 @@ pub type Key = [u8; 32];
 pub trait Output {
     /// Sends a datagram to a peer.
     fn send(&mut self, to: SocketAddr, datagram: &[u8]);
+    /// Sends a datagram to where a peer may be. If it cannot be sent there, nothing is lost.
+    fn attempt(&mut self, to: SocketAddr, datagram: &[u8]) {
+        self.send(to, datagram);
+    }
     /// Sends a datagram to a peer by the connection between the nodes.
     fn send_by_stream(&mut self, to: &Key, datagram: &[u8]);
     /// Writes a packet to the device.
@@ -79,6 +92,13 @@ pub struct Plane {
     /// The peers that are to be probed at the next tick.
     doubted: BTreeSet<Key>,
     names: Option<Names>,
+    /// Whether packets travel only in the connections between the nodes.
+    is_relay_only: bool,
+    /// The address of IPv6 that this host would have, if it is without that.
+    lacking: Option<IpAddr>,
+    /// The number of the last packet that was split.
+    split: u32,
+    drops: Drops,
 }
 
 impl Plane {
@@ -104,6 +124,10 @@ impl Plane {
             probes: 0,
             doubted,
             names: None,
+            is_relay_only: false,
+            lacking: None,
+            split: 0,
+            drops: Drops::default(),
         }
     }
 
@@ -123,6 +147,22 @@ impl Plane {
         self.socket = Some((port, range));
     }
 
+    /// Has no direct path tried or accepted.
+    pub fn set_relay_only(&mut self, is_relay_only: bool) {
+        self.is_relay_only = is_relay_only;
+    }
+
+    /// Has packets for this address of IPv6 refused, since this host could not get it.
+    pub fn set_lacking(&mut self, address: IpAddr) {
+        self.own.retain(|own| *own != Prefix::of(address));
+        self.lacking = Some(address);
+    }
+
+    /// The counters of dropped packets, for all who handle those of this network.
+    pub fn drops(&self) -> Drops {
+        self.drops.clone()
+    }
+
     /// Sets where this node may be reached from beyond its router.
     pub fn set_outside(&mut self, outside: Vec<SocketAddr>) {
         self.outside = outside;
@@ -130,7 +170,8 @@ impl Plane {
 
     /// Ends the sessions with a peer, and admits it no more.
     pub(crate) fn remove_peer(&mut self, key: Key) {
-        self.peers.remove(&key);
+        let waiting = self.peers.remove(&key).map_or(0, |peer| peer.waiting.len());
+        self.drops.add(Reason::NoSession, waiting);
         self.sessions.retain(|_, of| *of != key);
         self.routes.set(key, &[]);
     }
@@ -157,7 +198,7 @@ impl Plane {
 
     /// What is known of each peer.
     pub fn stats(&self) -> BTreeMap<Key, PeerStats> {
-        self.peers.iter().map(|(key, peer)| (*key, peer.stats())).collect()
+        self.peers.iter().map(|(key, peer)| (*key, peer.stats(self.goes_direct(peer)))).collect()
     }
 
     /// Sets the names that are answered.
@@ -170,16 +211,19 @@ impl Plane {
         self.doubted.insert(key);
     }
 
-    /// Sends a packet of the device to the peer to which its destination belongs, or to all if it is for a group. Returns
+    /// Sends a packet of the device to the peer to which its destination belongs, or to all if it is for all. Returns
     /// false if it is for nobody.
     pub fn send(&mut self, packet: &[u8], now: Instant, output: &mut impl Output) -> bool {
-        let Some(to) = destination(packet) else { return false };
-        if to.is_multicast() {
+        let Some(to) = destination(packet) else {
+            self.drops.add(Reason::Malformed, 1);
+            return false;
+        };
+        if self.is_for_all(to) {
             // All members get what is sent to any group, so nobody has to know who has joined.
-            if !is_membership(packet) {
+            if !is_membership(packet) && !is_solicitation(packet) {
                 let keys: Vec<Key> = self.peers.keys().copied().collect();
                 for key in &keys {
-                    self.send_to(key, packet, now, output);
+                    self.carry(key, packet, now, output);
                 }
             }
             return true;
@@ -188,13 +232,25 @@ impl Plane {
             output.write(&answer);
             return true;
         }
-        !self.is_own_datagram(packet, to)
-            && self.routes.find(to).is_some_and(|key| self.send_to(&key, packet, now, output))
+        let reason = match self.routes.find(to) {
+            Some(_) if self.is_own_datagram(packet, to) => Reason::Loop,
+            Some(key) => return self.carry(&key, packet, now, output),
+            None => Reason::NoMember,
+        };
+        self.drops.add(reason, 1);
+        false
+    }
+
+    /// Whether an address is that of a group, or of all hosts of the network.
+    fn is_for_all(&self, to: IpAddr) -> bool {
+        to.is_multicast()
+            || to == Ipv4Addr::BROADCAST
+            || self.socket.is_some_and(|(_, range)| is_last(to, range))
     }
 
     /// Whether a packet is a datagram of this node to a peer's host in a range to which the device leads. It would travel
     /// in itself. Those to an address of the network are of another network, which has the same port.
-    fn is_own_datagram(&self, packet: &[u8], to: std::net::IpAddr) -> bool {
+    fn is_own_datagram(&self, packet: &[u8], to: IpAddr) -> bool {
         self.socket.is_some_and(|(port, range)| {
             !range.contains(to)
                 && udp_source_port(packet) == Some(port)
@@ -208,7 +264,13 @@ impl Plane {
         (destination(packet)? == names.resolver).then(|| names.answer(packet))?
     }
 
-    /// Sends a packet to a peer. Returns false if nobody knows where it may be.
+    /// Whether anybody knows where a peer may be.
+    fn is_known(&self, key: &Key) -> bool {
+        let is_known = |peer: &Peer| peer.paths.last().is_some() || !self.ways(key).is_empty();
+        self.peers.get(key).is_some_and(is_known)
+    }
+
+    /// Sends a packet of the data plane's own to a peer. Returns false if nobody knows where it may be.
     fn send_to(
         &mut self,
         key: &Key,
@@ -216,8 +278,7 @@ impl Plane {
         now: Instant,
         output: &mut impl Output,
     ) -> bool {
-        let is_known = |peer: &Peer| peer.paths.last().is_some() || !self.ways(key).is_empty();
-        if !self.peers.get(key).is_some_and(is_known) {
+        if !self.is_known(key) {
             return false;
         }
         let Some(peer) = self.peers.get_mut(key) else { return false };
@@ -245,7 +306,7 @@ impl Plane {
             }
             Some(Path::Direct(to)) => output.send(to, datagram.as_ref()),
             Some(path) => self.send_by(path, key, datagram.as_ref(), now, output),
-            None => {}
+            None => self.drops.add(Reason::NoPath, usize::from(!begins)),
         }
     }
 
@@ -257,7 +318,7 @@ impl Plane {
         now: Instant,
         output: &mut impl Output,
     ) -> bool {
-        self.receive_by(Path::Direct(from), datagram, from, now, output)
+        !self.is_relay_only && self.receive_by(Path::Direct(from), datagram, from, now, output)
     }
 
     /// Handles a datagram that has come by the connection between the nodes.
@@ -267,7 +328,10 @@ impl Plane {
         now: Instant,
         output: &mut impl Output,
     ) {
-        self.receive_by(Path::Stream, datagram, NOWHERE, now, output);
+        let is_packet = is_data(&datagram);
+        if !self.receive_by(Path::Stream, datagram, NOWHERE, now, output) {
+            self.drops.add(Reason::Unreadable, is_packet.into());
+        }
     }
 
     fn receive_by(
@@ -298,8 +362,11 @@ impl Plane {
         let Some((key, peer)) = key.and_then(|key| Some((key, self.peers.get_mut(&key)?))) else {
             return false;
         };
-        match peer.receive(message) {
-            TunnResult::Done | TunnResult::Err(_) => {}
+        // A handshake is sent on all paths, and counts on the first.
+        let is_packet = matches!(message, WgKind::Data(_));
+        match peer.receive(message, now) {
+            TunnResult::Done => {}
+            TunnResult::Err(_) => self.drops.add(Reason::Unreadable, is_packet.into()),
             TunnResult::WriteToNetwork(message) => {
                 peer.paths.heard(by, now);
                 self.transmit(&key, message, now, output);
@@ -307,11 +374,19 @@ impl Plane {
             }
             TunnResult::WriteToTunnel(packet) => {
                 peer.paths.heard(by, now);
-                // An empty one only says that the peer is there.
-                let packet = without_padding(packet.as_ref());
-                let source = source(packet);
-                if source.is_some_and(|source| self.routes.find(source) == Some(key)) {
-                    self.accept(&key, by, packet, now, output);
+                if !peer.waiting.is_empty() {
+                    self.carry_waiting(&key, now, output);
+                }
+                let padded: &[u8] = packet.as_ref();
+                let packet = without_padding(padded);
+                match source(packet) {
+                    Some(source) if self.routes.find(source) == Some(key) => {
+                        self.accept(&key, by, packet, now, output);
+                    }
+                    // An empty one only says that the peer is there.
+                    _ if padded.is_empty() || is_solicitation(packet) => {}
+                    Some(_) => self.drops.add(Reason::WrongSource, 1),
+                    None => self.drops.add(Reason::Malformed, 1),
                 }
             }
         }
@@ -326,6 +401,7 @@ impl Plane {
         for message in messages {
             self.transmit(key, message, now, output);
         }
+        self.carry_waiting(key, now, output);
     }
 
     /// Accepts a packet that a peer may send.
@@ -350,7 +426,7 @@ impl Plane {
             }
             Some(answer) => {
                 if let Some(peer) = self.peers.get_mut(key) {
-                    peer.paths.answered(&answer, by, now);
+                    peer.answered(&answer, by, now);
                 }
             }
             None if self.help(key, by, packet, now, output) => {}
@@ -364,8 +440,12 @@ impl Plane {
         let doubted = std::mem::take(&mut self.doubted);
         for key in &keys {
             let Some(peer) = self.peers.get_mut(key) else { continue };
-            if let Ok(Some(message)) = peer.tunnel.update_timers() {
-                self.transmit(key, message, now, output);
+            peer.forget_old(now);
+            match peer.tunnel.update_timers() {
+                Ok(Some(message)) => self.transmit(key, message, now, output),
+                Ok(None) => {}
+                // The handshake is given up.
+                Err(_) => self.drops.add(Reason::NoSession, peer.waiting.drain(..).count()),
             }
             let Some(peer) = self.peers.get_mut(key) else { continue };
             match peer.paths.due(now) {
@@ -375,6 +455,7 @@ impl Plane {
                 Due::SearchBetter => self.search(key, false, now, output),
                 Due::Search => self.search(key, true, now, output),
             }
+            self.measure(key, now, output);
         }
         let indexes = &self.indexes;
         self.sessions.retain(|index, _| indexes.in_use(*index));
@@ -396,6 +477,13 @@ impl Plane {
         let probe = Probe { is_request: true, from: self.address, to, token: self.probes };
         Some(probe.encode().to_vec())
     }
+}
+
+/// Whether an address is the last of a range of IPv4, which stands for all its hosts.
+fn is_last(address: IpAddr, range: Prefix) -> bool {
+    let IpAddr::V4(ip) = address else { return false };
+    ip.to_bits().trailing_ones() + u32::from(range.bits) >= Ipv4Addr::BITS
+        && range.contains(address)
 }
 
 /// Notes the number that a handshake gives to the peer's session.

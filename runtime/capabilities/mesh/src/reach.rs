@@ -58,10 +58,12 @@ impl Networks {
                 });
             }
         }
-        let text = format!(
-            "{to} does not answer within {} s: is its node up, and does a firewall between you let UDP through?",
-            TIMEOUT.as_secs()
-        );
+        let why = match stats(running, &member.key).has_other_key {
+            true => "it has a key of the network that this node lacks: see `synod doctor`",
+            false if running.config.relay_only => "is its node up, and connected with this one?",
+            false => "is its node up, and does a firewall between you let UDP through?",
+        };
+        let text = format!("{to} does not answer within {} s: {why}", TIMEOUT.as_secs());
         Err(error(Code::Unreachable, text))
     }
 }

@@ -1,9 +1,11 @@
 //! Changing a network's shared key: one member makes the next one and gives it to the others, and when all who are there
-//! have it, the space says that it counts. Who was away asks for it when it is back.
+//! have it, the space says that it counts. Who was away asks for it when it is back, even before the space
+//! has told it of the key.
 
 use super::admission::space_shared_with;
 use super::epochs::{
-    Epoch, Secrets, Step, epochs_of, hash_of, missing, next_step, predicate, read_key, usable,
+    Epoch, Secrets, Step, epochs_of, hash_of, later, missing, next_step, predicate, read_key,
+    usable,
 };
 use super::join::commit;
 use super::plane::Key;
@@ -33,6 +35,8 @@ const VALID: Duration = Duration::from_secs(7 * 24 * 3600);
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Keys that a node keeps.
 const MAX_SECRETS: usize = 8;
+/// Later keys that a member of 0.2.0 is asked for, which gives them only by their numbers.
+const MAX_GUESSED: u64 = 1024;
 
 /// What one member sends, and what the other answers.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -48,6 +52,9 @@ struct Keys {
     /// The numbers of those that the sender wants.
     #[serde(default)]
     wanted: Vec<u64>,
+    /// The sender also wants the newest keys after this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    after: Option<u64>,
 }
 
 /// The keys that this node has, and what it does about the next one.
@@ -63,6 +70,9 @@ struct State {
     /// The epochs, and the index at which they were read.
     epochs: Vec<Epoch>,
     version: u64,
+    /// Keys of which the space has not told yet, by who has given them. Nothing vouches for them, so they are not stored,
+    /// and displace no other.
+    heard: BTreeMap<PeerId, Secrets>,
     /// Who has got the newest key from this node.
     given: BTreeSet<PeerId>,
     /// The newest key, as long as it is not used, and since when this node has known of it.
@@ -71,6 +81,17 @@ struct State {
     is_maker: bool,
     /// Whether a user wants another key, and how long it is to be used.
     wanted: Option<Option<Duration>>,
+}
+
+impl State {
+    fn newest(&self) -> u64 {
+        self.epochs.first().map_or(0, |epoch| epoch.number)
+    }
+
+    fn later_keys(&self) -> Vec<Key> {
+        let all = self.heard.values().flat_map(|keys| later(keys, self.newest()).into_values());
+        all.collect::<BTreeSet<Key>>().into_iter().collect()
+    }
 }
 
 /// A network of a space, with the members that are connected.
@@ -115,6 +136,25 @@ impl Rotation {
         lock(&self.state).epochs.iter().find(|epoch| epoch.from > 0).copied()
     }
 
+    /// The number of the newest key that the space has told of. `None` until the space was read.
+    pub(crate) fn newest(&self) -> Option<u64> {
+        let state = lock(&self.state);
+        (state.version > 0).then(|| state.newest())
+    }
+
+    /// Notes the keys that a member has after that one. Returns whether they are news.
+    pub(crate) fn hear(&self, peer: PeerId, keys: Secrets) -> bool {
+        let mut state = lock(&self.state);
+        let before = state.later_keys();
+        state.heard.insert(peer, keys);
+        state.later_keys() != before
+    }
+
+    /// The keys that members have, and of which the space has not told yet.
+    pub(crate) fn later_keys(&self) -> Vec<Key> {
+        lock(&self.state).later_keys()
+    }
+
     /// Follows the space, and exchanges keys with the others. Returns those that may be used, the one that counts first.
     pub(crate) async fn follow(&self, group: Group<'_>) -> Vec<Key> {
         // While the space is closed, the keys stay as they are.
@@ -125,8 +165,11 @@ impl Rotation {
             }
             self.share(group, &epochs).await;
         }
-        let state = lock(&self.state);
-        usable(&state.epochs, &state.secrets)
+        let mut state = lock(&self.state);
+        state.heard.retain(|peer, _| group.space.admits(&peer.to_bytes()));
+        let keys = usable(&state.epochs, &state.secrets);
+        // Those that the space has told of may be so old that nobody has them.
+        if keys.is_empty() { state.later_keys() } else { keys }
     }
 
     /// Notes the epochs. Returns the keys that this node has.
@@ -140,7 +183,19 @@ impl Rotation {
             state.given.clear();
         }
         state.is_maker &= newest.is_some();
-        state.secrets.clone()
+        // Who has given a key may be away by the time that the space tells of it.
+        let heard = state.heard.values().flatten();
+        let is_lacking = |number: u64, secret: &Key| {
+            let mut lacking = missing(epochs, &state.secrets).into_iter();
+            lacking.any(|of| of.number == number && of.hash == hash_of(secret))
+        };
+        let confirmed: Secrets =
+            heard.filter(|(n, secret)| is_lacking(**n, secret)).map(|(n, it)| (*n, *it)).collect();
+        drop(state);
+        if !confirmed.is_empty() {
+            self.keep(confirmed);
+        }
+        lock(&self.state).secrets.clone()
     }
 
     /// Asks the others for keys.
@@ -287,7 +342,14 @@ impl Rotation {
             .wanted
             .iter()
             .filter_map(|number| Some((*number, hex(state.secrets.get(number)?))));
-        Keys { keys: wanted.collect(), ..Keys::default() }
+        let mut keys: BTreeMap<u64, String> = wanted.collect();
+        if let Some(after) = request.after {
+            // This node may have been away as well.
+            let heard = state.heard.values().flat_map(|keys| later(keys, state.newest()));
+            let all: Secrets = heard.chain(state.secrets.clone()).collect();
+            keys.extend(later(&all, after).iter().map(|(number, secret)| (*number, hex(secret))));
+        }
+        Keys { keys, ..Keys::default() }
     }
 }
 
@@ -305,10 +367,26 @@ pub(crate) async fn serve<N: AsRef<Rotation>>(
     send_json(&mut stream, &answer).await
 }
 
+/// Asks a member of a space's network for the keys that it has after the one with this number.
+pub(crate) async fn ask_later(
+    net: &Net,
+    of: ([u8; 32], &str),
+    peer: PeerId,
+    known: u64,
+) -> io::Result<Secrets> {
+    let wanted = (1..=MAX_GUESSED).map(|n| known.saturating_add(n)).collect();
+    let answer = ask(net, of, peer, Keys { wanted, after: Some(known), ..Keys::default() }).await?;
+    Ok(later(&read_keys(&answer.keys), known))
+}
+
 async fn exchange(group: Group<'_>, peer: PeerId, request: Keys) -> io::Result<Keys> {
-    let bridge = group.net.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
+    ask(group.net, (group.space.id(), group.network), peer, request).await
+}
+
+async fn ask(net: &Net, of: ([u8; 32], &str), peer: PeerId, request: Keys) -> io::Result<Keys> {
+    let bridge = net.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
     let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
-    let (space, network) = (hex(&group.space.id()), group.network.to_owned());
+    let (space, network) = (hex(&of.0), of.1.to_owned());
     send_json(&mut stream, &Keys { space, network, ..request }).await?;
     receive_json(&mut stream).await
 }

@@ -1,5 +1,6 @@
 //! A network that runs: its device, its thread, and what is known of its members.
 
+mod catching_up;
 mod following;
 pub(super) mod streams;
 
@@ -11,6 +12,7 @@ use super::plane::{Key, Plane};
 use super::rotation::Rotation;
 use super::socket::{Batch, bind};
 use super::worker::{Outgoing, Siblings, Worker};
+use catching_up::catch_up;
 use following::follow;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -23,7 +25,9 @@ use synod_bridge::{Carried, PeerId};
 use synod_capability::{Host, lock};
 use synod_net::Net;
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{DeviceSpec, Gateway, Gateways, Prefix, Resolver, routed};
+use synod_udp_shim::network::{
+    DeviceSpec, Gateway, Gateways, Prefix, Resolver, is_device_address, routed,
+};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::AbortHandle;
@@ -58,6 +62,8 @@ pub(crate) struct Running {
     /// This node's address, with the network's range.
     pub(crate) address: Prefix,
     pub(crate) ipv6: Prefix,
+    /// Whether the device has that address. A host may be without IPv6.
+    pub(crate) has_ipv6: bool,
     pub(crate) space: [u8; 32],
     /// This node's id and name.
     pub(crate) me: PeerId,
@@ -67,6 +73,8 @@ pub(crate) struct Running {
     pub(crate) rotation: Rotation,
     /// The other members, as the space has them.
     pub(crate) members: Mutex<Vec<Claim>>,
+    /// Those that have said that they accept no direct path.
+    pub(crate) relay_only: Mutex<BTreeSet<PeerId>>,
     monitor: Option<Arc<Monitor>>,
     /// What is to be sent by streams, until the task that does it has begun.
     streamed: Mutex<Option<Receiver<Outgoing>>>,
@@ -104,6 +112,7 @@ impl Running {
         let own = [Prefix::of(ip.into()), Prefix::of(ipv6.address)];
         plane.set_own(own.into_iter().chain(config.ranges()).collect());
         plane.set_socket(config.port, address);
+        plane.set_relay_only(config.relay_only);
         let key = plane.key();
         let addresses = vec![address, ipv6];
         let resolver = Resolver { address: resolver(address), domain: config.domain() };
@@ -115,19 +124,28 @@ impl Running {
         let failed = |why: String| {
             error(Code::Net, format!("the network device {} cannot be created: {why}", spec.name))
         };
-        let device = Device::from(device.map_err(failed)?);
-        let no_socket = |e: std::io::Error| error(Code::Net, format!("port {}: {e}", config.port));
-        let batch = Batch::new(bind(config.port).map_err(no_socket)?).map_err(no_socket)?;
+        let device = Device::new(device.map_err(failed)?, plane.drops());
+        let has_ipv6 = is_device_address(ipv6.address);
+        if !has_ipv6 {
+            plane.set_lacking(ipv6.address);
+        }
+        let no_socket = |e: std::io::Error| {
+            let how = format!("`synod net set {} --port N` takes another one", config.name);
+            error(Code::Net, format!("port {}: {e}: {how}", config.port))
+        };
+        let batch = bind(config.port).and_then(|socket| Batch::new(socket, plane.drops()));
+        let batch = (batch.map_err(no_socket)?, config.port);
         let (sender, streamed) = queue();
         let worker = Worker::start(plane, device, batch, sender, siblings)
             .map_err(|e| failed(e.to_string()))?;
-        let (members, trouble, task, connections) = Default::default();
+        let (members, relay_only, trouble, task, connections) = Default::default();
         let guests = Mutex::new(config.guests.clone());
         Ok(Self {
             config,
             guests,
             address,
             ipv6,
+            has_ipv6,
             space,
             me,
             node,
@@ -135,6 +153,7 @@ impl Running {
             worker,
             rotation,
             members,
+            relay_only,
             monitor,
             streamed: Mutex::new(Some(streamed)),
             connections,
@@ -150,6 +169,7 @@ impl Running {
         if let Some(streamed) = lock(&self.streamed).take() {
             tokio::spawn(carry(Arc::downgrade(self), Arc::clone(net), streamed));
         }
+        tokio::spawn(catch_up(Arc::downgrade(self), Arc::clone(net)));
         *lock(&self.task) = Some(tokio::spawn(task).abort_handle());
     }
 

@@ -1,40 +1,48 @@
 //! The socket by which the hosts of a network reach each other: datagrams in batches, over IPv6 and IPv4.
 
 use super::offload::MAX_PACKET;
+use super::plane::{Drops, Reason, is_data};
 use quinn_udp::{RecvMeta, Transmit, UdpSocketState};
 use socket2::{Domain, Protocol, Type};
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
+use synod_udp_shim::{allow_fragments, drop_count};
 
 /// The kernel's buffers for a socket. An unprivileged process gets less.
 const BUFFER_BYTES: usize = 8 << 20;
 /// Bytes of the headers that the kernel adds to a batch, at most.
 const HEADERS: usize = 64;
 
-/// Returns a port that nobody uses.
-pub(crate) fn free_port() -> io::Result<u16> {
-    let any = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0));
-    let any = any.or_else(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)))?;
-    Ok(any.local_addr()?.port())
+/// Returns a port if nobody uses it, and for 0 any such port.
+pub(crate) fn free_port(port: u16) -> io::Result<u16> {
+    let bound = open(port, false)?;
+    Ok(bound.local_addr()?.port())
 }
 
 /// Binds a socket to a port of all addresses, which it shares with others of this node.
 pub(crate) fn bind(port: u16) -> io::Result<UdpSocket> {
-    let both = || {
-        let socket = socket2::Socket::new(Domain::IPV6, Type::DGRAM, Some(Protocol::UDP))?;
-        socket.set_only_v6(false)?;
-        socket.set_reuse_port(true)?;
-        socket.bind(&SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)).into())?;
-        Ok(socket.into())
+    open(port, true)
+}
+
+fn open(port: u16, is_shared: bool) -> io::Result<UdpSocket> {
+    let bound = |at: SocketAddr| {
+        let domain = Domain::for_address(at);
+        let socket = socket2::Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
+        if at.is_ipv6() {
+            socket.set_only_v6(false)?;
+        }
+        socket.set_reuse_port(is_shared)?;
+        socket.bind(&at.into())?;
+        io::Result::Ok(UdpSocket::from(socket))
     };
-    // A host may be without IPv6.
-    both().or_else(|_: io::Error| {
-        let socket = socket2::Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
-        socket.set_reuse_port(true)?;
-        socket.bind(&SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)).into())?;
-        Ok(socket.into())
-    })
+    match bound((Ipv6Addr::UNSPECIFIED, port).into()) {
+        // A host may be without IPv6.
+        Err(e) if e.kind() != io::ErrorKind::AddrInUse => {
+            bound((Ipv4Addr::UNSPECIFIED, port).into())
+        }
+        both => both,
+    }
 }
 
 /// Datagrams of one length to one address, which are sent together, and the socket.
@@ -43,6 +51,11 @@ pub(crate) struct Batch {
     socket: UdpSocket,
     state: UdpSocketState,
     is_ipv6: bool,
+    /// Datagrams that the kernel takes at once. The library lowers its own number for good when one path refuses a batch.
+    max_count: usize,
+    drops: Drops,
+    /// What the kernel had dropped at the socket when that was last counted.
+    overflowed: u32,
     to: Option<SocketAddr>,
     size: usize,
     count: usize,
@@ -50,7 +63,7 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    pub(crate) fn new(socket: UdpSocket) -> io::Result<Self> {
+    pub(crate) fn new(socket: UdpSocket, drops: Drops) -> io::Result<Self> {
         let state = UdpSocketState::new((&socket).into())?;
         for set in [UdpSocketState::set_send_buffer_size, UdpSocketState::set_recv_buffer_size] {
             if let Err(e) = set(&state, (&socket).into(), BUFFER_BYTES) {
@@ -58,7 +71,19 @@ impl Batch {
             }
         }
         let is_ipv6 = socket.local_addr()?.is_ipv6();
-        Ok(Self { socket, state, is_ipv6, to: None, size: 0, count: 0, bytes: Vec::new() })
+        // The library forbids them, as QUIC has to. A full packet would then not fit into another VPN.
+        allow_fragments(socket.as_fd(), is_ipv6)?;
+        let max_count = state.max_gso_segments();
+        let (overflowed, to, size, count, bytes) = Default::default();
+        Ok(Self { socket, state, is_ipv6, max_count, drops, overflowed, to, size, count, bytes })
+    }
+
+    /// Counts what the kernel has dropped at the socket since the last time.
+    pub(crate) fn count_overflow(&mut self) {
+        if let Ok(total) = drop_count(self.socket.as_fd()) {
+            self.drops.add(Reason::ReceiveFull, total.wrapping_sub(self.overflowed) as usize);
+            self.overflowed = total;
+        }
     }
 
     /// Receives datagrams of one length from one address. Returns their bytes together, that length, and the address.
@@ -73,7 +98,7 @@ impl Batch {
     pub(crate) fn add(&mut self, to: SocketAddr, datagram: &[u8]) {
         let fits = self.to == Some(to)
             && datagram.len() <= self.size
-            && self.count < self.state.max_gso_segments()
+            && self.count < self.max_count
             && self.bytes.len() + datagram.len() <= MAX_PACKET - HEADERS;
         if !fits {
             self.flush();
@@ -87,25 +112,34 @@ impl Batch {
         }
     }
 
+    /// Sends a datagram at once, to an address to which the host may have no way.
+    pub(crate) fn attempt(&mut self, to: SocketAddr, datagram: &[u8]) {
+        self.flush();
+        self.send(to, datagram, None);
+    }
+
     pub(crate) fn flush(&mut self) {
-        if let Some(to) = self.to.take() {
-            let destination = match to.ip() {
-                IpAddr::V4(ip) if self.is_ipv6 => {
-                    SocketAddr::from((ip.to_ipv6_mapped(), to.port()))
-                }
-                _ => to,
-            };
-            let segment_size = (self.count > 1).then_some(self.size);
-            let contents = &self.bytes;
-            let transmit =
-                Transmit { destination, ecn: None, contents, segment_size, src_ip: None };
-            // What is lost here is sent again by those who need it.
-            if let Err(e) = self.state.try_send((&self.socket).into(), &transmit) {
-                tracing::trace!("datagrams to {to} are lost: {e}");
-            }
+        if let Some(to) = self.to.take()
+            && (self.count == 1 || !self.send(to, &self.bytes, Some(self.size)))
+        {
+            // The kernel refuses a batch whose datagrams it would have to split, and any on some interfaces.
+            let all = self.bytes.chunks(self.size.max(1));
+            let lost = all.filter(|datagram| !self.send(to, datagram, None) && is_data(datagram));
+            self.drops.add(Reason::SendFailed, lost.count());
         }
         self.bytes.clear();
         self.count = 0;
+    }
+
+    /// Returns whether the kernel has taken it.
+    fn send(&self, to: SocketAddr, contents: &[u8], segment_size: Option<usize>) -> bool {
+        let destination = match to.ip() {
+            IpAddr::V4(ip) if self.is_ipv6 => SocketAddr::from((ip.to_ipv6_mapped(), to.port())),
+            _ => to,
+        };
+        let transmit = Transmit { destination, ecn: None, contents, segment_size, src_ip: None };
+        let sent = self.state.try_send((&self.socket).into(), &transmit);
+        sent.inspect_err(|e| tracing::trace!("datagrams to {to} are not sent: {e}")).is_ok()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A network that this node is to take part in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,6 +23,25 @@ pub struct NetworkRequest {
     /// Whether this host is to use the ranges behind others.
     #[serde(default)]
     pub accept: bool,
+    /// The name of the network device. By default, `syn-` and the network's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dev: Option<String>,
+    /// The port of UDP. By default, that of the node's other networks, or any free one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<Ports>,
+    /// To try and accept no direct path: packets travel in the connections between the nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub relay_only: bool,
+}
+
+/// A port, or several of which a free one is taken.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "a port is written as in 51820, and a range as in \"51820-51829\"")]
+pub enum Ports {
+    /// As in `51820`.
+    One(u16),
+    /// As in `"51820-51829"`, or `"51820"`.
+    Range(String),
 }
 
 synod_capability::names_space!(NetworkRequest);
@@ -39,6 +59,15 @@ pub struct NetworkChange {
     /// Whether this host is to use the ranges behind others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<bool>,
+    /// The new name of the network device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dev: Option<String>,
+    /// The new port of UDP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<Ports>,
+    /// Whether to try and accept no direct path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relay_only: Option<bool>,
 }
 
 /// Whether a network's shared key is to be changed.
@@ -126,7 +155,7 @@ pub struct NetworkInfo {
     pub space: String,
     /// This node's address, with the network's range.
     pub address: String,
-    /// Its address over IPv6.
+    /// Its address over IPv6. Empty if the host is without that.
     pub ipv6: String,
     /// The network device.
     pub device: String,
@@ -137,8 +166,14 @@ pub struct NetworkInfo {
     pub routes: Vec<String>,
     /// Whether this host uses the ranges behind others.
     pub accepts: bool,
+    /// Whether it tries and accepts no direct path.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub relay_only: bool,
     /// Whether packets are carried.
     pub open: bool,
+    /// The packets that were dropped here since the network was opened, by the reason.
+    #[serde(default)]
+    pub drops: BTreeMap<String, u64>,
     /// The other members.
     pub peers: Vec<NetworkPeer>,
     /// The guests that take part by this node, whether they have ever connected or not.
@@ -192,6 +227,15 @@ pub struct NetworkPeer {
     /// The addresses at which it does not answer, if there is no direct path.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<String>,
+    /// Whether it has said that it accepts no direct path.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub relay_only: bool,
+    /// Whether its path loses packets of full size, so that they are split.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub narrow: bool,
+    /// Whether it answers with a shared key that this node lacks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_key: bool,
     /// How long a packet took there and back when that was last measured, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency_us: Option<u64>,

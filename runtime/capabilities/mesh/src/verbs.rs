@@ -2,7 +2,7 @@
 
 use super::types::{
     GuestRequest, GuestSettings, KeyInfo, KeyRequest, NetworkChange, NetworkInfo, NetworkPeer,
-    NetworkRequest, ReachRequest, Reached,
+    NetworkRequest, Ports, ReachRequest, Reached,
 };
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -30,6 +30,7 @@ pub(super) const NET: Verb = Verb {
                 "synod net add office --space home",
                 "synod net add office --space home --ip 10.10.10.1/24",
                 "synod net add office --route 192.168.5.0/24 --accept",
+                "synod net add office --dev vpn0 --port 51820-51829",
             ],
         ),
         ("net list", &["synod net list"]),
@@ -59,11 +60,11 @@ enum Net {
     Add(Add),
     /// List the networks of this node
     List,
-    /// Show a network's members, with their addresses, paths, latency and traffic, and its guests
+    /// Show a network's members, with their addresses, paths, latency and traffic, its guests, and what was dropped
     Show(Show),
     /// Measure how long a packet to a member takes, there and back
     Ping(Ping),
-    /// Change this host's address, the ranges behind it, or whether it uses those of others
+    /// Change this host's address, device or port, its ranges, or which paths it uses
     Set(Set),
     /// Show the key that all members share, or have another one made
     ///
@@ -93,6 +94,15 @@ struct Add {
     /// Use the ranges behind the others
     #[arg(long, env = "SYNOD_ACCEPT_ROUTES", hide_env = true, value_parser = units::switch())]
     accept: bool,
+    /// The name of the network device [default: syn- and the network's name]
+    #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
+    dev: Option<String>,
+    /// The port of UDP, or a range of which a free one is taken [default: that of the node's other networks, or any]
+    #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
+    port: Option<String>,
+    /// Try and accept no direct path: packets travel in the connections between the nodes
+    #[arg(long, env = "SYNOD_RELAY_ONLY", hide_env = true, value_parser = units::switch())]
+    relay_only: bool,
 }
 
 #[derive(Debug, Args)]
@@ -126,6 +136,15 @@ struct Set {
     /// Whether to use the ranges behind the others: yes or no
     #[arg(long, env = "SYNOD_ACCEPT_ROUTES", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
     accept: Option<String>,
+    /// The new name of the network device
+    #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
+    dev: Option<String>,
+    /// The new port of UDP, or a range of which a free one is taken
+    #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
+    port: Option<String>,
+    /// Whether to try and accept no direct path: yes or no
+    #[arg(long, env = "SYNOD_RELAY_ONLY", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
+    relay_only: Option<String>,
 }
 
 #[derive(Debug, Args)]
@@ -165,8 +184,10 @@ impl Net {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let (client, mut out) = (global.client()?, global.out());
         match self {
-            Self::Add(Add { name, space, ip, route: routes, accept }) => {
-                let request = NetworkRequest { name, space, ip, routes, accept };
+            Self::Add(Add { name, space, ip, route: routes, accept, dev, port, relay_only }) => {
+                let port = port.map(Ports::Range);
+                let request =
+                    NetworkRequest { name, space, ip, routes, accept, dev, port, relay_only };
                 added(&client.post("/v1/networks", &request).await?, &mut out)
             }
             Self::List => list(&client.get::<Vec<NetworkInfo>>("/v1/networks").await?, &mut out),
@@ -176,16 +197,20 @@ impl Net {
             }
             Self::Show(Show { name, check: None }) => show(&client, &name, &mut out).await,
             Self::Ping(Ping { to, count }) => ping(&client, &to, count, &mut out).await,
-            Self::Set(Set { name, ip, route, accept }) => {
+            Self::Set(Set { name, ip, route, accept, dev, port, relay_only }) => {
                 let path = format!("/v1/networks/{}/set", encode(&name));
                 let routes = match route.as_slice() {
                     [] => None,
                     [none] if none == "none" => Some(Vec::new()),
                     _ => Some(route),
                 };
-                let change = NetworkChange { ip, routes, accept: accept.map(|yes| yes == "yes") };
+                let [accept, relay_only] =
+                    [accept, relay_only].map(|it| it.map(|yes| yes == "yes"));
+                let port = port.map(Ports::Range);
+                let change = NetworkChange { ip, routes, accept, dev, port, relay_only };
                 if change == NetworkChange::default() {
-                    return Err(Failure::error("say what to change: --ip, --route or --accept"));
+                    let flags = "--ip, --route, --accept, --dev, --port or --relay-only";
+                    return Err(Failure::error(format!("say what to change: {flags}")));
                 }
                 added(&client.post(&path, &change).await.map_err(CallError::or_no)?, &mut out)
             }
@@ -288,20 +313,30 @@ async fn show(client: &Client, name: &str, out: &mut Out) -> Result<Verdict, Fai
         "(this one)".to_owned(),
         network.address.clone(),
         ranges(&network.routes),
-        network.ipv6.clone(),
-        format!("port {}", network.port),
+        if network.ipv6.is_empty() { "-".to_owned() } else { network.ipv6.clone() },
+        if network.relay_only { "relay only".to_owned() } else { format!("port {}", network.port) },
         "-".to_owned(),
         "-".to_owned(),
         "-".to_owned(),
         "-".to_owned(),
     ]);
     for peer in &network.peers {
-        table.highlighted_row(!peer.is_reached(), row(peer));
+        table.highlighted_row(!peer.is_reached(), row(peer, network.relay_only));
     }
     table.print(out)?;
     print_guests(network, out)?;
+    print_drops(network, out)?;
     remarks(network);
     Ok(Verdict::Yes)
+}
+
+fn print_drops(network: &NetworkInfo, out: &mut Out) -> Result<(), Failure> {
+    if network.drops.is_empty() {
+        return Ok(());
+    }
+    let drops = network.drops.iter().map(|(reason, n)| format!("{n} {reason}"));
+    out.line("")?;
+    out.line(format_args!("packets dropped here: {}", drops.collect::<Vec<_>>().join(", ")))
 }
 
 /// Only the node by which a guest takes part knows more of it than its address.
@@ -328,14 +363,14 @@ fn ranges(routes: &[String]) -> String {
     if routes.is_empty() { "-".to_owned() } else { routes.join(" ") }
 }
 
-fn row(peer: &NetworkPeer) -> [String; 9] {
+fn row(peer: &NetworkPeer, relay_only: bool) -> [String; 9] {
     let or_none = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     [
         peer.node.clone(),
         peer.address.clone(),
         ranges(&peer.routes),
         peer.ipv6.clone(),
-        path_of(peer),
+        path_of(peer, relay_only),
         or_none(peer.latency_us.map(milliseconds)),
         or_none(peer.session_seconds.map(seconds)),
         bytes(peer.sent),
@@ -343,9 +378,13 @@ fn row(peer: &NetworkPeer) -> [String; 9] {
     ]
 }
 
-fn path_of(NetworkPeer { path, relay, path_seconds, silent, .. }: &NetworkPeer) -> String {
+fn path_of(peer: &NetworkPeer, relay_only: bool) -> String {
+    let NetworkPeer { path, relay, path_seconds, silent, .. } = peer;
     let since = path_seconds.map_or_else(String::new, |s| format!(" for {}", seconds(s)));
+    let since = if peer.narrow { format!("{since}, narrow") } else { since };
     let silent = match silent.as_slice() {
+        _ if peer.other_key => "it has a key that this node lacks".to_owned(),
+        [] if relay_only || peer.relay_only => "its node is not connected".to_owned(),
         [] => "no address of its host is known".to_owned(),
         silent => format!("no answer at {}", silent.join(", ")),
     };

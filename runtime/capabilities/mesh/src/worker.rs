@@ -2,7 +2,7 @@
 
 use super::device::Device;
 use super::offload::{HEADER_BYTES, Header, Joiner, MAX_PACKET, split};
-use super::plane::{Key, Output, Plane};
+use super::plane::{Drops, Key, Output, Plane, Reason, is_data};
 use super::socket::Batch;
 use bytes::BytesMut;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
@@ -22,10 +22,10 @@ const TICK: Duration = Duration::from_millis(250);
 const MAX_TURN: usize = 32;
 
 /// Datagrams that wait to be taken over.
-const MAX_WAITING: usize = 1024;
+const MAX_WAITING: usize = 4096;
 
-/// The networks of a node, which share a port. The kernel gives what comes from one host to one of their sockets, whichever
-/// network it is for, and that one hands over what is not for it.
+/// The networks of a node. Where they share a port, the kernel gives what comes from one host to one of their sockets,
+/// whichever network it is for, and that one hands over what is not for it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Siblings(Arc<Mutex<Vec<Weak<Shared>>>>);
 
@@ -37,9 +37,34 @@ impl Siblings {
     }
 
     fn hand_over(&self, by: &Arc<Shared>, from: SocketAddr, datagram: &[u8]) {
+        let (datagram, drops) = (datagram.to_vec(), by.drops.clone());
+        let stray = Arc::new(Stray { from, datagram, drops, is_taken: AtomicBool::new(false) });
         let all = lock(&self.0);
-        let others = all.iter().filter_map(Weak::upgrade).filter(|one| !Arc::ptr_eq(one, by));
-        others.for_each(|one| one.take_over(Some(from), datagram.to_vec()));
+        let others = all.iter().filter_map(Weak::upgrade);
+        let others = others.filter(|one| one.port == by.port && !Arc::ptr_eq(one, by));
+        others.for_each(|one| one.take_over(HandedOver::Stray(Arc::clone(&stray))));
+    }
+}
+
+/// A datagram that others have received for a network.
+enum HandedOver {
+    Streamed(Vec<u8>),
+    Stray(Arc<Stray>),
+}
+
+/// A datagram that is not for the network at whose socket it has arrived. That one counts it, if no other takes it.
+struct Stray {
+    from: SocketAddr,
+    datagram: Vec<u8>,
+    drops: Drops,
+    is_taken: AtomicBool,
+}
+
+impl Drop for Stray {
+    fn drop(&mut self) {
+        if !*self.is_taken.get_mut() && is_data(&self.datagram) {
+            self.drops.add(Reason::Unreadable, 1);
+        }
     }
 }
 
@@ -56,7 +81,9 @@ struct Shared {
     wake: OwnedFd,
     is_over: AtomicBool,
     /// What others have received for this network: by streams, and at the port that it shares with other networks.
-    handed_over: Mutex<Vec<(Option<SocketAddr>, Vec<u8>)>>,
+    handed_over: Mutex<Vec<HandedOver>>,
+    port: u16,
+    drops: Drops,
 }
 
 impl std::fmt::Debug for Shared {
@@ -70,10 +97,12 @@ impl Shared {
         lock(&self.plane)
     }
 
-    fn take_over(&self, from: Option<SocketAddr>, datagram: Vec<u8>) {
+    fn take_over(&self, datagram: HandedOver) {
         let mut waiting = lock(&self.handed_over);
         if waiting.len() < MAX_WAITING {
-            waiting.push((from, datagram));
+            waiting.push(datagram);
+        } else if matches!(datagram, HandedOver::Streamed(_)) {
+            self.drops.add(Reason::ReceiveFull, 1);
         }
         drop(waiting);
         self.wake();
@@ -92,13 +121,15 @@ impl Worker {
     pub(crate) fn start(
         plane: Plane,
         device: Device,
-        batch: Batch,
+        (batch, port): (Batch, u16),
         streams: Sender<Outgoing>,
         siblings: Siblings,
     ) -> io::Result<Self> {
         let wake = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
+        let (drops, handed_over) = (plane.drops(), Mutex::default());
+        let streams = Streams { queue: streams, drops: drops.clone() };
         let (plane, is_over) = (Mutex::new(plane), AtomicBool::new(false));
-        let shared = Arc::new(Shared { plane, wake, is_over, handed_over: Mutex::default() });
+        let shared = Arc::new(Shared { plane, wake, is_over, handed_over, port, drops });
         siblings.add(&shared);
         let mut carrier = Carrier {
             shared: Arc::clone(&shared),
@@ -122,7 +153,11 @@ impl Worker {
 
     /// Hands over a datagram that has come by a stream.
     pub(crate) fn deliver(&self, datagram: Vec<u8>) {
-        self.shared.take_over(None, datagram);
+        self.shared.take_over(HandedOver::Streamed(datagram));
+    }
+
+    pub(crate) fn drops(&self) -> &Drops {
+        &self.shared.drops
     }
 
     /// Reads the sessions with the peers.
@@ -152,7 +187,7 @@ struct Carrier {
     device: Device,
     joiner: Joiner,
     batch: Batch,
-    streams: Sender<Outgoing>,
+    streams: Streams,
     siblings: Siblings,
     received: Vec<u8>,
     buffer: Vec<u8>,
@@ -169,6 +204,7 @@ impl Carrier {
                 let Self { joiner, batch, device, streams, .. } = self;
                 shared.plane().tick(now, &mut Receiving { joiner, batch, device, streams });
                 self.batch.flush();
+                self.batch.count_overflow();
             }
             let mut files = [
                 PollFd::new(&self.device, PollFlags::IN),
@@ -207,7 +243,10 @@ impl Carrier {
     fn send(&mut self) {
         for _ in 0..MAX_TURN {
             let Ok(len) = self.device.read(&mut self.received) else { break };
-            let Some(header) = Header::read(&self.received[..len]) else { continue };
+            let Some(header) = Header::read(&self.received[..len]) else {
+                self.shared.drops.add(Reason::Malformed, 1);
+                continue;
+            };
             let now = Instant::now();
             let mut plane = self.shared.plane();
             let mut output =
@@ -218,6 +257,7 @@ impl Carrier {
             });
             if let Err(e) = sent {
                 tracing::debug!("a packet of the kernel cannot be split: {e:?}");
+                self.shared.drops.add(Reason::Malformed, 1);
             }
         }
         self.batch.flush();
@@ -250,12 +290,17 @@ impl Carrier {
         let now = Instant::now();
         let Self { shared, joiner, batch, device, streams, .. } = self;
         let mut output = Receiving { joiner, batch, device, streams };
-        for (from, datagram) in waiting {
-            let datagram = BytesMut::from(datagram.as_slice());
+        for one in waiting {
             let mut plane = shared.plane();
-            match from {
-                Some(from) => drop(plane.receive(datagram, from, now, &mut output)),
-                None => plane.receive_by_stream(datagram, now, &mut output),
+            match one {
+                HandedOver::Streamed(datagram) => {
+                    plane.receive_by_stream(BytesMut::from(datagram.as_slice()), now, &mut output);
+                }
+                HandedOver::Stray(stray) => {
+                    let datagram = BytesMut::from(stray.datagram.as_slice());
+                    let is_taken = plane.receive(datagram, stray.from, now, &mut output);
+                    stray.is_taken.fetch_or(is_taken, Ordering::Relaxed);
+                }
             }
         }
         joiner.flush(|packet| device.write(packet));
@@ -263,9 +308,19 @@ impl Carrier {
     }
 }
 
-/// Hands a datagram to the task that sends by streams. If it is behind, the datagram is lost.
-fn send_by_stream(streams: &Sender<Outgoing>, to: &Key, datagram: &[u8]) {
-    drop(streams.try_send((*to, datagram.to_vec())));
+/// The way to the task that sends by streams.
+struct Streams {
+    queue: Sender<Outgoing>,
+    drops: Drops,
+}
+
+impl Streams {
+    /// If the task is behind, the datagram is lost.
+    fn send(&self, to: &Key, datagram: &[u8]) {
+        if self.queue.try_send((*to, datagram.to_vec())).is_err() {
+            self.drops.add(Reason::StreamFull, 1);
+        }
+    }
 }
 
 /// The output while packets of peers arrive, which are put together.
@@ -273,16 +328,20 @@ struct Receiving<'a> {
     joiner: &'a mut Joiner,
     batch: &'a mut Batch,
     device: &'a Device,
-    streams: &'a Sender<Outgoing>,
+    streams: &'a Streams,
 }
 
 impl Output for Receiving<'_> {
     fn send_by_stream(&mut self, to: &Key, datagram: &[u8]) {
-        send_by_stream(self.streams, to, datagram);
+        self.streams.send(to, datagram);
     }
 
     fn send(&mut self, to: SocketAddr, datagram: &[u8]) {
         self.batch.add(to, datagram);
+    }
+
+    fn attempt(&mut self, to: SocketAddr, datagram: &[u8]) {
+        self.batch.attempt(to, datagram);
     }
 
     fn write(&mut self, packet: &[u8]) {
@@ -295,16 +354,20 @@ impl Output for Receiving<'_> {
 struct Sending<'a> {
     batch: &'a mut Batch,
     device: &'a Device,
-    streams: &'a Sender<Outgoing>,
+    streams: &'a Streams,
 }
 
 impl Output for Sending<'_> {
     fn send_by_stream(&mut self, to: &Key, datagram: &[u8]) {
-        send_by_stream(self.streams, to, datagram);
+        self.streams.send(to, datagram);
     }
 
     fn send(&mut self, to: SocketAddr, datagram: &[u8]) {
         self.batch.add(to, datagram);
+    }
+
+    fn attempt(&mut self, to: SocketAddr, datagram: &[u8]) {
+        self.batch.attempt(to, datagram);
     }
 
     fn write(&mut self, packet: &[u8]) {

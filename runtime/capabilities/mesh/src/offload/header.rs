@@ -50,6 +50,12 @@ impl Header {
         Some(Self { gso, checksum, headers: word(0) })
     }
 
+    /// How many packets the one behind this header stands for, if it has so many bytes.
+    pub fn parts(&self, len: usize) -> usize {
+        let payload = len.saturating_sub(self.headers.into());
+        self.gso.map_or(1, |(_, size)| payload.div_ceil(size.max(1).into()))
+    }
+
     /// Writes the header.
     pub fn write(&self) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];

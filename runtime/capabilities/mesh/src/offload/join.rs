@@ -11,6 +11,9 @@ const SEQUENCE_AT: usize = 4;
 const FLAGS_AT: usize = 13;
 /// Flows that are put together at the same time.
 const MAX_FLOWS: usize = 8;
+/// Datagrams of UDP in a super packet, at most. The kernel refuses all of a longer one (`UDP_MAX_SEGMENTS`, which is 128 in
+/// later kernels).
+const MAX_DATAGRAMS: usize = 64;
 
 /// Puts packets together that arrive in one go. Packets of one flow stay in order.
 #[derive(Debug)]
@@ -166,7 +169,7 @@ impl Flow {
                     && own[at + 14..at + 16] == packet[at + 14..at + 16]
                     && own[at + 18..of.payload_at] == packet[at + 18..of.payload_at]
             }
-            Transport::Udp => true,
+            Transport::Udp => self.parts < MAX_DATAGRAMS,
         };
         let is_same_ip = match of.version {
             Version::V4 => {

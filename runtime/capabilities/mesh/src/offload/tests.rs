@@ -120,6 +120,18 @@ fn what_does_not_continue_a_flow_begins_anew_and_in_order() {
     }
 }
 
+#[test]
+fn no_more_datagrams_are_joined_than_any_kernel_takes() {
+    for v6 in [false, true] {
+        let burst = (0..300).map(|n| packet(v6, Transport::Udp, 1, 0, n, 0, &[n as u8; 100]));
+        let burst: Vec<_> = burst.collect();
+        let written = joined(&burst);
+        let parts = |it: &Vec<u8>| Header::read(it).unwrap().parts(it.len() - HEADER_BYTES);
+        assert_eq!(written.iter().map(parts).collect::<Vec<_>>(), [64, 64, 64, 64, 44]);
+        assert_eq!(written.iter().flat_map(|bytes| parts_of(bytes)).collect::<Vec<_>>(), burst);
+    }
+}
+
 fn some_packet() -> impl Strategy<Value = Vec<u8>> {
     let flags = prop_oneof![8 => Just(ACK), 1 => Just(ACK | PSH), 1 => any::<u8>()];
     let payload = prop_oneof![6 => Just(100usize), 1 => 0usize..200];

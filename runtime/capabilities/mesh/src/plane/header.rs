@@ -6,6 +6,7 @@ const IGMP: u8 = 2;
 const UDP: u8 = 17;
 const ICMP6: u8 = 58;
 const HOP_BY_HOP: u8 = 0;
+const ROUTER_SOLICITATION: u8 = 133;
 /// Where the type of an ICMPv6 message behind a hop-by-hop header with a router alert is (RFC 3810).
 const MLD_TYPE: usize = 48;
 
@@ -48,6 +49,18 @@ pub(super) fn is_membership(packet: &[u8]) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether a packet asks for routers of IPv6, as a kernel does by itself on each new interface.
+pub(super) fn is_solicitation(packet: &[u8]) -> bool {
+    packet.first().is_some_and(|first| first >> 4 == 6)
+        && packet.get(6) == Some(&ICMP6)
+        && packet.get(40) == Some(&ROUTER_SOLICITATION)
+}
+
+/// Whether a datagram of WireGuard carries a packet, and is no part of a handshake.
+pub(crate) fn is_data(datagram: &[u8]) -> bool {
+    datagram.starts_with(&[4, 0, 0, 0])
 }
 
 /// Returns an address in the header of an IP packet.

@@ -3,8 +3,9 @@
 //! Without such a member, the two tell each other where they are seen, by the connection between their nodes.
 
 use super::control::{Control, Kind};
-use super::header::destination;
-use super::{Key, Output, Path, Plane};
+use super::header::{destination, is_data};
+use super::refusal::refusal;
+use super::{Key, Output, Path, Peer, Plane, Reason};
 use bytes::BytesMut;
 use gotatun::packet::{Packet, WgKind};
 use std::net::SocketAddr;
@@ -17,12 +18,21 @@ impl Plane {
     /// All paths by which a peer may be reached.
     pub(super) fn ways(&self, key: &Key) -> Vec<Path> {
         let Some(peer) = self.peers.get(key) else { return Vec::new() };
+        let stream = peer.config.has_stream.then_some(Path::Stream);
+        if !self.goes_direct(peer) {
+            // A member relays only between direct paths.
+            return stream.into_iter().collect();
+        }
         let places = peer.places().into_iter().map(Path::Direct);
         if peer.config.is_guest {
             return places.collect();
         }
-        let stream = peer.config.has_stream.then_some(Path::Stream);
         places.chain(self.helpers(key).into_iter().map(Path::Relayed)).chain(stream).collect()
+    }
+
+    /// Whether direct paths to a peer are tried.
+    pub(super) fn goes_direct(&self, peer: &Peer) -> bool {
+        !self.is_relay_only && !peer.config.is_relay_only
     }
 
     /// The nearest members, to which this node has a direct path.
@@ -55,13 +65,20 @@ impl Plane {
         now: Instant,
         output: &mut impl Output,
     ) {
+        let is_used = |peer: &Peer| peer.paths.proven() == Some(path);
         match path {
-            Path::Direct(to) => output.send(to, datagram),
+            Path::Direct(to) if self.peers.get(key).is_some_and(is_used) => {
+                output.send(to, datagram);
+            }
+            Path::Direct(to) => output.attempt(to, datagram),
             Path::Stream => output.send_by_stream(key, datagram),
             Path::Relayed(by) => {
                 let Some(member) = self.peers.get(key).and_then(|peer| peer.address()) else {
                     return;
                 };
+                if self.direct(&by).is_none() {
+                    return self.drops.add(Reason::NoPath, is_data(datagram).into());
+                }
                 self.say(&by, Control { member, kind: Kind::Relay(datagram) }, now, output);
             }
         }
@@ -121,6 +138,12 @@ impl Plane {
             return self.ask_where(key, now, output);
         }
         let current = peer.paths.last();
+        if by_any
+            && peer.gives_up_session(now)
+            && let Some(message) = peer.tunnel.format_handshake_initiation(true)
+        {
+            self.transmit(key, message.into(), now, output);
+        }
         let is_tried = |path: &Path| {
             by_any || current.is_none_or(|used| *path == used || path.is_better_than(used))
         };
@@ -135,7 +158,8 @@ impl Plane {
     /// Tells a peer where this node may be reached. A connection through a relay does not show that, and the nodes may
     /// never get a direct one: routers let TCP through less readily than UDP.
     fn tell_outside(&mut self, key: &Key, now: Instant, output: &mut impl Output) {
-        let peer = self.peers.get(key).filter(|peer| peer.config.has_stream);
+        let is_told = |peer: &&Peer| peer.config.has_stream && self.goes_direct(peer);
+        let peer = self.peers.get(key).filter(is_told);
         let Some(to) = peer.and_then(|peer| peer.address()) else { return };
         for at in self.outside.clone() {
             let seen = Control { member: self.address, kind: Kind::Seen(at) };
@@ -145,7 +169,8 @@ impl Plane {
 
     /// Asks others where they hear of a peer.
     fn ask_where(&mut self, key: &Key, now: Instant, output: &mut impl Output) {
-        let Some(member) = self.peers.get(key).and_then(|peer| peer.address()) else { return };
+        let peer = self.peers.get(key).filter(|peer| self.goes_direct(peer));
+        let Some(member) = peer.and_then(|peer| peer.address()) else { return };
         for helper in self.helpers(key) {
             self.say(&helper, Control { member, kind: Kind::Look }, now, output);
         }
@@ -164,24 +189,31 @@ impl Plane {
             |plane: &Self, key: &Key| plane.peers.get(key).is_some_and(|peer| peer.config.is_guest);
         let is_from_guest = is_guest(self, from);
         let Some(to) = destination(packet) else { return false };
-        if to.is_multicast() {
+        if self.is_for_all(to) {
             let others = self.peers.keys().filter(|key| *key != from);
             let wanted = others.filter(|key| is_from_guest || is_guest(self, key));
             for key in wanted.copied().collect::<Vec<_>>() {
-                self.send_to(&key, packet, now, output);
+                self.carry(&key, packet, now, output);
             }
             return true;
         }
         if let Some(answer) = self.answer_name(packet) {
-            self.send_to(from, &answer, now, output);
+            self.carry(from, &answer, now, output);
             return false;
         }
         match self.routes.find(to).filter(|key| key != from) {
             Some(key) if is_from_guest || is_guest(self, &key) => {
-                self.send_to(&key, packet, now, output);
+                self.carry(&key, packet, now, output);
                 false
             }
-            _ => self.own.iter().any(|range| range.contains(to)),
+            _ if self.own.iter().any(|range| range.contains(to)) => true,
+            _ => {
+                self.drops.add(Reason::WrongDestination, 1);
+                if let Some(answer) = refusal(packet).filter(|_| self.lacking == Some(to)) {
+                    self.carry(from, &answer, now, output);
+                }
+                false
+            }
         }
     }
 
@@ -197,7 +229,11 @@ impl Plane {
         let Some(Control { member, kind }) = Control::read(packet) else { return false };
         let asker = self.peers.get(from).and_then(|peer| peer.address());
         let about = self.routes.find(member.into());
-        let (Some(asker), Some(about)) = (asker, about) else { return true };
+        let is_packet = matches!(kind, Kind::Relay(it) | Kind::Relayed(it) if is_data(it));
+        let (Some(asker), Some(about)) = (asker, about) else {
+            self.drops.add(Reason::NoMember, is_packet.into());
+            return true;
+        };
         match (kind, by) {
             (Kind::Seen(at), _) => {
                 if let Some(peer) = self.peers.get_mut(&about) {
@@ -206,6 +242,9 @@ impl Plane {
             }
             // What is relayed is not relayed again.
             (_, Path::Relayed(_) | Path::Stream) => {}
+            (Kind::Relay(_), _) if self.direct(&about).is_none() => {
+                self.drops.add(Reason::NoPath, is_packet.into());
+            }
             (Kind::Relay(datagram), _) => {
                 let control = Control { member: asker, kind: Kind::Relayed(datagram) };
                 self.say(&about, control, now, output);
@@ -213,7 +252,9 @@ impl Plane {
             (Kind::Relayed(datagram), _) => {
                 let from_member = SocketAddr::new(member.into(), 0);
                 let by = Path::Relayed(*from);
-                self.receive_by(by, BytesMut::from(datagram), from_member, now, output);
+                if !self.receive_by(by, BytesMut::from(datagram), from_member, now, output) {
+                    self.drops.add(Reason::Unreadable, is_packet.into());
+                }
             }
             (Kind::Look, Path::Direct(place)) => {
                 if let Some(Path::Direct(at)) = self.direct(&about) {

@@ -66,9 +66,10 @@ impl Probe {
     }
 }
 
-/// Sets the checksum of a header of IPv4 without options.
+/// Sets the checksum of a header of IPv4.
 pub(super) fn set_ip_checksum(packet: &mut [u8]) {
-    let sum = checksum(&packet[..20]);
+    packet[10..12].fill(0);
+    let sum = checksum(&packet[..usize::from(packet[0] & 15) * 4]);
     packet[10..12].copy_from_slice(&sum);
 }
 

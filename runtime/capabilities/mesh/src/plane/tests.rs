@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod troubles;
+
 use super::routes::Routes;
 use super::*;
 use std::collections::VecDeque;
@@ -95,13 +97,16 @@ struct Net {
     is_one_way: bool,
     /// Whether their nodes are connected otherwise.
     has_streams: bool,
+    /// Larger datagrams vanish.
+    largest: usize,
 }
 
 impl Net {
     fn new(count: u8, shared_key: Option<[u8; 32]>) -> Self {
         let hosts: Vec<Host> = (1..=count).map(host).collect();
         let (blocked, is_one_way, has_streams) = Default::default();
-        let mut net = Self { hosts, now: Instant::now(), blocked, is_one_way, has_streams };
+        let (now, largest) = (Instant::now(), usize::MAX);
+        let mut net = Self { hosts, now, blocked, is_one_way, has_streams, largest };
         let places: Vec<SocketAddr> = net.hosts.iter().map(|host| host.at).collect();
         net.introduce(&places, |_| shared_key.into_iter().collect());
         net
@@ -126,7 +131,7 @@ impl Net {
                 candidates: places.iter().skip(m).step_by(known.len()).copied().collect(),
                 shared_keys: keys_of(n),
                 has_stream: self.has_streams,
-                is_guest: false,
+                ..PeerConfig::default()
             };
             let peers = others.map(|(m, key)| (*key, config(m))).collect();
             host.plane.set_peers(&peers);
@@ -161,7 +166,8 @@ impl Net {
                 };
                 self.blocked.is_some_and(is)
             };
-            let Some(to) = to.filter(|to| !is_blocked(*to)) else { continue };
+            let fits = datagram.len() <= self.largest;
+            let Some(to) = to.filter(|to| fits && !is_blocked(*to)) else { continue };
             let host = &mut self.hosts[to];
             host.plane.receive(datagram.as_slice().into(), from, self.now, &mut host.wire);
         }

@@ -202,6 +202,8 @@ impl Running {
                     addresses,
                     candidates,
                     shared_keys: keys.to_vec(),
+                    later_keys: self.rotation.later_keys(),
+                    is_relay_only: self.is_relay_only(net, claim.peer),
                     has_stream: net.is_connected(&claim.peer.to_bytes()),
                     is_guest: false,
                 },

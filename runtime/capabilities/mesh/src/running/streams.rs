@@ -2,6 +2,7 @@
 
 use super::Running;
 use crate::admission::space_shared_with;
+use crate::plane::{Reason, is_data};
 use crate::worker::Outgoing;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -10,16 +11,19 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_bridge::{PeerId, Stream};
+use synod_capability::lock;
 use synod_net::framing::{read_message, write_message};
 use synod_net::{Net, receive_json, send_json};
-use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 /// The protocol in which they travel.
 pub(crate) const STREAM: &str = "synod/network-packets/1";
 /// Datagrams that wait for a stream. Others are lost, as on any path that is too slow.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = 4096;
+/// Their bytes, for each member: a burst of small ones fits, and large ones do not wait for long.
+const MAX_WAITING_BYTES: usize = 512 << 10;
 /// Bytes of a datagram, at most.
 const MAX_DATAGRAM: usize = 2048;
 /// A stream that nobody needs for so long is closed.
@@ -31,7 +35,13 @@ struct Hello {
     /// The space's id.
     space: String,
     network: String,
+    /// Whether it accepts no direct path. It is not in its claim, which 0.2.0 would not read then.
+    #[serde(default)]
+    relay_only: bool,
 }
+
+/// A datagram, and its share of the bytes that may wait.
+type Waiting = (Vec<u8>, OwnedSemaphorePermit);
 
 /// Returns the two ends of the queue for a network's datagrams.
 pub(crate) fn queue() -> (Sender<Outgoing>, Receiver<Outgoing>) {
@@ -44,31 +54,59 @@ pub(crate) async fn carry(
     net: Arc<Net>,
     mut datagrams: Receiver<Outgoing>,
 ) {
-    let mut streams: HashMap<PeerId, Sender<Vec<u8>>> = HashMap::new();
+    let mut streams: HashMap<PeerId, (Sender<Waiting>, Arc<Semaphore>)> = HashMap::new();
     while let Some((key, datagram)) = datagrams.recv().await {
         let Some(running) = running.upgrade() else { return };
-        let members = running.members();
-        let Some(peer) = members.iter().find(|claim| claim.key == key).map(|claim| claim.peer)
-        else {
+        let drops = running.worker.drops();
+        let peer = lock(&running.members).iter().find(|it| it.key == key).map(|it| it.peer);
+        let Some(peer) = peer else {
+            drops.add(Reason::NoMember, is_data(&datagram).into());
             continue;
         };
         let open = || {
-            let (sender, receiver) = channel(MAX_WAITING);
-            let hello = Hello { space: hex(&running.space), network: running.config.name.clone() };
-            let net = Arc::clone(&net);
+            let (sender, mut receiver) = channel(MAX_WAITING);
+            let hello = Hello {
+                space: hex(&running.space),
+                network: running.config.name.clone(),
+                relay_only: running.config.relay_only,
+            };
+            let (net, drops) = (Arc::clone(&net), drops.clone());
             tokio::spawn(async move {
-                if let Err(e) = write(&net, peer, hello, receiver).await {
+                if let Err(e) = write(&net, peer, hello, &mut receiver).await {
                     tracing::debug!("a stream for a private network has ended: {e}");
                 }
+                receiver.close();
+                while let Ok((datagram, _)) = receiver.try_recv() {
+                    drops.add(Reason::StreamFull, is_data(&datagram).into());
+                }
             });
-            sender
+            (sender, Arc::new(Semaphore::new(MAX_WAITING_BYTES)))
         };
         let stream = streams.entry(peer).or_insert_with(open);
-        if let Err(TrySendError::Closed(datagram)) = stream.try_send(datagram) {
+        if stream.0.is_closed() {
             *stream = open();
-            // There is room in a new one.
-            drop(stream.try_send(datagram));
         }
+        let (sender, room) = stream;
+        let share = Arc::clone(room).try_acquire_many_owned(datagram.len() as u32);
+        if !share.is_ok_and(|share| sender.try_send((datagram, share)).is_ok()) {
+            drops.add(Reason::StreamFull, 1);
+        }
+    }
+}
+
+impl Running {
+    /// Notes what a member says of itself, so that it is not looked for where it does not listen.
+    fn note_relay_only(&self, peer: PeerId, is_relay_only: bool) {
+        let mut all = lock(&self.relay_only);
+        let has_changed = if is_relay_only { all.insert(peer) } else { all.remove(&peer) };
+        if has_changed {
+            self.wanted.notify_one();
+        }
+    }
+
+    /// Whether a member accepts no direct path. One that is not connected could not say that this has ended.
+    pub(super) fn is_relay_only(&self, net: &Net, peer: PeerId) -> bool {
+        lock(&self.relay_only).contains(&peer) && net.is_connected(&peer.to_bytes())
     }
 }
 
@@ -76,12 +114,12 @@ async fn write(
     net: &Net,
     peer: PeerId,
     hello: Hello,
-    mut datagrams: Receiver<Vec<u8>>,
+    datagrams: &mut Receiver<Waiting>,
 ) -> io::Result<()> {
     let bridge = net.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
     let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
     send_json(&mut stream, &hello).await?;
-    while let Ok(Some(datagram)) = timeout(IDLE, datagrams.recv()).await {
+    while let Ok(Some((datagram, _share))) = timeout(IDLE, datagrams.recv()).await {
         write_message(&mut stream, &datagram).await?;
     }
     Ok(())
@@ -99,6 +137,8 @@ pub(crate) async fn serve(
     loop {
         let datagram = read_message(&mut stream, MAX_DATAGRAM).await?;
         // Looked up each time, so that a stream keeps no network open.
-        find(id, &hello.network)?.worker.deliver(datagram);
+        let running = find(id, &hello.network)?;
+        running.note_relay_only(peer, hello.relay_only);
+        running.worker.deliver(datagram);
     }
 }
