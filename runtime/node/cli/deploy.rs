@@ -156,7 +156,7 @@ async fn tell(
         }
         for member in lacking {
             let why = if member.up {
-                "it needs `--accept members`, or `synod status` says why"
+                "it is still loading it, or needs `--accept members`: see `synod status`"
             } else {
                 "it is missing"
             };

@@ -76,7 +76,7 @@ impl Agents {
             Verdict::Stopped { why } => (Conclusion::Stopped, Some(why)),
         };
         let modules = self.context.folders.of(&agent.definition.name).join("modules");
-        let program = self.context.file_of(&agent);
+        let program = self.context.file_of(agent);
         let convert = |step| steps::convert(step, &program, &modules);
         Ok(Explanation {
             result,
