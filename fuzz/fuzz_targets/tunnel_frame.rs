@@ -6,7 +6,9 @@ use libfuzzer_sys::fuzz_target;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 use synod_udp_shim::tunnel::segment::Beacon;
-use synod_udp_shim::tunnel::{Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback, without_ttl};
+use synod_udp_shim::tunnel::{
+    Arrival, FrameWriter, Groups, Tunnel, read_frame, without_loopback, without_ttl,
+};
 
 /// The address at which the peer's host is reached.
 const REACHED: [u8; 4] = [10, 0, 0, 1];

@@ -60,6 +60,8 @@ mod invariants;
 #[cfg(feature = "tunnels")]
 mod ipv6;
 mod kept;
+#[cfg(all(feature = "mesh", feature = "tunnels"))]
+mod lans;
 mod letters;
 mod levels;
 mod life;

@@ -13,6 +13,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 pub(crate) struct InterfaceInfo {
     pub(crate) name: Box<str>,
     pub(crate) index: u32,
+    /// Its hardware address, if it is one of Ethernet.
+    pub(crate) mac: Option<[u8; 6]>,
     pub(crate) is_up: bool,
     pub(crate) has_carrier: bool,
     pub(crate) is_multicast: bool,
@@ -57,6 +59,7 @@ impl Interfaces {
                 let info = InterfaceInfo {
                     name: name.clone(),
                     index,
+                    mac: entry.mac,
                     is_up: has(libc::IFF_UP),
                     has_carrier: has(libc::IFF_LOWER_UP),
                     is_multicast: has(libc::IFF_MULTICAST),

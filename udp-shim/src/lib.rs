@@ -7,6 +7,7 @@
 //! - [`privileges`] drops the capabilities that this needs, and passes them to a child process.
 //! - [`tunnel`] decides which datagrams are carried, from which source, and to which peer. It has no socket and no
 //!   clock.
+//! - [`site`] decides the same for a node that serves all devices of a LAN.
 //!
 //! ```no_run
 //! use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
@@ -32,6 +33,7 @@ mod interface;
 mod join;
 pub mod network;
 pub mod privileges;
+pub mod site;
 mod spec;
 mod sys;
 pub mod tunnel;

@@ -1,6 +1,8 @@
 //! System calls without a safe wrapper in `rustix` or `socket2`, and all of this crate's unsafe code.
 #![allow(unsafe_code)]
 
+pub(crate) mod packet;
+
 use std::ffi::CStr;
 use std::io::{self, IoSlice};
 use std::mem;
@@ -417,6 +419,8 @@ pub(crate) struct InterfaceEntry {
     pub(crate) name: String,
     pub(crate) flags: u32,
     pub(crate) index: Option<u32>,
+    /// The hardware address of an interface of Ethernet.
+    pub(crate) mac: Option<[u8; 6]>,
     pub(crate) address: Option<IpAddr>,
     /// The mask of an IPv4 address.
     pub(crate) netmask: Option<Ipv4Addr>,
@@ -435,10 +439,16 @@ pub(crate) fn interface_entries() -> io::Result<Vec<InterfaceEntry>> {
         next = entry.ifa_next;
         // SAFETY: the address is null or lives as long as the list.
         let family = unsafe { entry.ifa_addr.as_ref() }.map(|a| libc::c_int::from(a.sa_family));
+        let mut mac = None;
         let (index, address) = match family {
             Some(libc::AF_PACKET) => {
                 // SAFETY: an address of this family is a sockaddr_ll, possibly unaligned.
                 let link = unsafe { entry.ifa_addr.cast::<libc::sockaddr_ll>().read_unaligned() };
+                mac = link
+                    .sll_addr
+                    .first_chunk()
+                    .copied()
+                    .filter(|_| link.sll_hatype == libc::ARPHRD_ETHER);
                 (Some(link.sll_ifindex.cast_unsigned()), None)
             }
             Some(libc::AF_INET) => {
@@ -460,7 +470,7 @@ pub(crate) fn interface_entries() -> io::Result<Vec<InterfaceEntry>> {
             let mask = unsafe { entry.ifa_netmask.cast::<libc::sockaddr_in>().read_unaligned() };
             *address_v4(&mask).ip()
         });
-        entries.push(InterfaceEntry { name, flags: entry.ifa_flags, index, address, netmask });
+        entries.push(InterfaceEntry { name, flags: entry.ifa_flags, index, mac, address, netmask });
     }
     // SAFETY: `first` came from getifaddrs, and no reference into the list is left.
     unsafe { libc::freeifaddrs(first) };

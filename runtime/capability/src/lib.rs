@@ -12,6 +12,7 @@ mod flags;
 mod in_space;
 mod listening;
 mod metrics;
+mod private_network;
 mod routes;
 pub mod site;
 mod term;
@@ -26,6 +27,7 @@ use futures_util::future::BoxFuture;
 pub use in_space::{JsonInSpace, QueryInSpace};
 pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
+pub use private_network::PrivateNetwork;
 pub use routes::{Access, AccessTable, Reach, Role, Routes};
 use std::path::Path;
 use std::sync::Arc;
@@ -109,6 +111,11 @@ pub trait Part: Service {
         Box::pin(async { Ok(Term::EMPTY) })
     }
 
+    /// Its answer to [`Host::private_network`], if it provides such networks.
+    fn private_network(&self, _space: Option<&str>) -> Option<PrivateNetwork> {
+        None
+    }
+
     /// Returns its warnings for `status`.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
@@ -154,6 +161,9 @@ pub trait Host: Send + Sync {
 
     /// Returns the spaces that are open.
     fn spaces(&self) -> Vec<Space>;
+
+    /// Returns the first by name of the private networks that are open: of those of a space, or of all.
+    fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork>;
 
     /// Creates a space of several nodes whose folder `prepare` fills, and of which this node is the only member.
     fn add_space(

@@ -33,9 +33,14 @@ impl Table {
         self.highlighted.push(is_highlighted);
     }
 
+    /// Whether it has no rows.
+    pub fn is_empty(&self) -> bool {
+        self.rows.len() == 1
+    }
+
     /// Prints the table, without rows nothing.
     pub fn print(&self, out: &mut Out) -> Result<(), Failure> {
-        if self.rows.len() > 1 {
+        if !self.is_empty() {
             for (n, line) in self.lines().into_iter().enumerate() {
                 let line = match (n, self.highlighted[n]) {
                     (0, _) => out.bold(&line),

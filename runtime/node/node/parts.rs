@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
-use synod_capability::{Call, Host, Part, PrepareSpace, SolveResult, SolvedGoal};
+use synod_capability::{Call, Host, Part, PrepareSpace, PrivateNetwork, SolveResult, SolvedGoal};
 use synod_net::Net;
 use synod_space::Space;
 use synod_term::Term;
@@ -100,6 +100,10 @@ impl Host for Handle {
 
     fn spaces(&self) -> Vec<Space> {
         self.node().map(|node| node.spaces.all().into_values().collect()).unwrap_or_default()
+    }
+
+    fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork> {
+        self.node().ok()?.parts.iter().find_map(|part| part.private_network(space))
     }
 
     fn add_space(

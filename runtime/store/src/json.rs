@@ -14,7 +14,7 @@ pub const VERSION: u64 = 1;
 const FIELD: &str = "version";
 
 /// The folders of a data folder that have such files. Others have the files of users, such as those of programs.
-const FOLDERS: [&str; 4] = ["", "files", "files/entries", "network-keys"];
+const FOLDERS: [&str; 5] = ["", "files", "files/entries", "network-keys", "tunnel-aliases"];
 /// Those with a folder for each space or agent, which has such files.
 const PARENTS: [&str; 3] = ["spaces", "joining", "agents"];
 

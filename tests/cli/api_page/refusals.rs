@@ -230,6 +230,8 @@ pub(super) const REFUSALS: &[Refusal] = &[
         r#"{"name": "u", "groups": ["239.192.77.201"], "ports": ["47009-47010"]}"#,
         "exists",
     ),
+    ("POST /v1/tunnels/scan", "", r#"{"lan": "lo", "time_ms": 3600000}"#, "bad_request"),
+    ("POST /v1/tunnels/scan", "", r#"{"lan": "lo"}"#, "multicast"),
     ("POST /v1/tunnels/{name}/remove", "/v1/tunnels/t/remove", "", ""),
     ("POST /v1/tunnels/{name}/remove", "/v1/tunnels/t/remove", "", "not_found"),
     ("POST /v1/spaces", "", r#"{"name": "."}"#, "name"),

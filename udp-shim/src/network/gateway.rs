@@ -1,18 +1,18 @@
 //! Ranges beyond the members of a private network: routes to those behind others, and the way into those behind this host.
 //!
-//! Nothing of this outlives its process. The routes are gone with the device, and the rules belong to a program of nftables
-//! that holds their table open (`flags owner`) and ends when its input does.
+//! Nothing of this outlives its process. The routes are gone with the device, and the rules are in an [`OwnedTable`].
 
 use super::device::is_device_name;
 use super::links::Devices;
 use super::netlink;
+use super::owned_table::OwnedTable;
 use super::prefix::Prefix;
 use super::rules::DEVICE_PREFIX;
 use crate::interface::Interfaces;
-use crate::privileges::{NEEDED, spawn_with};
+use crate::site::{BLOCK_BITS, is_transit};
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader, PipeReader, Write};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::io;
+use std::net::IpAddr;
 
 /// Ranges in each direction, at most.
 const MAX_RANGES: usize = 256;
@@ -38,17 +38,7 @@ pub struct Gateways(BTreeMap<String, Rules>);
 #[derive(Debug)]
 struct Rules {
     behind: Vec<Prefix>,
-    program: Child,
-    input: Option<ChildStdin>,
-    /// It would end if nobody could read what it says.
-    _output: BufReader<PipeReader>,
-}
-
-impl Drop for Rules {
-    fn drop(&mut self) {
-        drop(self.input.take());
-        drop(self.program.wait());
-    }
+    _table: OwnedTable,
 }
 
 impl Gateway {
@@ -60,12 +50,16 @@ impl Gateway {
         if self.to.len().max(self.behind.len()) > MAX_RANGES {
             return Some(format!("a private network leads to {MAX_RANGES} ranges at most"));
         }
-        let foreign = self.to.iter().chain(&self.behind).find(|it| !it.is_route());
+        let is_block = |it: &&Prefix| {
+            it.bits == BLOCK_BITS && matches!(it.address, IpAddr::V4(ip) if is_transit(ip))
+        };
+        let foreign =
+            self.to.iter().filter(|it| !is_block(it)).chain(&self.behind).find(|it| !it.is_route());
         foreign.map(|range| format!("{range} is no range of IPv4 for private use"))
     }
 
-    /// The rules: they hide the members behind this host's address, since hosts of the range know no way to them.
-    fn rules(&self) -> String {
+    /// The table and its rules. They hide the members behind this host's address, since hosts of the range know no way to them.
+    fn rules(&self) -> (String, [String; 5]) {
         let Self { device, behind, .. } = self;
         let table = match device.starts_with(DEVICE_PREFIX) && !device.contains('_') {
             true => format!("ip synod_{}", device.replace('-', "_")),
@@ -74,15 +68,17 @@ impl Gateway {
         };
         let ranges: Vec<_> = behind.iter().map(Prefix::to_string).collect();
         let ranges = ranges.join(", ");
-        format!(
-            "add table {table} {{ flags owner; }}\n\
-             add chain {table} hide {{ type nat hook postrouting priority srcnat; }}\n\
-             add rule {table} hide iifname \"{device}\" ip daddr {{ {ranges} }} masquerade\n\
-             add chain {table} fit {{ type filter hook forward priority mangle; }}\n\
-             add rule {table} fit oifname \"{device}\" tcp flags syn tcp option maxseg size set rt mtu\n\
-             add rule {table} fit iifname \"{device}\" tcp flags syn tcp option maxseg size set rt mtu\n\
-             list table {table}\n"
-        )
+        let fit = "tcp flags syn tcp option maxseg size set rt mtu";
+        let commands = [
+            format!("add chain {table} hide {{ type nat hook postrouting priority srcnat; }}"),
+            format!(
+                "add rule {table} hide iifname \"{device}\" ip daddr {{ {ranges} }} masquerade"
+            ),
+            format!("add chain {table} fit {{ type filter hook forward priority mangle; }}"),
+            format!("add rule {table} fit oifname \"{device}\" {fit}"),
+            format!("add rule {table} fit iifname \"{device}\" {fit}"),
+        ];
+        (table, commands)
     }
 }
 
@@ -154,32 +150,10 @@ fn lead(gateway: &Gateway) -> io::Result<()> {
 }
 
 fn install(gateway: &Gateway) -> io::Result<Rules> {
-    let (reader, writer) = io::pipe()?;
-    let mut nft = Command::new("nft");
-    nft.arg("-i").stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
-    let mut program = spawn_with(NEEDED, &mut nft)
-        .map_err(|e| io::Error::new(e.kind(), format!("nft, of the package nftables: {e}")))?;
-    // Otherwise its output would never end.
-    drop(nft);
-    let mut input = program.stdin.take();
-    if let Some(input) = &mut input {
-        input.write_all(gateway.rules().as_bytes())?;
-    }
-    let mut output = BufReader::new(reader);
-    let mut line = String::new();
-    while output.read_line(&mut line)? > 0 {
-        if line.contains("Error") {
-            break;
-        }
-        if line.contains("table ip ") {
-            let behind = gateway.behind.clone();
-            return Ok(Rules { behind, program, input, _output: output });
-        }
-        line.clear();
-    }
-    drop(input);
-    program.wait()?;
-    Err(io::Error::other(format!("nft: {}", line.trim())))
+    let (name, commands) = gateway.rules();
+    let mut table = OwnedTable::create(&name)?;
+    table.apply(&commands)?;
+    Ok(Rules { behind: gateway.behind.clone(), _table: table })
 }
 
 #[cfg(test)]

@@ -65,6 +65,11 @@ impl Injector {
         }
     }
 
+    /// One for a tunnel that serves LANs, and so has nothing to send from stand-ins.
+    pub fn none() -> Self {
+        Self::new(Vec::new(), 0, None, None, Arc::new(LocalSegment::none()), None)
+    }
+
     /// Whether datagrams of other hosts can be delivered on a network interface, from their own sources.
     pub fn delivers_on_interface(&self) -> bool {
         self.interface_sender.is_some()

@@ -53,6 +53,17 @@ impl LocalSegment {
         segment.follow_routes().map(|()| segment)
     }
 
+    /// That of a tunnel which has none, since it serves LANs.
+    pub(super) fn none() -> Self {
+        Self {
+            mode: Mode::Join,
+            groups: Vec::new(),
+            is_heard: false,
+            raw: None,
+            found: Mutex::new(None),
+        }
+    }
+
     /// The mode in which the tunnel captures.
     pub fn mode(&self) -> Mode {
         self.mode

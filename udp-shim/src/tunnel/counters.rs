@@ -15,10 +15,16 @@ pub enum Reason {
     Forged,
     /// The frame was malformed.
     Malformed,
+    /// Its source needs an alias on a LAN, and there is none.
+    NoAlias,
     /// It is a reply to an unknown source.
     NoFlow,
     /// It is for a group or a port that the tunnel does not carry.
     NotCarried,
+    /// It is for a device that has not spoken on the tunnel, and is not listed.
+    NotReachable,
+    /// It was heard on a LAN, and its source is no device of that.
+    OtherSubnet,
     /// It was sent by another host, whose node captures it.
     OtherHost,
     /// The peer exceeded its rate limit.
@@ -47,6 +53,9 @@ impl Reason {
             Self::Forged => "forged",
             Self::Kernel => "kernel",
             Self::Malformed => "malformed",
+            Self::NoAlias => "no_alias",
+            Self::NotReachable => "not_reachable",
+            Self::OtherSubnet => "other_subnet",
             Self::NoFlow => "unknown_source",
             Self::NotCarried => "not_carried",
             Self::OtherHost => "other_host",

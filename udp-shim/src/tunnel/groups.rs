@@ -233,6 +233,11 @@ impl GroupRange {
         (self.first..=self.last).contains(&group)
     }
 
+    /// The first and the last group.
+    pub fn ends(self) -> (IpAddr, IpAddr) {
+        (self.first, self.last)
+    }
+
     /// The family of the groups.
     pub fn family(self) -> Family {
         if self.first.is_ipv6() { Family::V6 } else { Family::V4 }

@@ -67,6 +67,9 @@ pub const MAX_NAME_BYTES: usize = 64;
 /// Peers of a tunnel, at most.
 pub const MAX_PEERS: usize = 256;
 
+/// The destination of a datagram that holds a box's [notice](crate::site::Notice).
+pub const NOTICE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+
 /// A tunnel of this node.
 #[derive(Debug)]
 pub struct Tunnel {
@@ -361,15 +364,15 @@ impl Tunnel {
         Some(Answer { capturer, source, to, sequence: self.take_sequence(), is_last: false })
     }
 
-    /// Handles the `nth` datagram of a peer's frame.
-    pub fn received(
+    /// Checks the `nth` datagram of a peer's frame, and takes its number. Returns the peer's virtual address.
+    fn admit(
         &mut self,
         now: Duration,
         id: &[u8],
         head: &Head<'_>,
         nth: u64,
         carried: &Carried<'_>,
-    ) -> Option<Arrival> {
+    ) -> Option<Ipv4Addr> {
         let address = virtual_address(id);
         let peer = self.peers.get_mut(&address).filter(|peer| *peer.id == *id);
         let Some(peer) = peer.filter(|_| head.capturer == address) else {
@@ -386,8 +389,45 @@ impl Tunnel {
             Err(Rejected::Duplicate) => return self.reject(Reason::Duplicate),
             Err(Rejected::Stale) => return self.reject(Reason::Stale),
         }
+        Some(address)
+    }
+
+    /// As [`Self::received`] for a node that serves LANs, which [decides](crate::site) the rest itself.
+    pub fn accept(
+        &mut self,
+        now: Duration,
+        id: &[u8],
+        head: &Head<'_>,
+        nth: u64,
+        carried: &Carried<'_>,
+    ) -> bool {
+        let is_accepted = self.admit(now, id, head, nth, carried).is_some();
+        if is_accepted && carried.to != NOTICE {
+            self.counters.received.add(carried.bytes.len());
+        }
+        is_accepted
+    }
+
+    /// Returns the sequence number of a datagram that such a node sends.
+    pub fn number(&mut self, carried: &Carried<'_>) -> u64 {
+        if carried.to != NOTICE {
+            self.counters.out.add(carried.bytes.len());
+        }
+        self.take_sequence()
+    }
+
+    /// Handles the `nth` datagram of a peer's frame.
+    pub fn received(
+        &mut self,
+        now: Duration,
+        id: &[u8],
+        head: &Head<'_>,
+        nth: u64,
+        carried: &Carried<'_>,
+    ) -> Option<Arrival> {
+        let address = self.admit(now, id, head, nth, carried)?;
         let is_itself = match carried.source.ip() {
-            IpAddr::V4(ip) => peer.reached.contains(&ip),
+            IpAddr::V4(ip) => self.peers.get(&address)?.reached.contains(&ip),
             IpAddr::V6(_) => true,
         };
         let to = if self.groups.contains(carried.to) {

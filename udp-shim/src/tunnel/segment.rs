@@ -12,7 +12,7 @@
 
 use super::{MAX_NAME_BYTES, is_virtual};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 /// The interval of a node's beacons.
@@ -69,6 +69,8 @@ pub struct Segment {
     nodes: BTreeMap<Vec<u8>, Presence>,
     /// The number of beacons that this node has sent since it last heard one of its own.
     unheard: u32,
+    /// The last beacon of each box that has said that it forwards for the segment: its number, when it came, and from where.
+    boxes: BTreeMap<Vec<u8>, ((u64, u64), Duration, Ipv4Addr)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -128,7 +130,7 @@ fn split_counted(bytes: &[u8], bound: usize) -> Option<(&[u8], &[u8])> {
 impl Segment {
     /// Creates a segment without other nodes.
     pub fn new(me: &[u8]) -> Self {
-        Self { me: me.to_vec(), nodes: BTreeMap::new(), unheard: 0 }
+        Self { me: me.to_vec(), nodes: BTreeMap::new(), unheard: 0, boxes: BTreeMap::new() }
     }
 
     /// Registers a beacon with a verified signature. Returns whether its node was not present before. A beacon that is
@@ -155,6 +157,20 @@ impl Segment {
         }
         self.nodes.insert(beacon.id.clone(), Presence { at: now, last, redirects });
         true
+    }
+
+    /// Registers the beacon by which a peer says that it [forwards](crate::site) for all devices of the segment.
+    pub fn heard_box(&mut self, now: Duration, id: &[u8], number: (u64, u64), address: Ipv4Addr) {
+        if self.boxes.get(id).is_none_or(|(last, ..)| *last < number) {
+            self.boxes.insert(id.to_vec(), (number, now, address));
+        }
+    }
+
+    /// The address of such a box, if one is present. It carries what this host sends and hears, like that of any device.
+    pub fn served_by(&self, now: Duration) -> Option<Ipv4Addr> {
+        let present =
+            self.boxes.values().find(|(_, at, _)| now.saturating_sub(*at) < BEACON_TIMEOUT);
+        present.map(|(.., address)| *address)
     }
 
     /// Notes that this node has sent a beacon.

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
+use synod_capability::{Capability, Host, Metrics, Part, PrivateNetwork, Routes, Tab};
 use synod_net::{Net, Service, Serving};
 
 /// Private networks, for the node's list of capabilities.
@@ -65,6 +65,11 @@ impl Part for Networks {
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
         routes::router(self, host)
+    }
+
+    fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork> {
+        let all = self.open_ones(None);
+        all.iter().find(|it| space.is_none_or(|space| it.config.space == space))?.lease()
     }
 
     fn warnings(&self) -> Vec<String> {

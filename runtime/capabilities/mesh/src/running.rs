@@ -3,6 +3,7 @@
 mod catching_up;
 mod following;
 pub(super) mod streams;
+mod transit;
 
 use super::addresses::{ipv6, resolver};
 use super::claim::Claim;
@@ -85,6 +86,8 @@ pub(crate) struct Running {
     /// Why this node does not take part as it should.
     pub(crate) trouble: Mutex<Option<String>>,
     task: Mutex<Option<AbortHandle>>,
+    /// Shared with those who use its [transit] addresses.
+    leases: Arc<()>,
 }
 
 impl AsRef<Rotation> for Running {
@@ -160,6 +163,7 @@ impl Running {
             wanted: Arc::default(),
             trouble,
             task,
+            leases: Arc::default(),
         })
     }
 
@@ -191,7 +195,10 @@ impl Running {
     /// A range that the host reaches another way is left to that for as long. Blocks.
     pub(super) fn connect(&self, members: &[Claim]) -> Result<(), String> {
         let shared = members.iter().flat_map(|claim| shared(&claim.routes, self));
-        let to: BTreeSet<Prefix> = shared.filter(|_| self.config.accepts).copied().collect();
+        let blocks =
+            members.iter().filter(|_| self.is_leased()).filter_map(|it| transit::block(it.ip()));
+        let to: BTreeSet<Prefix> =
+            shared.filter(|_| self.config.accepts).copied().chain(blocks).collect();
         let routed = match to.is_empty() {
             true => Vec::new(),
             false => routed().map_err(|e| format!("this host's routes: {e}"))?,

@@ -13,6 +13,8 @@ import { table } from '/console/table.js';
  * @property {string[]} groups
  * @property {string[]} ports
  * @property {string} capture
+ * @property {boolean} broadcast
+ * @property {{interface: string, role: string, aliases: {alias: string, device: string, node?: string}[]}[]} [lans]
  * @property {Traffic} captured
  * @property {Traffic} received
  * @property {Record<string, number>} drops
@@ -32,8 +34,9 @@ export function create(panel, api) {
     h('code', {}, 'synod tunnel add NAME --group 239.0.0.2 --port 20005'));
   const all = table('Tunnels', (/** @type {Tunnel} */ it) => it.name, {
     Name: (it) => it.name,
-    Groups: (it) => `${it.groups.join(', ')} : ${it.ports.join(', ')}`,
-    Capture: (it) => it.capture,
+    Groups: (it) => `${[...it.groups, ...(it.broadcast ? ['broadcast'] : [])].join(', ')} : ${it.ports.join(', ')}`,
+    Capture: (it) => it.lans?.map((lan) => `${lan.interface} (${lan.role})`).join(', ') ?? it.capture,
+    Aliases: (it) => (it.lans ?? []).flatMap((lan) => lan.aliases).map(({ alias, device, node }) => `${alias}: ${device} behind ${node ?? '?'}`).join('\n'),
     Sent: (it) => traffic(it.captured),
     Received: (it) => traffic(it.received),
     Dropped: (it) => Object.entries(it.drops).filter(([, count]) => count > 0).map(([why, count]) => `${why}: ${number(count)}`).join(', ') || 'none',

@@ -11,6 +11,7 @@ use synod_net::signature::is_signed_by;
 use synod_space::Links;
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
 use synod_udp_shim::network::BeaconSocket;
+use synod_udp_shim::site::SiteBeacon;
 use synod_udp_shim::tunnel::segment::{BEACON_INTERVAL, Beacon};
 use tokio::io::Interest;
 use tokio::sync::Notify;
@@ -89,10 +90,19 @@ async fn receive(shared: &Shared, socket: &BeaconSocket, new_node: &Notify) {
             (since, count) = (Instant::now(), 0);
         }
         count += 1;
-        let Some((beacon, part, signature)) = Beacon::read(&buffer[..len]) else { continue };
-        if count <= MAX_VERIFIED
+        if count > MAX_VERIFIED
+            || !(socket.group().is_multicast() || shared.is_on_segment(source.ip()))
+        {
+            continue;
+        }
+        if let Some((beacon, part, signature)) = SiteBeacon::read(&buffer[..len])
             && beacon.tunnel == shared.name()
-            && (socket.group().is_multicast() || shared.is_on_segment(source.ip()))
+            && is_signed_by(&beacon.id, part, signature)
+        {
+            shared.add_box(&beacon);
+        }
+        if let Some((beacon, part, signature)) = Beacon::read(&buffer[..len])
+            && beacon.tunnel == shared.name()
             && is_signed_by(&beacon.id, part, signature)
             && shared.add_beacon(&beacon)
         {

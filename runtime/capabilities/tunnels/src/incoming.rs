@@ -1,13 +1,14 @@
 //! Frames of peers, over streams and by gossip.
 
 use super::Tunnels;
+use super::lan::Lans;
 use super::link::EXCLUDED;
 use super::running::Shared;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
-use synod_udp_shim::tunnel::{MAX_FRAME_BYTES, read_frame};
+use synod_udp_shim::tunnel::{Frame, MAX_FRAME_BYTES, read_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
@@ -37,7 +38,12 @@ impl Tunnels {
             return Err(io::Error::other(NOT_ALLOWED));
         }
         let shared = self.admit(peer, first.head.tunnel).map_err(io::Error::other)?;
-        shared.deliver(peer, &first);
+        let lans = self.lans_of(shared.name());
+        let deliver = |frame: &Frame<'_>| match &lans {
+            Some(lans) => lans.deliver(peer, frame),
+            None => shared.deliver(peer, frame),
+        };
+        deliver(&first);
         shared.add_inbound(peer);
         let receive = async {
             loop {
@@ -48,7 +54,7 @@ impl Tunnels {
                     shared.count_malformed();
                     return Err(io::Error::other("invalid frame"));
                 };
-                shared.deliver(peer, &frame);
+                deliver(&frame);
                 if !shared.has_peer(peer) {
                     return Err(io::Error::other("its record does not name the tunnel"));
                 }
@@ -73,7 +79,11 @@ impl Tunnels {
         }
         let result = match read_frame(bytes) {
             Ok(frame) if shared.name() == frame.head.tunnel => {
-                shared.deliver_gossiped(peer, &frame);
+                match self.lans_of(name) {
+                    Some(lans) if shared.has_peer(peer) => lans.deliver(peer, &frame),
+                    Some(_) => {}
+                    None => shared.deliver_gossiped(peer, &frame),
+                }
                 return Ok(());
             }
             Ok(_) => Err("it is a frame of another tunnel".to_owned()),
@@ -90,6 +100,10 @@ impl Tunnels {
             return Err(NOT_ALLOWED.to_owned());
         }
         shared.admit(peer).map(|()| shared)
+    }
+
+    fn lans_of(&self, name: &str) -> Option<Arc<Lans>> {
+        self.lock().get(name)?.open.as_ref().ok()?.lans.clone()
     }
 
     fn find(&self, name: &str) -> Option<Arc<Shared>> {

@@ -5,9 +5,13 @@ use super::{Open, Running, remarks};
 use crate::types::{TunnelInfo, TunnelRequest, TunnelTraffic};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use synod_udp_shim::network::{Mode, Network};
+
+/// The capture of a tunnel that serves LANs.
+const LAN: &str = "lan";
 
 pub(super) fn info(running: &Running) -> TunnelInfo {
-    let TunnelRequest { name, groups, ports, broadcast, lo, tcp, ttl, .. } =
+    let TunnelRequest { name, groups, ports, broadcast, lo, tcp, ttl, space, .. } =
         running.request.clone();
     let mut info = TunnelInfo {
         name,
@@ -17,6 +21,8 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         lo,
         tcp,
         capture: "none".to_owned(),
+        space,
+        lans: Vec::new(),
         by_gossip: false,
         ttl,
         idle_ms: idle_timeout(&running.request).as_millis() as u64,
@@ -32,7 +38,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         order: None,
         remarks: Vec::new(),
     };
-    let Open { shared, network, .. } = match &running.open {
+    let Open { shared, network, lans, .. } = match &running.open {
         Ok(open) => open,
         Err(why) => return TunnelInfo { remarks: vec![why.clone()], ..info },
     };
@@ -41,7 +47,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         datagrams: traffic.datagrams,
         bytes: traffic.bytes,
     };
-    info.capture = network.mode().to_string();
+    info.capture = network.as_ref().map_or(LAN, |network| network.mode().name()).to_owned();
     info.by_gossip = shared.topic().is_used();
     info.address = status.address;
     info.captured = traffic(status.counters.out);
@@ -56,15 +62,20 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.sources = status.sources as u64;
     info.p50_us = shared.latency.quantile(0.5);
     info.p99_us = shared.latency.quantile(0.99);
-    info.remarks = network.current_remarks().into_iter().chain(status.remarks).collect();
+    info.remarks =
+        network.iter().flat_map(Network::current_remarks).chain(status.remarks).collect();
+    info.remarks.extend(shared.admitted.trouble().map(|why| why.message));
     info.remarks.extend(shared.differences());
     info.remarks.extend(shared.detours());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
     info.remarks.extend(remarks::away(&status.peers));
     info.peers = status.peers;
     // The probes are those of all tunnels of the node.
-    if network.mode() != synod_udp_shim::network::Mode::Mirror {
+    if network.as_ref().is_none_or(|network| network.mode() != Mode::Mirror) {
         info.peers.iter_mut().for_each(|peer| peer.direct = None);
+    }
+    if let Some(lans) = lans {
+        lans.describe(&mut info);
     }
     info
 }

@@ -3,29 +3,36 @@
 //! ```text
 //! DATA/tunnels.json     the configured tunnels
 //! DATA/network/N.state  the changes that the tunnel N has made to the kernel
+//! DATA/tunnel-aliases/N.json  the aliases that it has given to far devices
 //! ```
 //!
 //! A peer takes part in a tunnel if its record in the directory names it. Frames (`udp-shim/frame.cddl`) are sent to it
 //! over a stream, or gossiped to all peers.
 
+mod admitted;
 mod beacons;
 mod carried;
 mod detours;
 mod doctor;
 mod incoming;
 mod info;
+mod lan;
 mod latency;
 mod link;
 mod metrics;
 mod monitor;
+mod opening;
 mod ordering;
 mod part;
+mod presets;
 mod provisional;
 mod reachability;
 mod remarks;
 mod request;
 mod routes;
 mod running;
+mod scan;
+mod scan_verb;
 mod service;
 mod tcp;
 mod transport;
@@ -34,16 +41,15 @@ mod upkeep;
 mod verbs;
 mod waiting;
 
+use admitted::Admitted;
 use carried::Carried;
 use info::info;
-use ordering::Ordering;
 pub use part::CAPABILITY;
 use reachability::Reachability;
-use request::{check, idle_timeout, short_hash, tcp_ports, transport};
+use request::check;
 use running::Shared;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -51,19 +57,21 @@ use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
-use synod_bridge::PeerId;
 use synod_capability::Host;
-use synod_net::{Net, peer_id};
+use synod_net::Net;
 use synod_store::folder::{NETWORK, random, write_json};
 use synod_store::json::read_or_default;
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{self, Kept, Mode, Network, NetworkSpec};
-use synod_udp_shim::tunnel::{Tunnel, virtual_address};
+use synod_udp_shim::network::{self, Kept, Mode, Network};
+use synod_udp_shim::site::Slots;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::timeout;
-use transport::{IPV6, TTL, Topic};
-pub use types::{TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest, TunnelTraffic};
+use transport::{IPV6, TTL};
+pub use types::{
+    Scan, ScanRequest, Scanned, TunnelAlias, TunnelInfo, TunnelLan, TunnelOrder, TunnelPeer,
+    TunnelRequest, TunnelTraffic,
+};
 use upkeep::firewall;
 
 /// How long adding a tunnel waits for the peers that have it already.
@@ -86,6 +94,8 @@ pub(crate) struct Tunnels {
     /// Held while a tunnel is added or removed.
     changing: tokio::sync::Mutex<()>,
     reachability: Arc<Reachability>,
+    /// The places in this node's block of transit addresses, which the tunnels that serve LANs share.
+    slots: Arc<Mutex<Slots>>,
     /// Notified when a peer's tunnels have changed.
     peers_changed: Arc<Notify>,
     /// Whether the kept tunnels have been opened. The node is in the network before.
@@ -100,7 +110,9 @@ struct Running {
 
 struct Open {
     shared: Arc<Shared>,
-    network: Network,
+    /// Its part of this host, unless it serves LANs.
+    network: Option<Network>,
+    lans: Option<Arc<lan::Lans>>,
     tasks: Vec<AbortHandle>,
 }
 
@@ -120,7 +132,8 @@ struct File {
 impl File {
     /// Returns whether the file has changed.
     fn note_mode(&mut self, request: &TunnelRequest, open: &Open) -> bool {
-        let is_chosen = request.capture.is_none() && open.network.mode() == Mode::Mirror;
+        let is_chosen = request.capture.is_none()
+            && open.network.as_ref().is_some_and(|it| it.mode() == Mode::Mirror);
         is_chosen && self.mirrored.insert(request.name.clone())
     }
 }
@@ -208,6 +221,11 @@ impl Tunnels {
         let changing = self.changing.lock().await;
         let groups = check(&request)?;
         request.order.iter().try_for_each(|space| ordering::check(&**host, space))?;
+        if let Some(why) = Admitted::new(&request, net.me(), host)?.trouble() {
+            return Err(why);
+        }
+        let lans = lan::Options::of(&request)?;
+        lans.check_host()?;
         for (name, running) in &*self.lock() {
             if *name == request.name {
                 return Err(error(
@@ -223,10 +241,20 @@ impl Tunnels {
                     format!("{to} is carried by the tunnel {name} already"),
                 ));
             }
+            if let Some(range) = lans.shared_range(&lan::Options::of(&running.request)?) {
+                let text = format!(
+                    "--alias {range} overlaps with that of the tunnel {name}: each needs a range of its own"
+                );
+                return Err(error(Code::Exists, text));
+            }
         }
         let mut file = self.read()?;
-        if file.tunnels.len() >= MAX_TUNNELS {
-            return Err(error(Code::Busy, format!("a node has at most {MAX_TUNNELS} tunnels")));
+        let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
+        if file.tunnels.iter().chain([&request]).map(items).sum::<usize>() > MAX_TUNNELS {
+            let text = format!(
+                "a node has at most {MAX_TUNNELS} tunnels, and one with --lan counts twice"
+            );
+            return Err(error(Code::Busy, text));
         }
         if file.tag.is_empty() {
             let tag = random().map_err(|e| error(Code::Internal, e.to_string()))?;
@@ -236,8 +264,10 @@ impl Tunnels {
         file.boot = next_boot(file.boot);
         let open = self.open(net, host, &request, &file).await?;
         let specific = groups.groups().iter().find(|group| is_source_specific(**group));
-        if let Some(group) = specific.filter(|_| !open.network.mode().delivers_on_interface()) {
-            let why = open.network.remarks().first().cloned().unwrap_or_default();
+        let hiding =
+            open.network.as_ref().filter(|network| !network.mode().delivers_on_interface());
+        if let Some((group, network)) = specific.zip(hiding) {
+            let why = network.remarks().first().cloned().unwrap_or_default();
             self.close(vec![open]).await;
             let text = format!(
                 "{group} is source-specific: its members name their sources, which stand-ins hide. \
@@ -252,13 +282,17 @@ impl Tunnels {
             return Err(e);
         }
         let (name, shared) = (request.name.clone(), Arc::clone(&open.shared));
-        let firewall = open.network.firewall();
+        let (firewall, lans) =
+            (open.network.as_ref().and_then(Network::firewall), open.lans.clone());
         let running = Running { request, open: Ok(open) };
         self.lock().insert(name.clone(), running);
         net.announce();
         drop(changing);
         // Datagrams that are sent before the peers take part are lost.
         drop(timeout(JOIN_TIMEOUT, shared.joined()).await);
+        if let Some(lans) = lans {
+            drop(timeout(JOIN_TIMEOUT, lans.settled()).await);
+        }
         upkeep::watch_firewall(&shared, firewall).await;
         let removed = || error(Code::NotFound, format!("{name} was removed meanwhile"));
         self.lock().get(&name).map(info).ok_or_else(removed)
@@ -285,7 +319,10 @@ impl Tunnels {
                  this node runs, and are best started again"
             )
         };
-        Ok(self.close(open).await.into_iter().map(remark).collect())
+        let kept = self.close(open).await;
+        // Most tunnels have none.
+        drop(std::fs::remove_file(lan::aliases_file(&self.root, name)));
+        Ok(kept.into_iter().map(remark).collect())
     }
 
     fn list(&self) -> Vec<TunnelInfo> {
@@ -306,6 +343,8 @@ impl Tunnels {
         let names = requests.iter().map(|request| request.name.clone());
         let mut items: Vec<String> =
             has_ipv6.then(|| IPV6.to_owned()).into_iter().chain(names).collect();
+        let boxes = requests.iter().filter(|request| !request.lans.is_empty());
+        items.extend(boxes.map(|request| lan::box_item(&request.name)));
         // After the names, which matter more if the record is full.
         items.extend((!requests.is_empty()).then(|| TTL.to_owned()));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
@@ -317,7 +356,11 @@ impl Tunnels {
     fn warnings(&self) -> Vec<String> {
         let running = self.lock();
         let warning = |running: &Running| match &running.open {
-            Ok(open) => open.shared.ordering.as_ref()?.warning(),
+            Ok(Open { shared, lans, .. }) => {
+                let of_space = shared.admitted.trouble().map(|why| why.message);
+                let of_lans = || lans.as_ref()?.troubles().into_iter().next();
+                of_space.or_else(of_lans).or_else(|| shared.ordering.as_ref()?.warning())
+            }
             Err(why) => Some(why.clone()),
         };
         running
@@ -347,8 +390,9 @@ impl Tunnels {
             let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
             kept.prune();
             let mut groups = Vec::new();
-            let close = |Open { shared, network, tasks }: Open| {
-                groups.extend(network.close(&mut kept));
+            let close = |Open { shared, network, lans, tasks }: Open| {
+                groups.extend(network.into_iter().flat_map(|network| network.close(&mut kept)));
+                lans.inspect(|lans| lans.close());
                 (shared, tasks)
             };
             let closed: Vec<_> = open.into_iter().map(close).collect();
@@ -360,84 +404,6 @@ impl Tunnels {
             groups
         });
         closed.await.unwrap_or_default()
-    }
-
-    async fn open(
-        &self,
-        net: &Arc<Net>,
-        host: &Arc<dyn Host>,
-        request: &TunnelRequest,
-        file: &File,
-    ) -> Result<Open, ErrorBody> {
-        let groups = check(request)?;
-        let has_ipv6 = groups.groups().iter().any(IpAddr::is_ipv6);
-        let only = request.peers.iter().map(|peer| peer_id(peer));
-        let only: BTreeSet<PeerId> =
-            only.collect::<Result<_, _>>().map_err(|e| error(Code::Address, e.to_string()))?;
-        let me = net.me().to_bytes();
-        let folder = self.root.join(NETWORK);
-        let tcp_ports = tcp_ports(request)?;
-        let no_tcp = |e: io::Error| error(Code::Multicast, format!("--tcp: {e}"));
-        let (tcp_listener, tcp) = tcp::listen(&tcp_ports).map_err(no_tcp)?.unzip();
-        let spec = NetworkSpec {
-            tcp,
-            groups: groups.clone(),
-            address: virtual_address(&me),
-            capture: request
-                .capture
-                .as_deref()
-                .map(str::parse)
-                .transpose()
-                .map_err(|e: String| error(Code::BadRequest, e))?,
-            ttl: request.ttl,
-            tag: format!("{}{}", file.tag, short_hash(&request.name)),
-            state: folder.join(format!("{}.state", request.name)),
-            idle: idle_timeout(request),
-        };
-        let monitor = self.monitor.clone();
-        let opened = spawn_blocking(move || {
-            let files = network::raise_open_files();
-            tracing::debug!("{files:?} files may be open");
-            synod_store::folder::make(&folder)
-                .map_err(|e| error(Code::Multicast, e.to_string()))?;
-            monitor::open(&spec, monitor.as_ref())
-        });
-        let mut network = opened.await.map_err(|e| error(Code::Internal, e.to_string()))??;
-        for remark in network.current_remarks() {
-            tracing::warn!("tunnel {}: {remark}", request.name);
-        }
-        let tunnel = Tunnel::new(groups, &me, file.boot).forgetting_after(idle_timeout(request));
-        let injector = Arc::clone(network.injector());
-        let topic = Topic::new(&request.name, has_ipv6, transport(request)?, net.bridge());
-        let ordering = request.order.as_deref().map(|space| Arc::new(Ordering::new(space)));
-        let shared = Shared::new(&request.name, only, injector, ordering, topic, net, tunnel);
-        let shared = shared.with_tcp(tcp_ports).with_reachability(&self.reachability);
-        let shared = Arc::new(shared);
-        let upkeep = network.upkeep().map_err(|e| error(Code::Multicast, e.to_string()))?;
-        let captures = network.take_captures().into_iter();
-        let mut tasks: Vec<AbortHandle> = captures
-            .map(|capture| running::capture(Arc::clone(&shared), capture))
-            .map(|task| shared.bridge_runtime().spawn(task).abort_handle())
-            .collect();
-        let update = running::update_peers(Arc::clone(&shared), Arc::clone(&self.peers_changed));
-        tasks.push(tokio::spawn(update).abort_handle());
-        if let Some(listener) = tcp_listener {
-            let accept = tcp::accept(Arc::clone(&shared), listener);
-            tasks.push(tokio::spawn(accept).abort_handle());
-        }
-        if let Some(ordering) = shared.ordering.clone() {
-            let (name, node) = (request.name.clone(), net.node().to_owned());
-            let run = ordering.run(name, node, Arc::clone(host));
-            tasks.push(tokio::spawn(run).abort_handle());
-        }
-        let run = upkeep::run(Arc::clone(&shared), upkeep, network.firewall());
-        tasks.push(tokio::spawn(run).abort_handle());
-        if let Some(socket) = network.take_beacons() {
-            let (shared, net) = (Arc::clone(&shared), Arc::downgrade(net));
-            let exchange = beacons::exchange(shared, socket, net, file.boot);
-            tasks.push(tokio::spawn(exchange).abort_handle());
-        }
-        Ok(Open { shared, network, tasks })
     }
 
     fn read(&self) -> Result<File, ErrorBody> {

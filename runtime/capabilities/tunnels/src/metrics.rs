@@ -32,6 +32,14 @@ const TUNNELS: &[Metric<TunnelInfo>] = &[
     ("order_waiting", Kind::Gauge, "Datagrams on their way to be events.", |t| {
         Some(t.order.as_ref()?.waiting as f64)
     }),
+    ("lans_forwarded", Kind::Gauge, "LANs for which this node is the forwarder.", |t| {
+        (!t.lans.is_empty())
+            .then(|| t.lans.iter().filter(|lan| lan.role == "forwarder").count() as f64)
+    }),
+    ("aliases", Kind::Gauge, "Addresses that far devices have on its LANs.", |t| {
+        (!t.lans.is_empty())
+            .then(|| t.lans.iter().map(|lan| lan.aliases.len()).sum::<usize>() as f64)
+    }),
     ("stand_ins", Kind::Gauge, "Sockets that stand in for sources of other nodes.", |t| {
         Some(t.stand_ins as f64)
     }),

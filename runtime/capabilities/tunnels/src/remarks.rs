@@ -49,8 +49,15 @@ pub(super) fn too_many_sources(
 /// Says that a peer's tunnel is for other nodes only.
 pub(super) fn excluded_by(node: &str) -> String {
     format!(
-        "{node} exchanges nothing with this node, which its `tunnel add --peer` does not name: to change that, remove \
-         the tunnel there, and add it with the id that `synod peer id` shows here"
+        "{node} exchanges nothing with this node, which its `tunnel add --peer` does not name, or which is no member of \
+         its --space: join that space, or remove the tunnel there, and add it with the id that `synod peer id` shows here"
+    )
+}
+
+/// Says that a box carries this host's datagrams.
+pub(super) fn served_by(address: std::net::Ipv4Addr) -> String {
+    format!(
+        "{address} serves this host's LAN, so this node leaves the groups to it: only what that tunnel has is carried"
     )
 }
 

@@ -1,5 +1,6 @@
 //! Validation of the options of a tunnel.
 
+use super::lan::Options;
 use super::transport::Transport;
 use crate::types::TunnelRequest;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
     let wrong = |e: String| error(Code::BadRequest, e);
     let ports = read_ports(&request.ports)?;
     tcp_ports(request)?;
+    Options::of(request)?;
     if !(MIN_IDLE..=MAX_IDLE).contains(&idle_timeout(request)) {
         let text =
             "--idle: a source may be silent for no less than 1s, and no more than 30 days (720h)";
@@ -61,10 +63,10 @@ pub(super) fn transport(request: &TunnelRequest) -> Result<Transport, ErrorBody>
     let transport = request.carry.as_deref().map(str::parse).transpose().map_err(wrong)?;
     let transport = transport.unwrap_or_default();
     match transport {
-        _ if request.peers.is_empty() => Ok(transport),
+        _ if request.peers.is_empty() && request.space.is_none() => Ok(transport),
         // Gossip reaches all subscribers of the topic, not only the named peers.
         Transport::Gossip => Err(wrong(
-            "gossip goes to all that have the tunnel: carry by streams to the peers that are named, or name none"
+            "gossip goes to all that have the tunnel: carry by streams to the peers that are named, or name none, and no space"
                 .to_owned(),
         )),
         Transport::Auto | Transport::Streams => Ok(Transport::Streams),

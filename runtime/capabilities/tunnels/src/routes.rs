@@ -1,7 +1,7 @@
 //! The control API's routes for tunnels.
 
 use super::Tunnels;
-use super::types::{TunnelInfo, TunnelRequest};
+use super::types::{Scan, ScanRequest, TunnelInfo, TunnelRequest};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
@@ -17,6 +17,7 @@ pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
     Routes::new()
         .get("/v1/tunnels", Read, list)
         .post("/v1/tunnels", Admin, add)
+        .post("/v1/tunnels/scan", Admin, scan)
         .post("/v1/tunnels/{name}/remove", Admin, remove)
         .with_state((tunnels, host))
 }
@@ -31,6 +32,13 @@ async fn add(
 ) -> Answer<TunnelInfo> {
     let net = host.net().await?;
     Ok(Json(tunnels.add(&net, &host, request).await?))
+}
+
+async fn scan(
+    State((tunnels, _)): State<Node>,
+    JsonBody(request): JsonBody<ScanRequest>,
+) -> Answer<Scan> {
+    Ok(Json(super::scan::scan(tunnels.monitor.clone(), request).await?))
 }
 
 async fn remove(

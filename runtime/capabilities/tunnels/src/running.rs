@@ -1,10 +1,12 @@
 //! An open tunnel: captured datagrams are sent to its peers in frames, and those of peers are delivered on this host.
 //! [`Tunnel`] decides what is carried. This module does the I/O.
 
+mod boxes;
 mod near;
 mod peers;
 mod receive;
 
+use super::admitted::Admitted;
 use super::latency::Latency;
 use super::link::{Link, Queued};
 use super::ordering::Ordering;
@@ -36,8 +38,7 @@ use tokio::task::AbortHandle;
 /// The state that a tunnel's tasks share.
 pub(super) struct Shared {
     name: String,
-    /// The only peers that may take part; empty for all.
-    only: BTreeSet<PeerId>,
+    pub(super) admitted: Admitted,
     injector: Arc<Injector>,
     /// The ports at which peers may connect to programs of this host.
     tcp: Vec<Ports>,
@@ -110,7 +111,7 @@ pub(super) struct Status {
 impl Shared {
     pub(super) fn new(
         name: &str,
-        only: BTreeSet<PeerId>,
+        admitted: Admitted,
         injector: Arc<Injector>,
         ordering: Option<Arc<Ordering>>,
         topic: Topic,
@@ -132,7 +133,7 @@ impl Shared {
         };
         Self {
             name: name.to_owned(),
-            only,
+            admitted,
             injector,
             tcp: Vec::new(),
             reachability: Arc::default(),
@@ -237,6 +238,7 @@ impl Shared {
                 .chain(held)
                 .chain(crowded)
                 .chain(deafness)
+                .chain(segment.served_by(now).map(remarks::served_by))
                 .collect(),
         }
     }
@@ -258,7 +260,7 @@ impl Shared {
 
     /// Whether the tunnel's options let a peer take part.
     pub(super) fn allows(&self, peer: PeerId) -> bool {
-        self.only.is_empty() || self.only.contains(&peer)
+        self.admitted.now()(peer)
     }
 
     /// Counts a malformed frame.
@@ -282,6 +284,7 @@ impl Shared {
         let mut deliveries = Vec::with_capacity(frame.datagrams.len());
         let mut direct = Vec::new();
         let neighbour = self.heard_neighbour(peer, is_gossiped);
+        let is_served = self.segment().served_by(now).is_some();
         {
             let mut state = self.lock();
             state.tunnel.set_boot(&id, frame.head.boot);
@@ -289,7 +292,10 @@ impl Shared {
                 self.update_replies(&mut state);
             }
             for (nth, carried) in frame.datagrams.iter().enumerate() {
-                if is_beacon(carried) || neighbour.is_some_and(|it| self.was_heard(it, carried)) {
+                if is_beacon(carried)
+                    || (is_served && is_for_all(carried))
+                    || neighbour.is_some_and(|it| self.was_heard(it, carried))
+                {
                     state.tunnel.count_drops(Reason::Duplicate, 1);
                     continue;
                 }
@@ -429,6 +435,11 @@ impl Shared {
                 self.send_reply((tunnel, all), reply, (bytes, ttl), at);
                 continue;
             }
+            if segment.served_by(now).is_some()
+                && self.injector.segment().is_reached_from(source.ip())
+            {
+                continue;
+            }
             let Some(captured) = tunnel.captured(now, source, to, bytes.len()) else { continue };
             if let (Some(_), SocketAddr::V4(mut to)) = (&self.ordering, to) {
                 if is_broadcast(one.to.ip()) {
@@ -532,7 +543,7 @@ impl Shared {
         self.segment.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn now(&self) -> Duration {
+    pub(super) fn now(&self) -> Duration {
         self.started.elapsed()
     }
 }

@@ -35,6 +35,18 @@ pub struct TunnelRequest {
     /// The ids of the only peers that may take part. By default, all that have a tunnel of this name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<String>,
+    /// The space whose members alone may take part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+    /// The interfaces whose devices are served, in place of this host's programs alone. It needs `space` or `peers`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lans: Vec<String>,
+    /// For each of them in order, the addresses that far devices get there: `192.168.1.200-192.168.1.239`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
+    /// Devices of these LANs, or ranges of them, that other sites can reach before they have spoken on the tunnel.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<String>,
     /// How frames are sent: `streams`, `gossip`, or `auto`, the default: streams to few peers, and gossip to many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub carry: Option<String>,
@@ -64,8 +76,14 @@ pub struct TunnelInfo {
     /// The ports at which TCP is carried.
     #[serde(default)]
     pub tcp: Vec<String>,
-    /// How datagrams are captured: `mirror`, `redirect`, `join`, or `none` if the tunnel could not be opened.
+    /// How datagrams are captured: `mirror`, `redirect`, `join`, `lan`, or `none` if the tunnel could not be opened.
     pub capture: String,
+    /// The space whose members alone may take part.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub space: Option<String>,
+    /// The LANs that it serves.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lans: Vec<TunnelLan>,
     /// Whether frames are sent by gossip, not over a stream to each peer.
     #[serde(default)]
     pub by_gossip: bool,
@@ -146,4 +164,69 @@ pub struct TunnelTraffic {
     pub datagrams: u64,
     /// Bytes.
     pub bytes: u64,
+}
+
+/// A LAN that a tunnel serves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelLan {
+    /// The name of its interface.
+    pub interface: String,
+    /// What this node does there: `forwarder`, `standby` while another node forwards, `listening` for such a node, or
+    /// `down`.
+    pub role: String,
+    /// The addresses that far devices get there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias_range: Option<String>,
+    /// Its devices that other sites can reach.
+    pub devices: Vec<Ipv4Addr>,
+    /// The far devices that have an alias there.
+    pub aliases: Vec<TunnelAlias>,
+}
+
+/// A far device.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TunnelAlias {
+    /// Its address here.
+    pub alias: Ipv4Addr,
+    /// Its address at its site.
+    pub device: Ipv4Addr,
+    /// The node that forwards there, if one does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+}
+
+/// Where to listen for multicast and broadcast.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ScanRequest {
+    /// The name of an interface.
+    pub lan: String,
+    /// For how many milliseconds. By default, ten seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_ms: Option<u64>,
+}
+
+/// What was heard on a LAN.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Scan {
+    /// Each destination, in order.
+    pub seen: Vec<Scanned>,
+    /// Whether all destinations and senders are listed.
+    pub is_complete: bool,
+}
+
+/// A destination of datagrams on a LAN.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Scanned {
+    /// The group, or 255.255.255.255 for broadcast.
+    pub group: IpAddr,
+    /// The port.
+    pub port: u16,
+    /// The number of datagrams.
+    pub datagrams: u64,
+    /// Who has sent them.
+    pub senders: Vec<IpAddr>,
+    /// The preset that carries them, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preset: Option<String>,
 }

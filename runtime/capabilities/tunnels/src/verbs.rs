@@ -1,12 +1,16 @@
-//! The verbs `synod tunnel add`, `list` and `rm`.
+//! The verbs `synod tunnel add`, `list` and `rm`, and the list of all.
 
-use super::types::{TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest, TunnelTraffic};
+use super::presets::Preset;
+use super::scan_verb::ScanArgs;
+use super::types::{
+    TunnelAlias, TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest, TunnelTraffic,
+};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::net::IpAddr;
 use synod_cli::client::{Client, block_on, encode};
 use synod_cli::table::{Table, bytes};
-use synod_cli::{CallError, Failure, Global, Verb, Verdict, say, units};
+use synod_cli::{CallError, Failure, Global, Out, Verb, Verdict, say, units};
 use synod_udp_shim::network::Mode;
 use synod_udp_shim::tunnel::{GroupsError, groups_of};
 
@@ -24,12 +28,14 @@ pub(super) const TUNNEL: Verb = Verb {
                 "synod tunnel add paxos --group 239.0.0.2 --port 20005",
                 "synod tunnel add prices --group 239.0.0.2 --port 20005 --order bank",
                 "synod tunnel add mdns --group 224.0.0.251 --port 5353",
+                "synod tunnel add home --lan eth0 --preset mdns,ssdp,wol --space home --alias 192.168.1.224/28",
             ],
         ),
+        ("tunnel scan", &["synod tunnel scan --lan eth0 --time 1m"]),
         ("tunnel list", &["synod tunnel list"]),
         ("tunnel rm", &["synod tunnel rm paxos"]),
     ],
-    summary: "tunnel ...         add, list, rm: multicast, carried between nodes",
+    summary: "tunnel ...         add, scan, list, rm: multicast, carried between nodes",
 };
 
 /// Carry multicast groups between nodes
@@ -39,8 +45,11 @@ enum Tunnel {
     ///
     /// Applications need no changes. What one sends to a group on this host is received on the other nodes' hosts, as
     /// if all were on one network segment. If the hosts do not reach each other, each source has a stand-in there,
-    /// which takes replies by unicast. The tunnel remains until it is removed.
-    Add(Add),
+    /// which takes replies by unicast. With --lan, this holds for every device on a LAN of this host. The tunnel
+    /// remains until it is removed.
+    Add(Box<Add>),
+    /// Listen on a LAN, and print its groups, ports and senders, with the command that carries them
+    Scan(ScanArgs),
     /// List the tunnels: peers, traffic, what was dropped and why
     List,
     /// Remove a tunnel, and undo its changes to this host
@@ -54,7 +63,7 @@ pub(crate) struct Add {
     /// A multicast group, or a range of them (230.5.5.0/24); may be repeated
     #[arg(
         long,
-        required_unless_present = "broadcast",
+        required_unless_present_any = ["broadcast", "preset"],
         env = "SYNOD_GROUP",
         hide_env = true,
         value_name = "G",
@@ -65,13 +74,42 @@ pub(crate) struct Add {
     /// A port of each group, several (5004-5007), or any; may be repeated
     #[arg(
         long,
-        required = true,
+        required_unless_present = "preset",
         env = "SYNOD_PORT",
         hide_env = true,
         value_name = "P[-Q]",
         value_delimiter = ','
     )]
     port: Vec<String>,
+    /// The groups and ports of mdns, ssdp, wsd (WS-Discovery), wol (Wake-on-LAN) or swi (SWI-Prolog); may be repeated
+    #[arg(long, env = "SYNOD_PRESET", hide_env = true, value_name = "NAME", value_delimiter = ',',
+          value_parser = Preset::named)]
+    preset: Vec<&'static Preset>,
+    /// Serve all devices on this interface, which need no changes; may be repeated. It needs --space or --peer
+    #[arg(
+        long,
+        env = "SYNOD_LAN",
+        hide_env = true,
+        value_name = "INTERFACE",
+        value_delimiter = ','
+    )]
+    lan: Vec<String>,
+    /// Free addresses of the LAN for far devices (192.168.1.200-192.168.1.239), one range for each --lan. Sites that
+    /// are routed to each other need none
+    #[arg(long, env = "SYNOD_ALIAS", hide_env = true, value_name = "RANGE", value_delimiter = ',')]
+    alias: Vec<String>,
+    /// A device of the LAN, or a range, that other sites may reach before it has spoken on the tunnel; may be repeated
+    #[arg(
+        long,
+        env = "SYNOD_DEVICE",
+        hide_env = true,
+        value_name = "ADDRESS",
+        value_delimiter = ','
+    )]
+    device: Vec<String>,
+    /// Carry only to the members of this space [default: all that have the tunnel]
+    #[arg(long, env = "SYNOD_TUNNEL_SPACE", hide_env = true, value_name = "SPACE")]
+    space: Option<String>,
     /// Carry UDP broadcast at these ports, too
     #[arg(long, env = "SYNOD_TUNNEL_BROADCAST", hide_env = true)]
     broadcast: bool,
@@ -151,6 +189,7 @@ impl Tunnel {
         let client = global.client()?;
         match self {
             Self::Add(add) => add.run(&client, global).await,
+            Self::Scan(scan) => scan.run(&client, global).await,
             Self::List => list(&client, global).await,
             Self::Rm(Rm { name }) => rm(&client, &name, global).await,
         }
@@ -160,7 +199,7 @@ impl Tunnel {
 impl Add {
     async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
         let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
-        let request = TunnelRequest {
+        let mut request = TunnelRequest {
             name: self.name,
             groups: self.group.into_iter().flat_map(|range| range.groups).collect(),
             ports: self.port,
@@ -173,7 +212,12 @@ impl Add {
             peers: self.peer,
             order: self.order,
             tcp: self.tcp,
+            space: self.space,
+            lans: self.lan,
+            aliases: self.alias,
+            devices: self.device,
         };
+        self.preset.iter().for_each(|preset| preset.add_to(&mut request));
         let info: TunnelInfo = client.post("/v1/tunnels", &request).await?;
         let mut out = global.out();
         if out.is_json() {
@@ -182,7 +226,17 @@ impl Add {
             let into =
                 info.order.as_ref().map(|order| format!(", and orders into {}", order.space));
             let into = into.unwrap_or_default();
-            out.line(format_args!("tunnel {} captures by {}{into}", info.name, info.capture))?;
+            let lans: Vec<_> =
+                info.lans.iter().map(|lan| format!("{} ({})", lan.interface, lan.role)).collect();
+            match lans.is_empty() {
+                true => out.line(format_args!(
+                    "tunnel {} captures by {}{into}",
+                    info.name, info.capture
+                ))?,
+                false => {
+                    out.line(format_args!("tunnel {} serves {}{into}", info.name, lans.join(", ")))?
+                }
+            }
         }
         for remark in widened {
             say(format_args!("synod: tunnel {}: {remark}", info.name));
@@ -235,6 +289,7 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
         table.highlighted_row(tunnel.capture == "none", row(tunnel));
     }
     table.print(&mut out)?;
+    print_lans(&tunnels, &mut out)?;
     // One that is not open has no peers, whoever has it, and its remark says why.
     let open = tunnels.iter().filter(|tunnel| tunnel.capture != "none");
     for tunnel in open.filter(|tunnel| tunnel.peers.is_empty()) {
@@ -246,6 +301,27 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     }
     tunnels.iter().for_each(remarks);
     Ok(Verdict::Yes)
+}
+
+/// Prints the LANs of the tunnels, and their aliases.
+fn print_lans(tunnels: &[TunnelInfo], out: &mut Out) -> Result<(), Failure> {
+    let mut lans = Table::new(["TUNNEL", "LAN", "ROLE", "REACHABLE HERE"]);
+    let mut aliases = Table::new(["TUNNEL", "ALIAS", "FAR DEVICE", "BEHIND"]);
+    for (name, lan) in tunnels.iter().flat_map(|it| it.lans.iter().map(|lan| (&it.name, lan))) {
+        let devices: Vec<IpAddr> = lan.devices.iter().copied().map(IpAddr::V4).collect();
+        let devices =
+            if devices.is_empty() { "none".to_owned() } else { ranges(&devices).join(", ") };
+        lans.row([name.clone(), lan.interface.clone(), lan.role.clone(), devices]);
+        for TunnelAlias { alias, device, node } in &lan.aliases {
+            let node = node.as_deref().unwrap_or("(away)").to_owned();
+            aliases.row([name.clone(), alias.to_string(), device.to_string(), node]);
+        }
+    }
+    for table in [lans, aliases].iter().filter(|table| !table.is_empty()) {
+        out.line("")?;
+        table.print(out)?;
+    }
+    Ok(())
 }
 
 fn row(tunnel: &TunnelInfo) -> [String; 12] {

@@ -62,7 +62,8 @@ impl Tunnels {
 
 fn takes_mirror(request: &TunnelRequest) -> bool {
     request.capture.as_deref() == Some(Mode::Mirror.name())
-        || check(request).is_ok_and(|groups| groups.destinations().is_err())
+        || (request.lans.is_empty()
+            && check(request).is_ok_and(|groups| groups.destinations().is_err()))
 }
 
 /// The names of the cards that can serve a tunnel.

@@ -5,12 +5,14 @@ use super::message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Request, Restored
 use super::transport::{receive, send};
 use crate::join::{Join, JoinError};
 use crate::lock;
+use crate::network::lan::TapSpec;
 use crate::network::open::destinations;
 use crate::network::{
     Capture, DeviceSpec, Gateway, Installed, Network, NetworkError, NetworkSpec, OpenDevice,
     join_on_lo,
 };
 use crate::privileges::{self, NEEDED};
+use crate::site::Translation;
 use crate::spec::JoinSpec;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
@@ -174,6 +176,21 @@ impl Monitor {
     /// Sets what a device connects, as [`Gateways::set`](crate::network::Gateways::set) does.
     pub fn set_gateway(&self, gateway: &Gateway) -> Result<(), String> {
         self.request(Request::Gateway(gateway.clone())).map(drop)
+    }
+
+    /// Opens the sockets of a LAN, as [`TapSpec::open`] does.
+    pub fn open_tap(&self, spec: &TapSpec) -> Result<Vec<OwnedFd>, String> {
+        self.request(Request::Tap(spec.clone())).map(|(_, sockets)| sockets)
+    }
+
+    /// Replaces the rules of a tunnel, as [`Translations::set`](crate::network::lan::Translations::set) does.
+    pub fn translate(&self, translation: &Translation) -> Result<(), String> {
+        self.request(Request::Translate(translation.clone())).map(drop)
+    }
+
+    /// Removes them. If the monitor is gone, so are they.
+    pub fn untranslate(&self, tag: &str) {
+        drop(self.request(Request::Untranslate(tag.to_owned())));
     }
 
     /// Opens a tunnel's part of this host, as [`Network::open`] does. The monitor chooses the folder of the state file;

@@ -3,26 +3,27 @@
 //! ```text
 //! message  = version kind …            numbers are big-endian, a text follows its length
 //! node:      0 restore    1 open    2 close    3 join       4 bind    5 device    6 gateway    7 probe
+//!            8 tap        9 translate         10 untranslate
 //! monitor: 128 more     129 opened 130 done  131 restored 132 device  133 blocked  255 failed
 //! ```
 //! Sockets come with a reply, or with `more` messages before it.
 
+use super::encoding::{MAX_TEXT_BYTES, Reader, Refused, VERSION, parse_bool, write_text};
+use super::lan_message::{read_tap, read_translation, write_tap, write_translation};
+use crate::network::lan::TapSpec;
 use crate::network::open::table_name;
 use crate::network::probe::MAX_SOURCES;
 use crate::network::state::is_synod_table;
 use crate::network::{DeviceSpec, Gateway, MAX_DEVICE_NAME, Mode, Prefix, Resolver, Tcp};
+use crate::site::Translation;
 use crate::spec::JoinSpec;
 use crate::tunnel::{Groups, MAX_NAME_BYTES, Ports, is_virtual};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
-/// The version of the protocol. Both sides are the same program, unless it was replaced while the node ran.
-pub const VERSION: u8 = 6;
 /// Bytes of a message, at most.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
 /// Bytes of a domain's name, at most (RFC 1035).
 const MAX_DOMAIN_BYTES: usize = 253;
-/// Bytes of a text, at most. Longer ones are truncated.
-const MAX_TEXT_BYTES: usize = 2048;
 /// Texts of a reply, at most. Further ones are omitted.
 const MAX_TEXTS: usize = 24;
 /// Bytes of a [`JoinSpec`] as text, at most.
@@ -47,6 +48,12 @@ pub enum Request {
     Gateway(Gateway),
     /// To say what a firewall blocks of what the network with this number delivers from these addresses.
     Probe(u32, Vec<Ipv4Addr>),
+    /// To open the sockets of a LAN.
+    Tap(TapSpec),
+    /// To replace the rules of a tunnel that serves LANs.
+    Translate(Translation),
+    /// To remove those with this tag.
+    Untranslate(String),
 }
 
 /// The arguments of [`Request::Open`], as in [`NetworkSpec`](crate::network::NetworkSpec).
@@ -109,20 +116,6 @@ pub enum Message {
     Request(Request),
     /// From the monitor.
     Answer(Answer),
-}
-
-/// The reason why bytes are not a valid message.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
-    /// They have another version.
-    #[error("it speaks version {0}, and this is version {VERSION}: start the node again")]
-    Version(u8),
-    /// They are truncated, too long or malformed.
-    #[error("it is not a valid message of this version")]
-    Malformed,
-    /// They request something that is not allowed.
-    #[error("{0}")]
-    Forbidden(String),
 }
 
 impl Message {
@@ -221,6 +214,18 @@ fn write_request(w: &mut Vec<u8>, request: &Request) {
             w.push(sources.len() as u8);
             w.extend(sources.iter().flat_map(Ipv4Addr::octets));
         }
+        Request::Tap(spec) => {
+            w.push(8);
+            write_tap(w, spec);
+        }
+        Request::Translate(translation) => {
+            w.push(9);
+            write_translation(w, translation);
+        }
+        Request::Untranslate(tag) => {
+            w.push(10);
+            write_text(w, tag);
+        }
     }
 }
 
@@ -272,6 +277,9 @@ fn read_request(kind: u8, r: &mut Reader<'_>) -> Result<Request, Refused> {
             }
             Request::Probe(id, (0..count).map(|_| r.address()).collect::<Result<_, _>>()?)
         }
+        8 => Request::Tap(read_tap(r)?),
+        9 => Request::Translate(read_translation(r)?),
+        10 => Request::Untranslate(r.text(MAX_NAME_BYTES)?.to_owned()),
         _ => return Err(Refused::Malformed),
     })
 }
@@ -340,14 +348,6 @@ fn read_ports(r: &mut Reader<'_>) -> Result<Vec<Ports>, Refused> {
     Ok(all)
 }
 
-fn parse_bool(byte: u8) -> Result<bool, Refused> {
-    match byte {
-        0 => Ok(false),
-        1 => Ok(true),
-        _ => Err(Refused::Malformed),
-    }
-}
-
 fn write_answer(w: &mut Vec<u8>, answer: &Answer) {
     match answer {
         Answer::More => w.push(128),
@@ -414,48 +414,4 @@ fn read_answer(kind: u8, r: &mut Reader<'_>) -> Result<Answer, Refused> {
         255 => Answer::Failed(r.text(MAX_TEXT_BYTES)?.to_owned()),
         _ => return Err(Refused::Malformed),
     })
-}
-
-/// Writes a text after its length, and truncates it if it is too long.
-fn write_text(w: &mut Vec<u8>, text: &str) {
-    let end = (0..=MAX_TEXT_BYTES.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-    let text = &text.as_bytes()[..end.unwrap_or(0)];
-    w.extend((text.len() as u16).to_be_bytes());
-    w.extend(text);
-}
-
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, len: usize) -> Result<&'a [u8], Refused> {
-        let (taken, rest) = self.0.split_at_checked(len).ok_or(Refused::Malformed)?;
-        self.0 = rest;
-        Ok(taken)
-    }
-
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], Refused> {
-        self.take(N)?.try_into().map_err(|_| Refused::Malformed)
-    }
-
-    fn u8(&mut self) -> Result<u8, Refused> {
-        self.array().map(|[byte]| byte)
-    }
-
-    fn u16(&mut self) -> Result<u16, Refused> {
-        self.array().map(u16::from_be_bytes)
-    }
-
-    fn u32(&mut self) -> Result<u32, Refused> {
-        self.array().map(u32::from_be_bytes)
-    }
-
-    fn address(&mut self) -> Result<Ipv4Addr, Refused> {
-        self.array::<4>().map(Ipv4Addr::from)
-    }
-
-    fn text(&mut self, max_bytes: usize) -> Result<&'a str, Refused> {
-        let len = usize::from(self.u16()?);
-        let bytes = if len > max_bytes { Err(Refused::Malformed) } else { self.take(len) }?;
-        std::str::from_utf8(bytes).map_err(|_| Refused::Malformed)
-    }
 }

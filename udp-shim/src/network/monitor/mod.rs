@@ -15,8 +15,11 @@
 //! - The sockets that it passes on can do little more than they were opened for. Those that send from other hosts'
 //!   addresses have a mark that cannot be removed without privileges, and while a tunnel is open nothing with this mark
 //!   leaves the host. A node can send to applications of this host from any address, since that is its purpose.
+//!   The sockets of a LAN are the exception: with them a node can read UDP and ARP, and send any frame.
 
 mod client;
+mod encoding;
+mod lan_message;
 mod message;
 mod serve;
 #[cfg(test)]
@@ -25,7 +28,8 @@ mod transport;
 
 pub use client::{Lease, MONITOR_CAPABILITIES, Monitor};
 pub(super) use client::{PortBinder, RemoteProbe};
-pub use message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Refused, Request, Restored, VERSION};
+pub use encoding::{Refused, VERSION};
+pub use message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Request, Restored};
 pub use serve::serve;
 
 /// Open networks, at most.

@@ -5,6 +5,7 @@ use super::transport::{MAX_FDS, receive, send};
 use super::{MAX_OPEN, PRIVILEGED_PORTS};
 use crate::join::Join;
 use crate::network::claim::{CLEANUP_TIMEOUT, NAME};
+use crate::network::lan::Translations;
 use crate::network::open::Opened;
 use crate::network::upkeep::{Rounds, UPKEEP_INTERVAL};
 use crate::network::{Capture, Gateways, NetworkSpec, OpenDevice, raise_open_files, restore};
@@ -44,6 +45,7 @@ struct Server {
     open: BTreeMap<u32, (String, Opened)>,
     last: u32,
     gateways: Gateways,
+    translations: Translations,
     log: fn(&str),
 }
 
@@ -65,6 +67,7 @@ pub fn serve(socket: OwnedFd, folder: &Path, log: fn(&str)) -> io::Result<()> {
         open: BTreeMap::new(),
         last: 0,
         gateways: Gateways::default(),
+        translations: Translations::default(),
         log,
     };
     let (mut rounds, mut repaired, mut last) = (Rounds::default(), Instant::now(), Vec::new());
@@ -148,6 +151,15 @@ impl Server {
             }
             Request::Gateway(gateway) => {
                 self.gateways.set(&gateway).map_err(|e| e.to_string())?;
+                Ok((Answer::Done, Vec::new()))
+            }
+            Request::Tap(spec) => Ok((Answer::Done, spec.open().map_err(|e| e.to_string())?)),
+            Request::Translate(translation) => {
+                self.translations.set(&translation).map_err(|e| e.to_string())?;
+                Ok((Answer::Done, Vec::new()))
+            }
+            Request::Untranslate(tag) => {
+                self.translations.remove(&tag);
                 Ok((Answer::Done, Vec::new()))
             }
             Request::Probe(id, sources) => {

@@ -1,6 +1,7 @@
 //! The task that follows a space for one of its networks: who takes part, where each may be reached, and which key counts.
 
 use super::Running;
+use super::transit::block;
 use crate::addresses::{network, resolver};
 use crate::candidates::{candidates, outside};
 use crate::claim::{Claim, read_claims};
@@ -194,7 +195,7 @@ impl Running {
         let records = net.records();
         let peer = |claim: &Claim| {
             let mut addresses = [claim.ip(), self.ipv6_of(claim.peer)].map(Prefix::of).to_vec();
-            addresses.extend(&claim.routes);
+            addresses.extend(claim.routes.iter().copied().chain(block(claim.ip())));
             let candidates = candidates(net, &records, claim.peer, claim.port, &inside);
             (
                 claim.key,
@@ -229,6 +230,7 @@ impl Running {
         peers.extend(guests.iter().filter_map(guest));
         self.worker.change(|plane| {
             plane.set_peers(&peers);
+            plane.set_own(self.own_ranges());
             plane.set_outside(outside);
             plane.set_names(names);
         });

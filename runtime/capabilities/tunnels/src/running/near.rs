@@ -1,5 +1,6 @@
 //! Peers on this host's network segment. What an application sends there reaches them by itself, so the sending node
-//! leaves it out if it hears the peer's beacons, and the receiving node drops it if it hears those of the sender.
+//! leaves it out if it hears the peer's beacons, and the receiving node drops it if it hears those of the sender. On a
+//! segment that a box serves, both are left to that.
 
 use super::{Link, Shared, State};
 use crate::remarks;
@@ -7,6 +8,7 @@ use crate::transport::Ways;
 use std::net::{IpAddr, Ipv4Addr};
 use synod_bridge::PeerId;
 use synod_udp_shim::network::{BEACON_PORT, Mode};
+use synod_udp_shim::site::SiteBeacon;
 use synod_udp_shim::tunnel::segment::{Beacon, Neighbour};
 use synod_udp_shim::tunnel::{Carried, is_broadcast};
 
@@ -48,6 +50,19 @@ impl Shared {
     pub(super) fn was_heard(&self, neighbour: Neighbour, carried: &Carried<'_>) -> bool {
         let is_on_segment = |source: IpAddr| self.injector.segment().has(source);
         is_for_all(carried) && neighbour.has_sent(carried.source.ip(), is_on_segment)
+    }
+
+    /// Notes a box's beacon whose signature was verified. Anybody on the segment could silence this node if a stranger's
+    /// counted.
+    pub(crate) fn add_box(&self, beacon: &SiteBeacon) {
+        let is_peer = self.lock().tunnel.has_peer(&beacon.id);
+        if is_peer
+            && beacon.is_forwarder
+            && !beacon.is_cut_off
+            && self.injector.segment().is_heard()
+        {
+            self.segment().heard_box(self.now(), &beacon.id, beacon.number, beacon.address);
+        }
     }
 
     /// Whether a beacon that was broadcast has come by the tunnel's segment. Its socket hears all interfaces.

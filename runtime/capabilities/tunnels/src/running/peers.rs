@@ -89,7 +89,8 @@ impl Shared {
     /// The peers that may take part and whose records name the tunnel.
     fn named_peers(&self, net: &Net) -> Vec<Place> {
         let mut peers = net.nodes_where(|record| record.tunnels.contains(&self.name));
-        peers.retain(|place| self.allows(place.peer));
+        let allows = self.admitted.now();
+        peers.retain(|place| allows(place.peer));
         peers
     }
 
@@ -130,14 +131,16 @@ impl Shared {
     fn update(&self, net: &Arc<Net>) {
         let named = self.named_peers(net);
         let accept_ipv6 = net.nodes_where(|record| record.tunnels.iter().any(|name| name == IPV6));
-        let now = self.now();
+        let (now, allows) = (self.now(), self.admitted.now());
         let mut state = self.lock();
         let State { tunnel, links, ipv6, inbound, provisional, refused, lost, sockets } =
             &mut *state;
         *ipv6 = accept_ipv6.into_iter().map(|place| place.peer).collect();
         let is_named = |peer: &PeerId| named.iter().any(|place| place.peer == *peer);
         // Gossip may be late, so an open stream is kept: a peer that no longer has the tunnel ends it.
-        let gone = links.extract_if(.., |_, link| !link.is_open() && !is_named(&link.place.peer));
+        let gone = links.extract_if(.., |_, link| {
+            !allows(link.place.peer) || (!link.is_open() && !is_named(&link.place.peer))
+        });
         for (_, link) in gone {
             tunnel.remove_peer(&link.place.peer.to_bytes());
             tunnel.count_drops(Reason::Queue, link.take_dropped());
@@ -151,7 +154,9 @@ impl Shared {
             }
         }
         // A record says that the peer is back, or has given the tunnel up.
-        lost.retain(|peer, it| net.record_of(*peer).is_none() && it.since.elapsed() < LOST_TIME);
+        lost.retain(|peer, it| {
+            allows(*peer) && net.record_of(*peer).is_none() && it.since.elapsed() < LOST_TIME
+        });
         refused.retain(|peer, _| is_named(peer));
         for place in named {
             match tunnel.add_peer(now, &place.peer.to_bytes()) {

@@ -1,0 +1,51 @@
+//! What a box needs privileges for. The monitor does it, or this process if it has none.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use synod_capability::lock;
+use synod_udp_shim::network::lan::{Port, TapSpec, Translations};
+use synod_udp_shim::network::monitor::Monitor;
+use synod_udp_shim::site::Translation;
+
+/// Opens the sockets of a LAN, and joins groups there. Blocks.
+pub(crate) fn open_port(
+    monitor: Option<&Monitor>,
+    spec: &TapSpec,
+    groups: &[IpAddr],
+) -> Result<Port, String> {
+    let sockets = match monitor {
+        Some(monitor) => monitor.open_tap(spec)?,
+        None => spec.open().map_err(|e| e.to_string())?,
+    };
+    Port::new(spec.interface, sockets, groups).map_err(|e| format!("joining the groups: {e}"))
+}
+
+/// The rules of one tunnel.
+pub(super) struct Rules {
+    pub(super) tag: String,
+    monitor: Option<Arc<Monitor>>,
+    /// Those of this process. None once the tunnel is closed, so that a late change installs nothing.
+    own: Mutex<Option<Translations>>,
+}
+
+impl Rules {
+    pub(super) fn new(tag: String, monitor: Option<Arc<Monitor>>) -> Self {
+        Self { tag, monitor, own: Mutex::new(Some(Translations::default())) }
+    }
+
+    /// Replaces them. Blocks.
+    pub(super) fn set(&self, translation: &Translation) -> Result<(), String> {
+        match (&mut *lock(&self.own), &self.monitor) {
+            (None, _) => Ok(()),
+            (_, Some(monitor)) => monitor.translate(translation),
+            (Some(own), None) => own.set(translation).map_err(|e| e.to_string()),
+        }
+    }
+
+    /// Removes them for good. Blocks.
+    pub(super) fn close(&self) {
+        if let (Some(_), Some(monitor)) = (lock(&self.own).take(), &self.monitor) {
+            monitor.untranslate(&self.tag);
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! HTTP to the servers that far devices have announced by SSDP or WS-Discovery.
+//!
+//! Their documents have URLs with the devices' own addresses, as the list of a media server's files does. So the rules lead
+//! these connections here, and the addresses in headers and in XML are translated. All else passes as it is.
+
+use super::state::Lans;
+use bytes::Bytes;
+use http_body_util::{BodyExt, Either, Full, Limited};
+use hyper::body::{Body, Incoming};
+use hyper::header::{self, HeaderValue};
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode, upgrade};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use rustix::net::sockopt::ip_original_dst;
+use std::borrow::Cow;
+use std::convert::Infallible;
+use std::error::Error;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Connections at a time, at most. Further ones wait.
+const MAX_CONNECTIONS: usize = 256;
+/// Bytes of a document whose addresses are translated, at most.
+const MAX_DOCUMENT_BYTES: usize = 16 << 20;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The delay after a connection could not be accepted, for example since too many files are open.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+type Failure = Box<dyn Error + Send + Sync>;
+type Answer = Response<Either<Incoming, Full<Bytes>>>;
+
+/// Opens the socket that the rules lead to. They choose the address of the interface by which a connection comes.
+pub(super) fn listen() -> io::Result<std::net::TcpListener> {
+    let listener = std::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0))?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+/// Serves connections until the tunnel is closed, which ends them.
+pub(super) async fn accept(lans: Arc<Lans>, listener: TcpListener) {
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        if connections.len() >= MAX_CONNECTIONS {
+            connections.join_next().await;
+        }
+        let Ok((client, _)) = listener.accept().await else {
+            sleep(ACCEPT_RETRY_DELAY).await;
+            continue;
+        };
+        // Whoever connects to the port itself has no alias as its destination.
+        if let Some(to) =
+            ip_original_dst(&client).ok().filter(|to| lans.site().connection(*to).is_some())
+        {
+            connections.spawn(serve(Arc::clone(&lans), client, to));
+        }
+    }
+}
+
+async fn serve(lans: Arc<Lans>, client: TcpStream, to: SocketAddrV4) {
+    drop(client.set_nodelay(true));
+    let service = service_fn(|request| answer(Arc::clone(&lans), to, request));
+    let mut server = hyper::server::conn::http1::Builder::new();
+    // Some devices know headers in only one spelling, and close their side before the answer has come.
+    server
+        .timer(TokioTimer::new())
+        .preserve_header_case(true)
+        .title_case_headers(true)
+        .half_close(true);
+    if let Err(e) = server.serve_connection(TokioIo::new(client), service).with_upgrades().await {
+        tracing::debug!("tunnel {}: HTTP to {to}: {e}", lans.shared.name());
+    }
+}
+
+async fn answer(
+    lans: Arc<Lans>,
+    to: SocketAddrV4,
+    request: Request<Incoming>,
+) -> Result<Answer, Infallible> {
+    Ok(forward(&lans, to, request).await.unwrap_or_else(|why| {
+        let mut answer =
+            Response::new(Either::Right(format!("Synod's tunnel to {to}: {why}\n").into()));
+        *answer.status_mut() = StatusCode::BAD_GATEWAY;
+        answer
+    }))
+}
+
+async fn forward(
+    lans: &Lans,
+    to: SocketAddrV4,
+    mut request: Request<Incoming>,
+) -> Result<Answer, Failure> {
+    let way = lans.site().connection(to).ok_or("the device cannot be reached any more")?;
+    let server = timeout(CONNECT_TIMEOUT, TcpStream::connect((way.transit, to.port()))).await??;
+    server.set_nodelay(true)?;
+    let mut client = hyper::client::conn::http1::Builder::new();
+    client
+        .preserve_header_case(true)
+        .title_case_headers(true)
+        .allow_spaces_after_header_name_in_responses(true);
+    let (mut sender, connection) = client.handshake(TokioIo::new(server)).await?;
+    tokio::spawn(connection.with_upgrades());
+    // Servers of UPnP refuse any host but their own address. A name is left alone: it may be one of a web page that
+    // has been pointed at the device.
+    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
+    let port = host.and_then(|host| host.strip_prefix(&to.ip().to_string()));
+    if let Some(port) = port.filter(|port| port.is_empty() || port.starts_with(':')) {
+        let host = HeaderValue::try_from(format!("{}{port}", way.device))?;
+        request.headers_mut().insert(header::HOST, host);
+    }
+    request.headers_mut().remove(header::ACCEPT_ENCODING);
+    let (is_head, near) = (request.method() == Method::HEAD, upgrade::on(&mut request));
+    let mut response = sender.send_request(request).await?;
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        let far = upgrade::on(&mut response);
+        tokio::spawn(async move {
+            let (near, far) = tokio::try_join!(near, far).ok()?;
+            copy_bidirectional(&mut TokioIo::new(near), &mut TokioIo::new(far)).await.ok()
+        });
+    }
+    let (mut head, body) = response.into_parts();
+    for value in head.headers.values_mut() {
+        if let Cow::Owned(translated) = lans.site().rewrite_document(*to.ip(), value.as_bytes()) {
+            *value = HeaderValue::from_bytes(&translated)?;
+        }
+    }
+    let kind = head.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    let is_document = kind.is_some_and(|kind| kind.to_ascii_lowercase().contains("xml"))
+        && head.status == StatusCode::OK
+        && !head.headers.contains_key(header::CONTENT_ENCODING)
+        && body.size_hint().lower() <= MAX_DOCUMENT_BYTES as u64;
+    if is_head || !is_document {
+        return Ok(Response::from_parts(head, Either::Left(body)));
+    }
+    let text = Limited::new(body, MAX_DOCUMENT_BYTES).collect().await?.to_bytes();
+    let text = lans.site().rewrite_document(*to.ip(), &text).into_owned();
+    head.headers.remove(header::TRANSFER_ENCODING);
+    head.headers.insert(header::CONTENT_LENGTH, text.len().into());
+    Ok(Response::from_parts(head, Either::Right(text.into())))
+}

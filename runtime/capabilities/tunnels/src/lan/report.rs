@@ -1,0 +1,114 @@
+//! The state of a box, for people.
+
+use super::state::Lans;
+use crate::types::{TunnelAlias, TunnelInfo, TunnelLan};
+use std::net::Ipv4Addr;
+use std::time::Duration;
+use synod_capability::lock;
+use synod_udp_shim::network::forwards;
+use synod_udp_shim::site::{Alias, LanReport, MAX_DEVICES, Role};
+use synod_udp_shim::tunnel::Reason;
+
+const SETTLED_INTERVAL: Duration = Duration::from_millis(20);
+
+impl Lans {
+    /// Waits until each LAN has its forwarder.
+    pub(crate) async fn settled(&self) {
+        let has_one = |lan: &LanReport| matches!(lan.role, Role::Forwarder | Role::Standby);
+        while !self.site().report(self.shared.now()).iter().all(has_one) {
+            tokio::time::sleep(SETTLED_INTERVAL).await;
+        }
+    }
+
+    /// What keeps it from doing all that it should.
+    pub(crate) fn troubles(&self) -> Vec<String> {
+        lock(&self.troubles).values().cloned().collect()
+    }
+
+    /// Adds its LANs and its remarks to a tunnel's description, which has its peers and its counters.
+    pub(crate) fn describe(&self, info: &mut TunnelInfo) {
+        let (site, now, peers) = (self.site(), self.shared.now(), self.shared.peers());
+        let (reports, mut unconnected) = (site.report(now), site.unconnected());
+        for peer in peers.iter().filter(|peer| site.is_near(now, &peer.place.peer.to_bytes())) {
+            unconnected.retain(|address| *address != peer.address);
+            info.peers
+                .iter_mut()
+                .filter(|it| it.address == peer.address)
+                .for_each(|it| it.near = true);
+        }
+        drop(site);
+        let node = |address: Ipv4Addr| {
+            Some(peers.iter().find(|it| it.address == address)?.place.node.clone())
+        };
+        let mut remarks = self.troubles();
+        remarks.extend(
+            reports
+                .iter()
+                .flat_map(|lan| about(lan, info.drops.contains_key(Reason::NoAlias.name()))),
+        );
+        if reports.iter().any(|lan| lan.range.is_some()) {
+            let nodes: Vec<String> = unconnected.into_iter().filter_map(node).collect();
+            remarks.extend((!nodes.is_empty()).then(|| {
+                format!(
+                    "only UDP reaches the devices behind {}: for TCP, run `synod net add NAME`, with the same name and \
+                     space, there and here",
+                    nodes.join(", ")
+                )
+            }));
+            remarks.extend((!forwards().unwrap_or(true)).then(|| {
+                "only UDP passes between devices, since this host does not forward packets: `sysctl -w \
+                 net.ipv4.ip_forward=1`, and a file in /etc/sysctl.d to keep it so"
+                    .to_owned()
+            }));
+        }
+        info.remarks.extend(remarks);
+        let alias = |(Alias { far, address, .. }, peer): (Alias, Option<Ipv4Addr>)| TunnelAlias {
+            alias: address,
+            device: far.device,
+            node: peer.and_then(node),
+        };
+        let lan = |report: LanReport| TunnelLan {
+            interface: report.name,
+            role: role(report.role).to_owned(),
+            alias_range: report.range.map(|range| range.to_string()),
+            devices: report.devices,
+            aliases: report.aliases.into_iter().map(alias).collect(),
+        };
+        info.lans = reports.into_iter().map(lan).collect();
+    }
+}
+
+fn role(role: Role) -> &'static str {
+    match role {
+        Role::Down => "down",
+        Role::Listening => "listening",
+        Role::Standby => "standby",
+        Role::Forwarder => "forwarder",
+    }
+}
+
+/// The remarks on one LAN. `lacked_alias` says whether a datagram was dropped for want of one.
+fn about(lan: &LanReport, lacked_alias: bool) -> impl Iterator<Item = String> + use<> {
+    let LanReport { name, range, taken, aliases, devices, .. } = lan;
+    let lacking = lacked_alias.then(|| match range {
+        Some(range) => format!(
+            "datagrams of far devices were dropped, since the aliases {range} of {name} had run out ({} are in use): \
+             add the tunnel again with a larger --alias",
+            aliases.len()
+        ),
+        None => format!(
+            "datagrams of far devices were dropped, since their addresses are those of {name}'s own subnet, or of lo: \
+             add the tunnel again with --alias, a range that is free here"
+        ),
+    });
+    let in_use = taken.first().map(|first| {
+        format!(
+            "devices of {name} have {} of the addresses of --alias, such as {first}, which are left to them: keep DHCP \
+             out of that range",
+            taken.len()
+        )
+    });
+    let full = (devices.len() >= MAX_DEVICES)
+        .then(|| format!("{MAX_DEVICES} devices of {name} can be reached, which is the limit: further ones are only heard"));
+    [lacking, in_use, full].into_iter().flatten()
+}

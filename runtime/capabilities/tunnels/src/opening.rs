@@ -1,0 +1,143 @@
+//! Opens a tunnel, and starts its tasks.
+
+use super::admitted::Admitted;
+use super::ordering::Ordering;
+use super::request::{check, idle_timeout, short_hash, tcp_ports, transport};
+use super::running::{self, Shared};
+use super::transport::Topic;
+use super::{File, Open, Tunnels, beacons, lan, monitor, tcp, upkeep};
+use crate::types::TunnelRequest;
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use synod_api::{Code, ErrorBody, error};
+use synod_capability::Host;
+use synod_net::Net;
+use synod_store::folder::NETWORK;
+use synod_udp_shim::network::{self, Injector, NetworkSpec};
+use synod_udp_shim::site::SiteSpec;
+use synod_udp_shim::tunnel::{Tunnel, virtual_address};
+use tokio::task::{AbortHandle, spawn_blocking};
+
+impl Tunnels {
+    pub(super) async fn open(
+        &self,
+        net: &Arc<Net>,
+        host: &Arc<dyn Host>,
+        request: &TunnelRequest,
+        file: &File,
+    ) -> Result<Open, ErrorBody> {
+        let groups = check(request)?;
+        let tag = format!("{}{}", file.tag, short_hash(&request.name));
+        if !request.lans.is_empty() {
+            return self.open_lans(net, host, request, (file, tag)).await;
+        }
+        let me = net.me().to_bytes();
+        let folder = self.root.join(NETWORK);
+        let tcp_ports = tcp_ports(request)?;
+        let no_tcp = |e: io::Error| error(Code::Multicast, format!("--tcp: {e}"));
+        let (tcp_listener, tcp) = tcp::listen(&tcp_ports).map_err(no_tcp)?.unzip();
+        let spec = NetworkSpec {
+            tcp,
+            groups,
+            address: virtual_address(&me),
+            capture: request
+                .capture
+                .as_deref()
+                .map(str::parse)
+                .transpose()
+                .map_err(|e: String| error(Code::BadRequest, e))?,
+            ttl: request.ttl,
+            tag,
+            state: folder.join(format!("{}.state", request.name)),
+            idle: idle_timeout(request),
+        };
+        let monitor = self.monitor.clone();
+        let opened = spawn_blocking(move || {
+            let files = network::raise_open_files();
+            tracing::debug!("{files:?} files may be open");
+            synod_store::folder::make(&folder)
+                .map_err(|e| error(Code::Multicast, e.to_string()))?;
+            monitor::open(&spec, monitor.as_ref())
+        });
+        let mut network = opened.await.map_err(|e| error(Code::Internal, e.to_string()))??;
+        for remark in network.current_remarks() {
+            tracing::warn!("tunnel {}: {remark}", request.name);
+        }
+        let shared = self.share(net, host, request, file, Arc::clone(network.injector()))?;
+        let shared = Arc::new(shared.with_tcp(tcp_ports));
+        let upkeep = network.upkeep().map_err(|e| error(Code::Multicast, e.to_string()))?;
+        let captures = network.take_captures().into_iter();
+        let mut tasks: Vec<AbortHandle> = captures
+            .map(|capture| running::capture(Arc::clone(&shared), capture))
+            .map(|task| shared.bridge_runtime().spawn(task).abort_handle())
+            .collect();
+        tasks.extend(self.follow(net, host, &shared));
+        if let Some(listener) = tcp_listener {
+            let accept = tcp::accept(Arc::clone(&shared), listener);
+            tasks.push(tokio::spawn(accept).abort_handle());
+        }
+        let run = upkeep::run(Arc::clone(&shared), upkeep, network.firewall());
+        tasks.push(tokio::spawn(run).abort_handle());
+        if let Some(socket) = network.take_beacons() {
+            let (shared, net) = (Arc::clone(&shared), Arc::downgrade(net));
+            let exchange = beacons::exchange(shared, socket, net, file.boot);
+            tasks.push(tokio::spawn(exchange).abort_handle());
+        }
+        Ok(Open { shared, network: Some(network), lans: None, tasks })
+    }
+
+    async fn open_lans(
+        &self,
+        net: &Arc<Net>,
+        host: &Arc<dyn Host>,
+        request: &TunnelRequest,
+        (file, tag): (&File, String),
+    ) -> Result<Open, ErrorBody> {
+        let lan::Options { lans, listed } = lan::Options::of(request)?;
+        let (groups, me, idle) = (check(request)?, net.me().to_bytes(), idle_timeout(request));
+        let parts = lan::Parts {
+            spec: SiteSpec { groups, me, lans, listed, idle },
+            monitor: self.monitor.clone(),
+            slots: Arc::clone(&self.slots),
+            tag,
+            aliases_file: lan::aliases_file(&self.root, &request.name),
+            boot: file.boot,
+            is_new: !file.tunnels.contains(request),
+        };
+        let shared = Arc::new(self.share(net, host, request, file, Arc::new(Injector::none()))?);
+        let (lans, mut tasks) = lan::start(&shared, request, host, parts).await?;
+        tasks.extend(self.follow(net, host, &shared));
+        Ok(Open { shared, network: None, lans: Some(lans), tasks })
+    }
+
+    fn share(
+        &self,
+        net: &Arc<Net>,
+        host: &Arc<dyn Host>,
+        request: &TunnelRequest,
+        file: &File,
+        injector: Arc<Injector>,
+    ) -> Result<Shared, ErrorBody> {
+        let (groups, admitted) = (check(request)?, Admitted::new(request, net.me(), host)?);
+        let has_ipv6 = groups.groups().iter().any(IpAddr::is_ipv6);
+        let tunnel = Tunnel::new(groups, &net.me().to_bytes(), file.boot);
+        let tunnel = tunnel.forgetting_after(idle_timeout(request));
+        let topic = Topic::new(&request.name, has_ipv6, transport(request)?, net.bridge());
+        let ordering = request.order.as_deref().map(|space| Arc::new(Ordering::new(space)));
+        let shared = Shared::new(&request.name, admitted, injector, ordering, topic, net, tunnel);
+        Ok(shared.with_reachability(&self.reachability))
+    }
+
+    /// Starts the tasks that follow the peers, and that order what is captured.
+    fn follow(&self, net: &Net, host: &Arc<dyn Host>, shared: &Arc<Shared>) -> Vec<AbortHandle> {
+        let update = running::update_peers(Arc::clone(shared), Arc::clone(&self.peers_changed));
+        let mut tasks = vec![tokio::spawn(update).abort_handle()];
+        if let Some(ordering) = shared.ordering.clone() {
+            let run =
+                ordering.run(shared.name().to_owned(), net.node().to_owned(), Arc::clone(host));
+            tasks.push(tokio::spawn(run).abort_handle());
+        }
+        tasks
+    }
+}

@@ -1,0 +1,223 @@
+//! Two sites behind NAT, which are both 192.168.1.0/24 and have a switch that snoops, and an introducer between them. Each
+//! host is a network namespace, named by its site and the last number of its address: `a2`, `b10`.
+
+use crate::mesh::has_tun;
+use crate::support::{cannot_run, installed, skip};
+use crate::world::{Node, Process, SYNOD, TIMEOUT, World, wait_for};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::os::fd::AsFd;
+use std::process::{Command, Stdio};
+
+const INTRODUCER: &str = "/ip4/203.0.113.1/tcp/4001";
+pub(super) const ALIASES: &str = "192.168.1.200-192.168.1.209";
+
+pub(super) struct Places {
+    prefix: String,
+    nodes: BTreeMap<String, Node>,
+    worlds: BTreeMap<String, World>,
+}
+
+impl Places {
+    /// Makes the hosts, or skips the test.
+    pub(super) fn new(test: &str, hosts: &[&str], programs: &[&str]) -> Option<Self> {
+        if let Some(missing) = ["ip", "nft"].iter().chain(programs).find(|it| !installed(it)) {
+            skip(test, &format!("{missing} is not installed"));
+            return None;
+        }
+        let prefix = format!("syl{}{}", std::process::id(), test.len());
+        let mut places = Self { prefix, nodes: BTreeMap::new(), worlds: BTreeMap::new() };
+        if !has_tun(test) || !places.make("net") {
+            cannot_run(test, "network namespaces cannot be made");
+            return None;
+        }
+        places.sh(
+            "net",
+            "ip link add br0 type bridge; ip addr add 203.0.113.1/24 dev br0; ip link set br0 up",
+        );
+        for (site, last) in [("a", 2), ("b", 3)] {
+            places.make(site);
+            places.plug(site, "wan", "net", &format!("203.0.113.{last}"));
+            places.sh(
+                site,
+                "ip link add br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 10
+                 ip addr add 192.168.1.1/24 dev br0; ip link set br0 up; sysctl -qw net.ipv4.ip_forward=1
+                 nft 'table ip nat { chain out { type nat hook postrouting priority 100; oifname wan masquerade; }
+                      chain to { type filter hook input priority 0; iifname wan ct state new drop; }
+                      chain through { type filter hook forward priority 0; iifname wan ct state new drop; }; }'",
+            );
+        }
+        for host in hosts {
+            let (site, last) = host.split_at(1);
+            places.make(host);
+            places.plug(host, "eth0", site, &format!("192.168.1.{last}"));
+            places.sh(host, "ip route add default via 192.168.1.1");
+        }
+        Some(places)
+    }
+
+    pub(super) fn make(&mut self, host: &str) -> bool {
+        self.worlds.insert(host.to_owned(), World::new());
+        let add = Command::new("ip").args(["netns", "add", &self.name(host)]).status();
+        add.is_ok_and(|status| status.success()) && self.sh(host, "ip link set lo up").is_empty()
+    }
+
+    /// Connects a host with the bridge of another.
+    pub(super) fn plug(&self, host: &str, interface: &str, switch: &str, address: &str) {
+        let (port, name) = (format!("{host}{interface}"), self.name(host));
+        self.sh(switch, &format!("ip link add {port} type veth peer name {interface} netns {name}; ip link set dev {port} master br0 up"));
+        self.sh(
+            host,
+            &format!("ip addr add {address}/24 brd + dev {interface}; ip link set {interface} up"),
+        );
+    }
+
+    fn name(&self, host: &str) -> String {
+        format!("{}{host}", self.prefix)
+    }
+
+    pub(super) fn inside(&self, host: &str, program: &str) -> Command {
+        let mut command = Command::new("ip");
+        command.args(["netns", "exec", &self.name(host), program]).stdin(Stdio::null());
+        command
+    }
+
+    /// Runs a script that has to succeed, and returns its output.
+    pub(super) fn sh(&self, host: &str, script: &str) -> String {
+        let output = self.inside(host, "sh").args(["-ec", script]).output().unwrap();
+        assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Starts a script in the host's folder. All its processes end with it.
+    pub(super) fn script(&self, host: &str, text: &str) -> Process {
+        let mut command = self.inside(host, "unshare");
+        command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", text]);
+        command.current_dir(self.world(host).path()).env("HOST", host);
+        Process::start(command, true)
+    }
+
+    /// Runs code in a host's namespace. Sockets that it opens stay there.
+    pub(super) fn on<T: Send>(&self, host: &str, make: impl FnOnce() -> T + Send) -> T {
+        let namespace = File::open(format!("/run/netns/{}", self.name(host))).unwrap();
+        let there = move || {
+            rustix::thread::move_into_link_name_space(namespace.as_fd(), None).unwrap();
+            make()
+        };
+        std::thread::scope(|scope| scope.spawn(there).join().unwrap())
+    }
+
+    /// A socket at a port of all addresses, which may broadcast, and is a member of a group if one is given.
+    pub(super) fn socket(&self, host: &str, port: u16, group: Option<Ipv4Addr>) -> UdpSocket {
+        let socket = self.on(host, || {
+            let socket = UdpSocket::bind(SocketAddr::from(([0; 4], port))).unwrap();
+            group.inspect(|group| socket.join_multicast_v4(group, &Ipv4Addr::UNSPECIFIED).unwrap());
+            socket
+        });
+        socket.set_broadcast(true).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket
+    }
+
+    pub(super) fn world(&self, host: &str) -> &World {
+        &self.worlds[host]
+    }
+
+    pub(super) fn node(&self, host: &str) -> &Node {
+        &self.nodes[host]
+    }
+
+    pub(super) fn take(&mut self, host: &str) -> Node {
+        self.nodes.remove(host).unwrap()
+    }
+
+    pub(super) fn start(&mut self, host: &str) {
+        let (mut command, data) = (self.inside(host, SYNOD), &self.world(host).data);
+        command
+            .args(["up", "--node", host, "--no-mdns", "--listen", "/ip4/0.0.0.0/tcp/4001"])
+            .env("SYNOD_DATA", data);
+        command.args(if host == "net" { &["--introducer"][..] } else { &["--peer", INTRODUCER] });
+        self.nodes.insert(host.to_owned(), Node::start(command, data));
+    }
+
+    /// Runs a verb. Returns whether it succeeded, and all that it has printed.
+    pub(super) fn try_synod(&self, host: &str, line: &str) -> (bool, String) {
+        let output = self.world(host).command(line.split(' ')).output().unwrap();
+        (
+            output.status.success(),
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        )
+    }
+
+    pub(super) fn synod(&self, host: &str, line: &str) -> String {
+        let (has_succeeded, text) = self.try_synod(host, line);
+        assert!(has_succeeded, "{line}: {text}");
+        text
+    }
+
+    /// Starts nodes that are members of the space `home`, in which only the introducer votes.
+    pub(super) fn at_home(&mut self, hosts: &[&str]) {
+        self.start("net");
+        self.synod("net", "space create home");
+        self.synod("net", "space voters home 1");
+        let ticket =
+            self.node("net").post("/v1/spaces/tickets?space=home", &json!({}))["ticket"].clone();
+        for host in hosts {
+            self.start(host);
+            self.node(host).post("/v1/spaces/join", &json!({ "ticket": ticket }));
+        }
+    }
+
+    /// Makes hosts the boxes of their LANs, in this order, and waits until all are connected.
+    pub(super) fn serve(&mut self, boxes: &[&str], options: &str) {
+        self.at_home(boxes);
+        for host in boxes {
+            self.sh(host, "sysctl -qw net.ipv4.ip_forward=1");
+            self.synod(host, "net add home --space home");
+            self.synod(
+                host,
+                &format!("tunnel add t --lan eth0 --space home --alias {ALIASES} {options}"),
+            );
+        }
+        boxes.iter().for_each(|host| self.wait_peers(host, boxes.len() - 1));
+    }
+
+    /// Waits until a box exchanges datagrams and connections with so many peers.
+    pub(super) fn wait_peers(&self, host: &str, count: usize) {
+        wait_for("the peers of the tunnel", || {
+            let tunnel = self.tunnel(host);
+            let open =
+                tunnel["peers"].as_array().unwrap().iter().filter(|peer| peer["open"] == true);
+            let has_role = tunnel["lans"].as_array().is_none_or(|all| {
+                all.iter().all(|it| it["role"] == "forwarder" || it["role"] == "standby")
+            });
+            open.count() == count && has_role
+        });
+    }
+
+    pub(super) fn tunnel(&self, host: &str) -> Value {
+        self.node(host).get("/v1/tunnels")[0].clone()
+    }
+
+    /// The alias that a box has for the far device with this last number.
+    pub(super) fn alias(&self, host: &str, last: u8) -> Ipv4Addr {
+        let find = || {
+            let all = self.tunnel(host)["lans"][0]["aliases"].as_array().unwrap().clone();
+            let found = all.into_iter().find(|it| it["device"] == format!("192.168.1.{last}"))?;
+            found["alias"].as_str()?.parse().ok()
+        };
+        wait_for("an alias", || find().is_some());
+        find().unwrap()
+    }
+}
+
+impl Drop for Places {
+    fn drop(&mut self) {
+        self.nodes.clear();
+        for host in self.worlds.keys() {
+            drop(Command::new("ip").args(["netns", "del", &self.name(host)]).status());
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! A box's part of this host: the sockets on each of its LANs, and the kernel's translation. [`crate::site`] decides.
+
+mod port;
+mod tap;
+
+pub use port::{Frames, Port};
+pub use tap::TapSpec;
+
+use super::owned_table::OwnedTable;
+use crate::interface::Interfaces;
+use crate::site::{LanInterface, Translation};
+use crate::spec::Interface;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
+
+/// Tunnels with rules, at most.
+const MAX_TRANSLATIONS: usize = 64;
+
+/// Describes the interface of a LAN. The error says why it cannot be used now.
+pub fn lan_interface(name: &str) -> Result<LanInterface, String> {
+    let all = Interfaces::list().map_err(|e| format!("listing the interfaces: {e}"))?;
+    let Some(info) = all.find(&Interface::Name(name.into())) else {
+        return Err(format!("there is no interface {name}; this host has {all}"));
+    };
+    let Some(mac) = info.mac else {
+        return Err(format!("{name} is no interface of Ethernet or Wi-Fi; this host has {all}"));
+    };
+    match (info.is_up && info.has_carrier, info.subnets.is_empty()) {
+        (false, _) => Err(format!("{name} is down, or has no carrier")),
+        (_, true) => Err(format!(
+            "{name} has no address of IPv4; if it is a port of a bridge, name the bridge"
+        )),
+        _ => Ok(LanInterface { index: info.index, mac, subnets: info.subnets.clone() }),
+    }
+}
+
+/// The rules of a process's boxes. They are gone with it.
+#[derive(Debug, Default)]
+pub struct Translations(BTreeMap<String, OwnedTable>);
+
+impl Translations {
+    /// Replaces the rules of a tunnel. Needs `CAP_NET_ADMIN`.
+    pub fn set(&mut self, translation: &Translation) -> io::Result<()> {
+        if let Some(why) = translation.problem() {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        let is_full = self.0.len() >= MAX_TRANSLATIONS;
+        let table = match self.0.entry(translation.tag.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if is_full => {
+                return Err(io::Error::other(format!(
+                    "{MAX_TRANSLATIONS} tunnels are open, which is the limit"
+                )));
+            }
+            Entry::Vacant(new) => new.insert(OwnedTable::create(&translation.table())?),
+        };
+        // The rules from before may let in what is to be kept out now.
+        table.apply(&translation.commands()).inspect_err(|_| self.remove(&translation.tag))
+    }
+
+    /// Removes the rules of a tunnel.
+    pub fn remove(&mut self, tag: &str) {
+        self.0.remove(tag);
+    }
+}

@@ -1,0 +1,84 @@
+//! Addresses in the URLs by which SSDP and WS-Discovery announce devices, and in the documents behind these.
+
+use std::borrow::Cow;
+use std::net::Ipv4Addr;
+
+const HTTP_PORT: u16 = 80;
+
+/// Whether a datagram is of SSDP or WS-Discovery. Its ports do not tell, since answers may come from any.
+pub(super) fn is_discovery(bytes: &[u8]) -> bool {
+    let has = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
+    bytes.starts_with(b"NOTIFY * HTTP/1.")
+        || bytes.starts_with(b"HTTP/1.1 200")
+        || (bytes.trim_ascii_start().starts_with(b"<") && has(b"XAddrs"))
+}
+
+/// Replaces the addresses that are the hosts of URLs. `translate` gets each, with the port if the scheme is `http`, and
+/// returns what is to stand in its place.
+pub fn rewrite_urls(
+    text: &[u8],
+    mut translate: impl FnMut(Ipv4Addr, Option<u16>) -> Option<Ipv4Addr>,
+) -> Cow<'_, [u8]> {
+    let (mut rewritten, mut copied) = (Vec::new(), 0);
+    let starts = text.windows(3).enumerate().filter(|(_, window)| *window == b"://");
+    for (colon, _) in starts {
+        let start = colon + 3;
+        let host =
+            leading(&text[start..], |byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+        let Ok(address) = host.parse() else { continue };
+        let end = start + host.len();
+        let port = match text[end..].strip_prefix(b":") {
+            Some(rest) => leading(rest, |byte| byte.is_ascii_digit()).parse().ok(),
+            None => Some(HTTP_PORT),
+        };
+        let is_http = text[colon.saturating_sub(4)..colon].eq_ignore_ascii_case(b"http");
+        if let Some(alias) = translate(address, port.filter(|_| is_http)) {
+            rewritten.extend_from_slice(&text[copied..start]);
+            rewritten.extend_from_slice(alias.to_string().as_bytes());
+            copied = end;
+        }
+    }
+    if copied == 0 {
+        return Cow::Borrowed(text);
+    }
+    rewritten.extend_from_slice(&text[copied..]);
+    Cow::Owned(rewritten)
+}
+
+/// The ASCII at the start of a text that satisfies a predicate.
+fn leading(text: &[u8], is_part: impl Fn(u8) -> bool) -> &str {
+    let len = text.iter().take_while(|byte| is_part(**byte)).count();
+    std::str::from_utf8(&text[..len]).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn only_the_hosts_of_urls_are_replaced() {
+        let mut ports = Vec::new();
+        let text = "LOCATION: HTTP://10.0.0.1:8200/a\r\nSERVER: x/10.0.0.1\r\n<X>https://10.0.0.1/ http://10.0.0.1</X> \
+                    http://10.0.0.11/ http://10.0.0.1.example.org/ rtsp://10.0.0.1:554";
+        let rewritten = rewrite_urls(text.as_bytes(), |address, port| {
+            (address == Ipv4Addr::new(10, 0, 0, 1)).then(|| {
+                ports.push(port);
+                Ipv4Addr::new(192, 168, 1, 200)
+            })
+        });
+        assert_eq!(
+            String::from_utf8_lossy(&rewritten),
+            "LOCATION: HTTP://192.168.1.200:8200/a\r\nSERVER: x/10.0.0.1\r\n<X>https://192.168.1.200/ \
+             http://192.168.1.200</X> http://10.0.0.11/ http://10.0.0.1.example.org/ rtsp://192.168.1.200:554"
+        );
+        assert_eq!(ports, [Some(8200), None, Some(80), None]);
+    }
+
+    proptest! {
+        #[test]
+        fn a_text_stays_as_it_is_if_its_addresses_do(text in "((http)?://|1\\.2\\.3\\.4|:80|[ -~]|é){0,20}") {
+            prop_assert_eq!(&*rewrite_urls(text.as_bytes(), |address, _| Some(address)), text.as_bytes());
+        }
+    }
+}
