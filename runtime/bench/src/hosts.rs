@@ -52,13 +52,23 @@ impl Hosts {
 
     /// Starts the node of a host, which connects with that of the first.
     pub fn node(&self, folder: &Folder, n: usize) -> Result<BenchNode, Failure> {
+        self.numbered_node(folder, n, n)
+    }
+
+    /// The same, with another number for its name and its data.
+    pub fn numbered_node(
+        &self,
+        folder: &Folder,
+        n: usize,
+        number: usize,
+    ) -> Result<BenchNode, Failure> {
         let synod = std::env::current_exe().map_err(Failure::of)?;
         let [own, first] = [n, 0].map(|n| format!("/ip4/{}/tcp/4001", Self::address(n)));
         let mut arguments = vec!["--listen", &own];
         if n > 0 {
             arguments.extend(["--peer", &first]);
         }
-        BenchNode::start_by(self.command(n, synod.as_os_str()), folder, n, &arguments)
+        BenchNode::start_by(self.command(n, synod.as_os_str()), folder, number, &arguments)
     }
 
     /// Opens a socket that is a member of a group.
@@ -99,6 +109,28 @@ impl Hosts {
     /// Changes a host by these arguments of `ip`.
     pub fn change(&self, n: usize, arguments: &str) -> Result<(), Failure> {
         ip(&format!("-n {} {arguments}", self.name(n)))
+    }
+
+    /// Has the switch pass no multicast from now on, as a router does. Nodes would leave that to the segment.
+    pub fn stop_multicast(&self) -> Result<(), Failure> {
+        let stop = |n| {
+            ip(&format!("-n {} link set h{n} type bridge_slave mcast_flood off", self.switch()))
+        };
+        (0..self.count).try_for_each(stop)
+    }
+
+    /// Takes a host off the segment, and connects it with the interface `lan` of another. Each such LAN is 192.168.1.0/24.
+    pub fn put_behind(&self, n: usize, other: usize) -> Result<(), Failure> {
+        self.change(n, "link del eth")?;
+        self.change(
+            other,
+            &format!("link add lan type veth peer name eth netns {}", self.name(n)),
+        )?;
+        for (host, interface, last) in [(other, "lan", 2), (n, "eth", 10)] {
+            self.change(host, &format!("addr add 192.168.1.{last}/24 dev {interface}"))?;
+            self.change(host, &format!("link set {interface} up"))?;
+        }
+        self.change(n, "route add 239.0.0.0/8 dev eth")
     }
 
     fn name(&self, n: usize) -> String {

@@ -1,5 +1,6 @@
 //! `synod bench tunnel`: datagrams through a tunnel, compared with the same network without one and with a relay.
 
+mod lans;
 mod load;
 mod rivals;
 
@@ -30,7 +31,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Datagrams through a tunnel between hosts that are network namespaces: the highest rate without
 /// loss, compared with a relay by socat; the added latency; a burst; library(paxos) of stock
-/// SWI-Prologs. Needs root to create the namespaces, and removes them afterwards
+/// SWI-Prologs; the rate and the latency between two LANs. Needs root to create the namespaces, and removes them afterwards
 #[derive(Debug, Args)]
 pub(crate) struct Tunnel {
     /// How long each rate is kept up
@@ -41,6 +42,11 @@ pub(crate) struct Tunnel {
 
 impl Tunnel {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+        self.between_hosts(folder, report).await?;
+        lans::run(Duration::from_millis(self.time), folder, report).await
+    }
+
+    async fn between_hosts(&self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let hosts = Hosts::create(QUORUM)?;
         let (sender, member) = (hosts.sender(0)?, hosts.member(1, TO)?);
         let time = Duration::from_millis(self.time);
@@ -60,6 +66,7 @@ impl Tunnel {
             }
         }
 
+        hosts.stop_multicast()?;
         let mut nodes = Vec::new();
         open(&mut nodes, 2, &hosts, folder).await?;
         let rate = load.max_rate(SMALL, time)?;
