@@ -138,6 +138,7 @@ mod timers;
 mod together;
 #[cfg(feature = "tunnels")]
 mod tunnel_broadcast;
+#[cfg(feature = "tunnels")]
 mod tunnel_tcp;
 #[cfg(feature = "tunnels")]
 mod tunnels;
