@@ -311,8 +311,9 @@ impl Bridge {
         drop(self.commands.try_send(Command::Reject(author, topic.to_owned(), why.to_owned())));
     }
 
-    /// Says whether a network on top of the bridge hands the packets for an address to a peer. That counts while this
-    /// host sends them from a [hidden](crate::Config::is_hidden) address, and until it is said anew under that name.
+    /// Says whether a network on top of the bridge hands the packets for an address to a peer. That counts until it
+    /// is said anew under that name and, except for an alias, while this host sends them from a
+    /// [hidden](crate::Config::is_hidden) address.
     pub fn set_overlay(
         &self,
         name: &str,

@@ -5,7 +5,7 @@ use crate::conn::Conn;
 use crate::gate::Gate;
 use crate::handler::Handler;
 use crate::limits::Limits;
-use crate::overlays::{Loop, Overlays};
+use crate::overlays::{Carried, Loop, Overlays};
 use crate::report::{Report, Shared};
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
@@ -78,9 +78,10 @@ impl Links {
     ) -> Result<Handler, ConnectionDenied> {
         self.gate.check_peer(&peer, Instant::now()).map_err(ConnectionDenied::new)?;
         // It would count as direct, and end the relayed connection that it may travel in.
-        if self.overlays.carried(peer, address).is_some()
-            && self.conns.values().any(|conn| conn.peer == peer && conn.relay.get().is_some())
-        {
+        let is_relayed_now =
+            || self.conns.values().any(|conn| conn.peer == peer && conn.relay.get().is_some());
+        let carried = self.overlays.carried(peer, address);
+        if carried.is_some_and(|why| why == Carried::Alias || is_relayed_now()) {
             return Err(ConnectionDenied::new(Loop));
         }
         let conn = Conn::new(id, peer, address.clone(), local.is_some(), &self.limits);

@@ -18,12 +18,15 @@ pub enum Carried {
     /// It is in a range behind the peer. The peer itself is dialed there only if [`Config::peers`](crate::Config::peers)
     /// names it.
     Behind,
+    /// It is an address of the local network that stands for a far one, whatever this host's routes say. No connection
+    /// is made with it.
+    Alias,
 }
 
 type Overlay = Box<dyn Fn(PeerId, IpAddr) -> Option<Carried> + Send>;
 
 #[derive(Debug, thiserror::Error)]
-#[error("that leads through the private network with this very peer")]
+#[error("that leads through the private network or the tunnel that this connection would carry")]
 pub(crate) struct Loop;
 
 pub(crate) struct Overlays {
@@ -50,13 +53,19 @@ impl Overlays {
     /// Returns why a peer would carry a connection with itself at an address, by this host's routes of now.
     pub(crate) fn carried(&self, peer: PeerId, address: &Multiaddr) -> Option<Carried> {
         let ip = host(address)?;
-        let carried = lock(&self.by_name).values().find_map(|overlay| overlay(peer, ip))?;
-        source_for(ip).is_some_and(self.is_hidden).then_some(carried)
+        let all: Vec<_> = lock(&self.by_name).values().filter_map(|it| it(peer, ip)).collect();
+        if all.contains(&Carried::Alias) {
+            return Some(Carried::Alias);
+        }
+        all.first().copied().filter(|_| source_for(ip).is_some_and(self.is_hidden))
     }
 
     pub(crate) fn refuses_dial(&self, to: &Multiaddr) -> bool {
-        let carried = split_peer_id(to).1.and_then(|peer| self.carried(peer, to));
-        carried == Some(Carried::Behind) && !host(to).is_some_and(|ip| self.named.contains(&ip))
+        match split_peer_id(to).1.and_then(|peer| self.carried(peer, to)) {
+            Some(Carried::Alias) => true,
+            Some(Carried::Behind) => !host(to).is_some_and(|ip| self.named.contains(&ip)),
+            Some(Carried::Own) | None => false,
+        }
     }
 }
 

@@ -59,6 +59,14 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
     else {
         return;
     };
+    // One box has a bridge, as Docker's is, which passes its frames through the rules of IP first.
+    places.sh(
+        "b2",
+        "ip addr flush dev eth0; ip link set eth0 down; ip link set eth0 name wire
+         ip link add eth0 type bridge; ip link set wire master eth0 up; ip link set eth0 up
+         ip addr add 192.168.1.2/24 brd + dev eth0; ip route add default via 192.168.1.1
+         sysctl -qew net.bridge.bridge-nf-call-iptables=1",
+    );
     places.serve(&["a2", "b2"], "--preset swi --group ff02::99 --device 192.168.1.11");
     let [neighbour, far, far_box] =
         ["a11", "b10", "b2"].map(|host| places.socket(host, TO.port(), MEMBER));
@@ -108,6 +116,9 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
     let silent = connect(&places, "a200", places.alias("a2", 10), &server);
     assert_eq!(silent.ip(), Ipv4Addr::new(192, 168, 1, 2));
     wait_heard_by_ipv6(&places, "a10", "b10");
+    let far_node = format!("peer connect {}:4001", places.alias("a2", 2));
+    let (is_connected, why) = places.try_synod("a2", &far_node);
+    assert!(!is_connected && why.contains("this connection would carry"), "{why}");
 
     // Aliases outlast a restart, although the devices now speak in another order.
     let of_b = places.alias("a2", 2);
@@ -125,7 +136,7 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
     // A site that is removed from the space is out.
     places.synod("net", "space remove b2");
     places.wait_peers("a2", 0);
-    assert!(!places.sh("a2", "nft list ruleset").contains("dnat"));
+    wait_for("the rules to follow", || !places.sh("a2", "nft list ruleset").contains("dnat"));
     places.synod("a2", "tunnel rm t");
     assert_eq!(places.sh("a2", "nft list ruleset"), "");
     wait_for("the routes to go", || !places.sh("a2", "ip route").contains("/20"));

@@ -52,3 +52,20 @@ async fn a_connection_in_an_overlay_does_not_replace_a_relayed_one() {
     let all = node.bridge.connections().into_iter().filter(|it| it.peer == member.id());
     assert_eq!(all.map(|it| it.relay.is_some()).collect::<Vec<_>>(), [true]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_connection_is_made_with_an_alias() {
+    let far = Node::start(&|_| {});
+    let node = Node::start(&|_| {});
+    lead_to(&node, far.id(), Carried::Alias);
+    let why = node.bridge.connect(far.address().await).await.unwrap_err().to_string();
+    assert!(why.contains("or the tunnel"), "{why}");
+
+    drop(far.bridge.connect(node.address().await).await);
+    until("the refusal", async || {
+        let (_, entries) = node.bridge.journal().read();
+        entries.iter().any(|it| it.reason.contains("or the tunnel"))
+    })
+    .await;
+    assert!(node.bridge.connections().is_empty());
+}

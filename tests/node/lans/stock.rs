@@ -103,7 +103,7 @@ paxos:paxos_message_hook(P, TMO, udp(paxos, P, TMO)).
 say(T) :- print(T), nl, flush_output.
 by(multicast) :- udp_broadcast_initialize(ip(239,0,0,2), [method(multicast), scope(paxos)]).
 by(broadcast) :- udp_broadcast_initialize(ip(192,168,1,0), [scope(paxos)]).
-start(How, N) :- set_setting(paxos:response_timeout, 2), by(How), paxos_initialize([node(N)]).
+start(How, N) :- set_setting(paxos:response_timeout, 0.5), by(How), paxos_initialize([node(N)]).
 until(G) :- ( catch(G, _, fail) -> true ; sleep(0.02), until(G) ).
 serve(How, N) :-
     start(How, N), paxos_on_change(chosen, V, say(agreed(V))), say(ready), thread_get_message(never).

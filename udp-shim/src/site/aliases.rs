@@ -41,6 +41,10 @@ impl Aliases {
         self.all.get(&address).map(|(alias, _)| alias)
     }
 
+    pub(super) fn may_have(&self, address: Ipv4Addr) -> bool {
+        self.range.contains(address) && !self.taken.contains_key(&address)
+    }
+
     /// The device that has an alias, which counts as used.
     pub(super) fn device_at(&mut self, now: Duration, address: Ipv4Addr) -> Option<Far> {
         let (alias, used) = self.all.get_mut(&address)?;
@@ -71,8 +75,7 @@ impl Aliases {
     /// Takes over an alias of the forwarder, or of an earlier run. Returns whether it is new.
     pub(super) fn adopt(&mut self, mut alias: Alias, used: Option<Duration>) -> bool {
         alias.ports.truncate(MAX_PORTS);
-        let is_new = self.range.contains(alias.address)
-            && !self.taken.contains_key(&alias.address)
+        let is_new = self.may_have(alias.address)
             && self.all.get(&alias.address).is_none_or(|(known, _)| *known != alias);
         if is_new {
             self.set(alias, used);

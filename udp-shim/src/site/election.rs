@@ -19,9 +19,9 @@ pub const BOX_TIMEOUT: Duration = Duration::from_millis(900);
 /// How long after its last beacon a box may forward. It ends before another can take the role.
 const LEASE: Duration = Duration::from_millis(750);
 /// How long the memory of another box keeps the beacons frequent.
-const COMPANY: Duration = Duration::from_secs(10);
+pub(super) const COMPANY: Duration = Duration::from_secs(10);
 /// Other boxes that are remembered, at most.
-const MAX_BOXES: usize = 64;
+pub(super) const MAX_BOXES: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Election {
@@ -77,6 +77,11 @@ impl Election {
             Other { at: now, number, is_forwarder, is_cut_off, mac: *mac, address: *address };
         self.boxes.insert(id.clone(), other);
         true
+    }
+
+    /// Has the next beacon sent at once.
+    pub(super) fn hurry(&mut self) {
+        self.said = self.said.filter(|_| !self.is_alone);
     }
 
     /// Decides who forwards. Returns whether a beacon is to be sent now.

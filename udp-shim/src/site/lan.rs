@@ -1,7 +1,7 @@
 //! One LAN of a box: its election, the devices that have spoken there, and the ARP for its aliases.
 
 use super::aliases::Aliases;
-use super::election::Election;
+use super::election::{COMPANY, Election, MAX_BOXES};
 use super::messages::{Alias, Far, SiteBeacon, SiteId};
 use super::packet::{Arp, EVERYONE, Mac};
 use super::range::AddressRange;
@@ -72,8 +72,10 @@ pub(super) struct Lan {
     pub(super) aliases: Option<Aliases>,
     /// Since when this box has forwarded.
     pub(super) forwarding: Option<Duration>,
-    /// The devices that have spoken, and until when each can be reached.
-    pub(super) spoken: BTreeMap<Ipv4Addr, Duration>,
+    /// The devices that have spoken, each with its interface and the time until which it can be reached.
+    pub(super) spoken: BTreeMap<Ipv4Addr, (Mac, Duration)>,
+    /// The boxes that are no peers, such as those of other tunnels, each with its address and the time of its last beacon.
+    strangers: BTreeMap<Mac, (Ipv4Addr, Duration)>,
     /// Frames to be sent.
     pub(super) frames: Vec<Vec<u8>>,
     /// Whether there is news for the peers, or for the kernel.
@@ -101,6 +103,7 @@ impl Lan {
             aliases: range.map(Aliases::new),
             forwarding: None,
             spoken: BTreeMap::new(),
+            strangers: BTreeMap::new(),
             frames: Vec::new(),
             is_changed: false,
             idle,
@@ -131,12 +134,18 @@ impl Lan {
     }
 
     /// Notes that a device has spoken on the tunnel, as long ago as `silence`.
-    pub(super) fn has_spoken(&mut self, now: Duration, device: Ipv4Addr, silence: Duration) {
+    pub(super) fn has_spoken(
+        &mut self,
+        now: Duration,
+        device: Ipv4Addr,
+        mac: Mac,
+        silence: Duration,
+    ) {
         let until = now + self.idle.saturating_sub(silence);
         if let Some(known) = self.spoken.get_mut(&device) {
-            *known = until.max(*known);
+            *known = (mac, until.max(known.1));
         } else if self.spoken.len() < MAX_DEVICES && until > now {
-            self.spoken.insert(device, until);
+            self.spoken.insert(device, (mac, until));
             self.is_changed = true;
         }
     }
@@ -154,7 +163,20 @@ impl Lan {
             return own == address;
         }
         self.is_changed |= self.aliases.as_mut().is_some_and(|it| it.leave_to(address, mac));
-        true
+        self.strangers.get(&mac).is_none_or(|(own, _)| *own == address)
+    }
+
+    /// Whether an interface is that of another box, of whatever tunnel.
+    pub(super) fn is_box(&self, mac: Mac) -> bool {
+        self.election.box_with(mac).is_some() || self.strangers.contains_key(&mac)
+    }
+
+    pub(super) fn heard_stranger(&mut self, now: Duration, mac: Mac, address: Ipv4Addr) {
+        let has_room = self.strangers.len() < MAX_BOXES || self.strangers.contains_key(&mac);
+        if has_room && self.strangers.insert(mac, (address, now)).is_none() {
+            // It has to know this box before it begins to forward.
+            self.election.hurry();
+        }
     }
 
     /// Returns a far device's alias, which is made if it has none.
@@ -189,6 +211,11 @@ impl Lan {
 
     pub(super) fn heard_arp(&mut self, now: Duration, arp: Arp) {
         self.is_device(arp.mac, arp.sender);
+        // Another device has got the address. Replies do not tell: a host with two interfaces sends them from both.
+        if arp.is_request && self.spoken.get(&arp.sender).is_some_and(|(mac, _)| *mac != arp.mac) {
+            self.spoken.remove(&arp.sender);
+            self.is_changed = true;
+        }
         let Some(mac) = self.served(now).map(|interface| interface.mac) else { return };
         let is_question = arp.is_request && arp.sender != arp.target && arp.mac != mac;
         if is_question
@@ -216,8 +243,8 @@ impl Lan {
         for alias in beacon.aliases {
             self.is_changed |= self.aliases.as_mut().is_some_and(|it| it.adopt(alias, Some(now)));
         }
-        for (device, silence) in beacon.devices {
-            self.has_spoken(now, device, Duration::from_secs(silence.into()));
+        for (device, mac, silence) in beacon.devices {
+            self.has_spoken(now, device, mac, Duration::from_secs(silence.into()));
         }
     }
 
@@ -228,7 +255,8 @@ impl Lan {
             return None;
         }
         let before = self.spoken.len();
-        self.spoken.retain(|_, until| *until > now);
+        self.spoken.retain(|_, (_, until)| *until > now);
+        self.strangers.retain(|_, (_, at)| now.saturating_sub(*at) < COMPANY);
         let is_forwarder = self.election.is_forwarder(now);
         self.is_changed |= before != self.spoken.len();
         if is_forwarder != self.forwarding.is_some() {
@@ -240,8 +268,10 @@ impl Lan {
         self.cursor = self.cursor.wrapping_add(take);
         let aliases: Vec<_> = self.aliases.iter().flat_map(Aliases::all).collect();
         let silence = |until: &Duration| self.idle.saturating_sub(until.saturating_sub(now));
-        let devices =
-            self.spoken.iter().map(|(device, until)| (*device, silence(until).as_secs() as u32));
+        let devices = self
+            .spoken
+            .iter()
+            .map(|(device, (mac, until))| (*device, *mac, silence(until).as_secs() as u32));
         Some(SiteBeacon {
             tunnel: String::new(),
             id: Vec::new(),

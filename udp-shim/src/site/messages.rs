@@ -2,7 +2,7 @@
 //! follows the number of its items, in two bytes.
 //!
 //! ```text
-//! beacon = 3 tunnel id boot:8 count:8 flags:1 mac:6 address:4 site:8 [alias] [device:4 silence:4] signature
+//! beacon = 3 tunnel id boot:8 count:8 flags:1 mac:6 address:4 site:8 [alias] [device:4 mac:6 silence:4] signature
 //! alias  = site:8 device:4 address:4 [port:2]
 //! notice = 1 member:4 [site:8 is_forwarder:1 [address:4 bits:1] [device:4 slot:2]]
 //! ```
@@ -61,8 +61,8 @@ pub struct SiteBeacon {
     pub site: SiteId,
     /// Some of the forwarder's aliases, for the box that will take its place. Its next beacons have the others.
     pub aliases: Vec<Alias>,
-    /// Likewise devices that have spoken, and for how many seconds each has been silent.
-    pub devices: Vec<(Ipv4Addr, u32)>,
+    /// Likewise devices that have spoken, each with its interface and the seconds for which it has been silent.
+    pub devices: Vec<(Ipv4Addr, Mac, u32)>,
 }
 
 /// What a box tells the boxes of other sites.
@@ -105,8 +105,9 @@ impl SiteBeacon {
             w.extend(address.octets());
             write_list(w, ports, |w, port| w.extend(port.to_be_bytes()));
         });
-        write_list(&mut w, &self.devices, |w, (device, silence)| {
+        write_list(&mut w, &self.devices, |w, (device, mac, silence)| {
             w.extend(device.octets());
+            w.extend(mac);
             w.extend(silence.to_be_bytes());
         });
         w
@@ -122,7 +123,8 @@ impl SiteBeacon {
             let far = Far { site: r.u64()?, device: r.address()? };
             Some(Alias { far, address: r.address()?, ports: r.list(Reader::u16)? })
         })?;
-        let devices = r.list(|r| Some((r.address()?, u32::from_be_bytes(r.array()?))))?;
+        let devices =
+            r.list(|r| Some((r.address()?, r.array()?, u32::from_be_bytes(r.array()?))))?;
         let (is_forwarder, is_cut_off) = (flags & IS_FORWARDER != 0, flags & IS_CUT_OFF != 0);
         let beacon = Self {
             tunnel,
@@ -230,11 +232,11 @@ mod tests {
             address: [192, 168, 1, 2].into(),
             site: 3,
             aliases: vec![Alias { far, address: [192, 168, 1, 200].into(), ports: vec![80] }],
-            devices: vec![(DEVICE, 5)],
+            devices: vec![(DEVICE, [2, 0, 0, 0, 0, 9], 5)],
         };
         let bytes = b"\x03\0\x01t\0\x01\x07\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x01\x02\0\0\0\0\x01\xc0\xa8\x01\x02\
             \0\0\0\0\0\0\0\x03\0\x01\0\0\0\0\0\0\0\x09\xc0\xa8\x01\x0a\xc0\xa8\x01\xc8\0\x01\0\x50\
-            \0\x01\xc0\xa8\x01\x0a\0\0\0\x05";
+            \0\x01\xc0\xa8\x01\x0a\x02\0\0\0\0\x09\0\0\0\x05";
         assert_eq!(beacon.signed_part(), bytes);
         let signed = [&bytes[..], b"signature"].concat();
         assert_eq!(SiteBeacon::read(&signed), Some((beacon, &bytes[..], &b"signature"[..])));

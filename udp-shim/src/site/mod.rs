@@ -2,7 +2,7 @@
 //!
 //! - One box of a LAN forwards, and the others stand by (`election`).
 //! - It carries what devices send to the tunnel's groups, and delivers what other sites send. It never holds a datagram
-//!   back. It carries only sources of the LAN's own subnets, and delivers none of these, so nothing can circle.
+//!   back. It carries only sources of the LAN's own subnets, and none that another box has delivered, so nothing circles.
 //! - A far device is heard from its *alias*, an address of the LAN for which the box answers ARP. Addresses in the messages
 //!   of discovery are translated (`names`, `urls`). Without a range of aliases it is heard from its own address.
 //! - UDP to an alias travels in the tunnel's frames, too: the answer to a question may be the first that its sender says.
@@ -163,6 +163,19 @@ impl Site {
         self.lans[lan].heard_beacon(now, beacon);
     }
 
+    /// Handles a beacon of a box that is no peer. What that delivers is not carried, or two tunnels would pass it to and fro.
+    pub fn heard_stranger(&mut self, now: Duration, lan: usize, beacon: &SiteBeacon) {
+        self.lans[lan].heard_stranger(now, beacon.mac, beacon.address);
+    }
+
+    /// Whether an address is in a range of aliases, and belongs to no device there.
+    pub fn may_be_alias(&self, address: Ipv4Addr) -> bool {
+        self.lans.iter().any(|lan| {
+            let is_own = lan.interface.as_ref().is_some_and(|it| it.is_own(address));
+            !is_own && lan.aliases.as_ref().is_some_and(|it| it.may_have(address))
+        })
+    }
+
     /// Handles ARP.
     pub fn heard_arp(&mut self, now: Duration, lan: usize, arp: Arp) {
         self.lans[lan].heard_arp(now, arp);
@@ -187,7 +200,11 @@ impl Site {
             if lan.aliases.as_ref().is_some_and(|aliases| aliases.range.contains(ip)) {
                 // It may be a device's own address, to which a switch has flooded this.
                 let is_device = self.is_device(n, mac, datagram);
-                return if is_device { self.way_to_alias(now, n, ip, datagram) } else { Ok(None) };
+                return if is_device {
+                    self.way_to_alias(now, (n, mac), ip, datagram)
+                } else {
+                    Ok(None)
+                };
             }
             if interface.is_broadcast(ip) {
                 to.set_ip(SUBNET_BROADCAST.into());
@@ -202,7 +219,7 @@ impl Site {
             return Err(Reason::OtherSubnet);
         }
         if let IpAddr::V4(device) = datagram.source.ip() {
-            self.lans[n].has_spoken(now, device, Duration::ZERO);
+            self.lans[n].has_spoken(now, device, mac, Duration::ZERO);
         }
         Ok(Some(Way::Everywhere(to)))
     }
@@ -223,8 +240,9 @@ impl Site {
         let Some(alias) = translation::alias_of_taken(aliases.range, taken) else {
             return Ok(None);
         };
-        match self.is_device(n, interface.mac, datagram) {
-            true => self.way_to_alias(now, n, alias, datagram),
+        let mac = interface.mac;
+        match self.is_device(n, mac, datagram) {
+            true => self.way_to_alias(now, (n, mac), alias, datagram),
             false => Err(Reason::OtherSubnet),
         }
     }
@@ -233,14 +251,14 @@ impl Site {
         match datagram.source.ip() {
             IpAddr::V4(source) => self.lans[n].is_device(mac, source),
             // Any subnet may have the address, so what another box has delivered is known by its interface.
-            IpAddr::V6(_) => self.lans[n].election.box_with(mac).is_none(),
+            IpAddr::V6(_) => !self.lans[n].is_box(mac),
         }
     }
 
     fn way_to_alias(
         &mut self,
         now: Duration,
-        n: usize,
+        (n, mac): (usize, Mac),
         alias: Ipv4Addr,
         datagram: &Carried<'_>,
     ) -> Result<Option<Way>, Reason> {
@@ -249,7 +267,7 @@ impl Site {
             return Ok(None);
         };
         if let IpAddr::V4(device) = datagram.source.ip() {
-            lan.has_spoken(now, device, Duration::ZERO);
+            lan.has_spoken(now, device, mac, Duration::ZERO);
         }
         let peer = self.peer_of(far.site).ok_or(Reason::NoFlow)?;
         Ok(Some(Way::Peer(peer, (far.device, datagram.to.port()).into())))

@@ -165,6 +165,44 @@ fn only_devices_that_have_spoken_or_are_listed_are_reached() {
 }
 
 #[test]
+fn a_device_that_gets_the_address_of_another_has_not_spoken() {
+    let (mut a, mut spare) = (Node::new("a", 2, RANGE), Node::new("b", 3, RANGE));
+    let mut now = Duration::ZERO;
+    run(&mut now, 2 * SECOND, &mut [&mut a, &mut spare]);
+    a.hears(now, 10, GROUP).unwrap();
+    run(&mut now, SECOND, &mut [&mut a, &mut spare]);
+    for node in [&mut a, &mut spare] {
+        let mut after = |is_request, last| {
+            let arp = Arp { is_request, mac: mac(last), sender: ip(10), target: ip(1) };
+            node.site.heard_arp(now, 0, arp);
+            node.site.report(now).remove(0).devices
+        };
+        assert_eq!(after(true, 10), [ip(10), ip(99)]);
+        assert_eq!(after(false, 20), [ip(10), ip(99)]);
+        assert_eq!(after(true, 20), [ip(99)]);
+    }
+}
+
+#[test]
+fn what_the_box_of_another_tunnel_delivers_is_not_carried() {
+    let (mut now, mut a, _) = two_sites(RANGE);
+    let mut other = Node::new("c", 3, Some("192.168.1.202-192.168.1.210"));
+    a.site.heard_stranger(now, 0, &other.site.tick(now, 0, false).unwrap());
+    assert!(a.site.tick(now, 0, false).is_some());
+    let delivered = |a: &mut Node, now, last| {
+        a.site.captured(now, (0, mac(3)), &from(ip(last), GROUP, b"")).map(|way| way.is_some())
+    };
+    assert!(a.site.may_be_alias(ip(202)));
+    assert_eq!(delivered(&mut a, now, 202), Err(Reason::OtherSubnet));
+    assert_eq!(delivered(&mut a, now, 210), Err(Reason::OtherSubnet));
+    assert_eq!(delivered(&mut a, now, 3), Ok(true));
+    assert_eq!([201, 202, 203].map(|last| a.site.may_be_alias(ip(last))), [true, false, false]);
+    // It is a box no longer.
+    run(&mut now, 12 * SECOND, &mut [&mut a]);
+    assert_eq!(delivered(&mut a, now, 210), Ok(true));
+}
+
+#[test]
 fn a_broadcast_keeps_its_kind_and_dhcp_stays() {
     let (now, mut a, mut b) = two_sites(RANGE);
     for (sent, carried) in

@@ -118,8 +118,14 @@ impl Translation {
         for lan in &self.lans {
             let taken = set(lan.taken.iter()).map(|taken| format!(" ip daddr != {taken}"));
             let aliases = format!("ip daddr {}{}", lan.range, taken.unwrap_or_default());
+            let arrived = format!(
+                "arrived iifname \"{}\" {aliases} meta l4proto udp fib daddr type != {{ local, broadcast }}",
+                lan.interface
+            );
             rules.extend([
-                format!("arrived iifname \"{}\" {aliases} meta l4proto udp fib daddr type != {{ local, broadcast }} drop", lan.interface),
+                // With br_netfilter a bridge comes here before the tap has its copy. Its datagram ends in `passed`.
+                format!("{arrived} meta iifkind \"bridge\" notrack accept"),
+                format!("{arrived} drop"),
                 format!(
                     "sent {aliases} meta l4proto udp fib daddr type != {{ local, broadcast }} notrack meta mark set {TAKEN} \
                      ip daddr set ip daddr & {TAKEN_BITS} | {TAKEN_NET}"

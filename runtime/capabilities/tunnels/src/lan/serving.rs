@@ -256,7 +256,10 @@ impl Serving {
     fn heard_beacon(&self, site: &mut Site, bytes: &[u8], reading: &mut Reading) {
         let shared = &self.lans.shared;
         let Some((beacon, part, signature)) = SiteBeacon::read(bytes) else { return };
-        if beacon.tunnel != shared.name() || reading.verified >= MAX_VERIFIED {
+        if beacon.tunnel != shared.name() {
+            return site.heard_stranger(shared.now(), self.lan, &beacon);
+        }
+        if reading.verified >= MAX_VERIFIED {
             return;
         }
         reading.verified += 1;
@@ -267,6 +270,7 @@ impl Serving {
             Some(peer) if shared.allows(peer) => site.heard_beacon(shared.now(), self.lan, beacon),
             // Anybody on the LAN could silence this box if it gave way to a stranger.
             Some(peer) if shared.net().is_some_and(|net| net.me() != peer) => {
+                site.heard_stranger(shared.now(), self.lan, &beacon);
                 let text = format!(
                     "{} on {} also serves a tunnel of this name, and is no peer of this one, so devices may hear \
                      everything twice: remove the tunnel there, or let {peer} take part, by --space or --peer",

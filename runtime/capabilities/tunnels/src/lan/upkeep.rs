@@ -1,12 +1,14 @@
 //! The tasks that keep the other boxes, the kernel's rules and the file of aliases in step with a box.
 
 use super::memory::Memory;
-use super::state::{Lans, Trouble};
+use super::state::{Lans, Trouble, box_item};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_bridge::Carried;
 use synod_capability::{Host, lock};
 use synod_udp_shim::site::{Overlay, Translation};
 use synod_udp_shim::tunnel::virtual_address;
@@ -23,7 +25,10 @@ const CUT_OFF_TIME: Duration = Duration::from_secs(3);
 pub(super) async fn follow_peers(lans: Arc<Lans>, host: Arc<dyn Host>, space: Option<String>) {
     let (mut reached, mut repeated, mut told) = (Instant::now(), Instant::now(), BTreeSet::new());
     let mut _lease;
+    // The bridge's view of the box ends with this task.
+    let open = Arc::new(Arc::clone(&lans));
     loop {
+        tell_bridge(&lans, Arc::downgrade(&open));
         let network = host.private_network(space.as_deref());
         _lease = network.as_ref().map(|network| Arc::clone(&network.lease));
         let overlay = network.map(|network| Overlay {
@@ -59,6 +64,17 @@ pub(super) async fn follow_peers(lans: Arc<Lans>, host: Arc<dyn Host>, space: Op
         }
         sleep(PEERS_INTERVAL).await;
     }
+}
+
+/// Keeps the node's connections away from the aliases. One with a far box would count as direct, and replace the one that
+/// it travels in.
+fn tell_bridge(lans: &Lans, open: Weak<Arc<Lans>>) {
+    let net = lans.shared.net();
+    let Some(bridge) = net.as_ref().and_then(|net| net.bridge()) else { return };
+    bridge.set_overlay(&box_item(lans.shared.name()), move |_, ip| {
+        let IpAddr::V4(ip) = ip else { return None };
+        open.upgrade()?.site().may_be_alias(ip).then_some(Carried::Alias)
+    });
 }
 
 /// Keeps the kernel's rules up to date, and sends the datagrams that wait for them.
