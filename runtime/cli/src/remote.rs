@@ -155,8 +155,10 @@ mod tests {
         assert_eq!(at("http://alpha/"), "alpha:80");
         assert_eq!(at("http://[::1]:7600"), "[::1]:7600");
         assert!(at("alpha:7600").contains("https://"));
-        assert!(at("http://alpha:7600/v1").contains("nothing in it"));
-        assert!(at("http://x:y@alpha").contains("nothing in it"));
+        assert!(at("http://alpha:7600/?a").contains("nothing else"));
+        assert!(at("http://x:y@alpha").contains("nothing else"));
+        let behind = Remote::new("http://alpha:7600/bank/", Some("t"), None).unwrap();
+        assert_eq!((&*behind.at, &*behind.prefix), ("alpha:7600", "/bank"));
         let missing = Remote::new("http://alpha", None, None).unwrap_err();
         assert!(format!("{missing:?}").contains("SYNOD_TOKEN"));
     }

@@ -35,8 +35,8 @@ use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 /// The text of `synod help`, which fits on a screen.
 const HELP: &str = "\
 Usage: synod VERB ...   Prolog programs as distributed agents that agree
-Run     run, deploy, up, down run a program here, on all members; start; stop
-        new, example, repl write a first program with its test; read some; ask
+Run     run, up, down, repl run a program; start a node; stop it; ask it
+        new, test, deploy  write a first program; test it; run it on all members
         status, agent, why show it; list, stop, logs, letters; why a goal holds
 Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
 Tell    broadcast, transact put an event in order; run a goal as a transaction
@@ -46,8 +46,8 @@ Share   space, peer, module tickets and members; the network; shared code
 {capabilities}\
 Keep    import, log, diff  facts from a file; what was done; what changed
         replay, rebuild    facts as of then; a changed program over the past
-Tools   test, doctor, bench a program's tests; what is wrong here; measure
-        completions, man   for a shell; manual pages
+Tools   example, bench, man programs to read; measure; manual pages
+        doctor, completions what is wrong here; for a shell
   -v  --json  --data DIR   say more; JSON; data folder. As variable: SYNOD_DATA
   --node URL --token TOKEN --ca FILE   before VERB: ask a node by the network
 synod help VERB, synod help language say more. Exit: 0 yes, 1 no, 2 error.

@@ -157,7 +157,7 @@ mod tests {
     #[tokio::test]
     async fn a_folder_gets_its_slash_and_keeps_its_query() {
         let folders = [find_folder("", env!("CARGO_MANIFEST_DIR")).unwrap()];
-        for (asked, to) in [("/src", "/src/"), ("//src?room=7", "/src/?room=7")] {
+        for (asked, to) in [("/src", "./src/"), ("//src?room=7", "./src/?room=7")] {
             let (request, ()) = Request::get(asked).body(()).unwrap().into_parts();
             let response = Files { folders: &folders, hidden: &[] }.get("src", &request).await;
             assert_eq!(response.unwrap().headers()["location"], to);

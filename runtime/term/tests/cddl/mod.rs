@@ -114,6 +114,7 @@ fn takes_prelude(name: &str, r: &mut Reader<'_>) -> bool {
         ("bstr", Head::Bytes(len)) => r.take(len).is_ok(),
         ("tstr", Head::Text(len)) => r.take_text(len).is_ok(),
         ("null", Head::Simple(22)) | ("bool", Head::Simple(20 | 21)) => true,
+        ("true", head) => head == Head::Simple(21),
         ("int" | "uint" | "float16" | "float32" | "float64", _) => false,
         ("bstr" | "tstr" | "null" | "bool", _) => false,
         _ => panic!("no rule is called {name}"),
@@ -227,10 +228,7 @@ impl Parser {
     }
 
     fn entry(&mut self) -> Entry {
-        // Names of members have no effect.
-        if self.peek_second() == ":" {
-            self.at += 2;
-        }
+        self.skip_name();
         let least = self.peek().parse().ok().filter(|_| self.peek_second() == "*");
         if least.is_some() {
             self.next();
@@ -246,6 +244,14 @@ impl Parser {
         if most.is_some() {
             self.next();
         }
+        self.skip_name();
         Entry { at_least, at_most: most.unwrap_or(at_most), of: self.choice() }
+    }
+
+    /// Names of members have no effect.
+    fn skip_name(&mut self) {
+        if self.peek_second() == ":" {
+            self.at += 2;
+        }
     }
 }
