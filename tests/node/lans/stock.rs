@@ -114,7 +114,7 @@ lead(How, N) :-
 
 const RECORDER: &str = ":- use_module(library(synod)).
 :- replicated(learned/2).
-on(udp(_, paxos, _, paxos(changed(Key, _, Value, _)))) :- assertz(learned(Key, Value)).
+on(udp(_, Scope, _, paxos(changed(chosen, _, Value, _)))) :- assertz(learned(Scope, Value)).
 ";
 
 #[test]
@@ -130,7 +130,7 @@ fn swi_prologs_agree_by_multicast_and_by_broadcast_and_an_agent_records_it() {
     for (from, to) in [("a10", "b10"), ("b10", "a10")] {
         wait_heard(&places.socket(from, 0, None), &[&places.socket(to, 20005, MEMBER)]);
     }
-    for how in ["multicast", "broadcast"] {
+    for (how, to) in [("multicast", "239.0.0.2"), ("broadcast", "255.255.255.255")] {
         let swipl = |host: &str, goal: String| {
             let file = places.world(host).program("agree.pl", PAXOS);
             places.script(host, &format!("exec swipl -q -g '{goal}' -t halt {file}"))
@@ -142,7 +142,7 @@ fn swi_prologs_agree_by_multicast_and_by_broadcast_and_an_agent_records_it() {
         }
         all.push(swipl("a10", format!("lead({how}, 3)")));
         all.iter_mut().for_each(|one| drop(one.until(&format!("agreed({how})"))));
-        let goal = format!("learned(chosen, {how})");
+        let goal = format!("learned('{to}:20005', {how})");
         wait_for("the fact", || places.node("net").query("recorder", &goal).len() == 1);
     }
 }
