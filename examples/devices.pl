@@ -14,7 +14,7 @@ Report from a second terminal. A reading is a device, a time in seconds since 19
     $ synod query 'count_facts(reading(pump, _, _), N)'
     N = 2.
 
-docs/facts.md explains ordered keys.
+docs/guides/facts.md explains ordered keys.
 */
 
 :- use_module(library(lists)).

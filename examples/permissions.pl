@@ -17,7 +17,7 @@ and give rights from another:
     false.
 
 `synod why 'may(ann, read, doc7)'` shows the rules and facts behind an answer, and who has written
-each fact; see docs/why.md. The program runs on both engines.
+each fact; see docs/guides/why.md. The program runs on both engines.
 */
 
 :- use_module(library(synod)).

@@ -51,7 +51,7 @@ fn the_language_reference_is_what_the_libraries_say() {
             page.push_str(&format!("| `{}` | {} |\n", goal.replace('|', "\\|"), why));
         }
     }
-    check("docs/language.md", &page);
+    check("docs/reference/language.md", &page);
 }
 
 /// Returns the documentation in a library's comments: its own, then that of each predicate.
@@ -89,7 +89,7 @@ fn documented(text: &str) -> String {
 fn every_exported_predicate_is_in_the_language_reference() {
     let text = read("prolog/lib/synod/module.pl");
     let exports = text.split(":- module(synod, [").nth(1).unwrap().split("]).").next().unwrap();
-    let page = read("docs/language.md");
+    let page = read("docs/reference/language.md");
     for line in exports.lines().filter(|line| line.contains('/') && !line.contains("op(")) {
         let name = line.trim().split('/').next().unwrap().trim_matches(['(', ')']);
         let heads = page.lines().filter(|line| line.starts_with("#### `"));
@@ -110,7 +110,7 @@ fn each_guarantee_names_a_test_that_exists() {
             }
         }
     }
-    let page = read("docs/guarantees.md");
+    let page = read("docs/concepts/guarantees.md");
     let rows = page.lines().filter(|line| line.starts_with("| ") && !line.ends_with("| test |"));
     let names: Vec<_> = rows.flat_map(|row| row.rsplit('|').nth(1).unwrap().split(',')).collect();
     assert!(names.len() > 20, "{names:?}");
@@ -123,11 +123,11 @@ fn each_guarantee_names_a_test_that_exists() {
 fn the_page_of_the_log_holds_its_grammar() {
     const BEGIN: &str = "<!-- runtime/core/log.cddl -->\n";
     const END: &str = "<!-- end -->\n";
-    let page = read("docs/log.md");
+    let page = read("docs/reference/formats.md");
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
     let grammar = read("runtime/core/log.cddl");
-    check("docs/log.md", &format!("{before}{BEGIN}```cddl\n{grammar}```\n{END}{after}"));
+    check("docs/reference/formats.md", &format!("{before}{BEGIN}```cddl\n{grammar}```\n{END}{after}"));
 }
 
 #[test]

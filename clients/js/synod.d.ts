@@ -179,7 +179,7 @@ export type Request = {
 };
 /** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
 export declare class SynodError extends Error {
-    /** What programs should look at; docs/api.md lists the codes. */
+    /** What programs should look at; docs/reference/api.md lists the codes. */
     code: string;
     /** What tells errors of one code apart, if anything does. */
     reason: string | undefined;

@@ -8,7 +8,7 @@
 # Open that link in two tabs. The first tab of a browser takes the identity in `.identity.json`; in a second
 # browser open /files/?new#TOKEN, as two peers of one identity do not see each other.
 #
-# The three run the same command, in any order. One that loses its volume takes its own place again (docs/cluster.md).
+# The three run the same command, in any order. One that loses its volume takes its own place again (docs/operating/deploy.md).
 #
 # The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` on its path.
 # `--wait` returns when all are healthy, which means that each node knows a leader of every space that it

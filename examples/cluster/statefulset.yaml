@@ -5,7 +5,7 @@
 #   kubectl apply -f examples/cluster/statefulset.yaml
 #   kubectl exec bank-0 -- synod space members
 #
-# docs/cluster.md says what happens when pods or volumes are lost.
+# docs/operating/deploy.md says what happens when pods or volumes are lost.
 apiVersion: v1
 kind: Service
 metadata: { name: bank }

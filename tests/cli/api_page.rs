@@ -1,4 +1,4 @@
-//! Tests of `docs/api.md`: its examples are run from top to bottom against real nodes, with a shell and curl, and the
+//! Tests of `docs/reference/api.md`: its examples are run from top to bottom against real nodes, with a shell and curl, and the
 //! errors that it names are provoked.
 
 mod refusals;
@@ -16,7 +16,7 @@ use std::time::Instant;
 use synod::api::Code;
 use synod_term::cbor::Reader;
 
-const PAGE: &str = include_str!("../../docs/api.md");
+const PAGE: &str = include_str!("../../docs/reference/api.md");
 /// The page's placeholder for further members, items or lines, and within a string for any text.
 const ELLIPSIS: &str = "…";
 /// The folder of the program on the page, which the test replaces.

@@ -1,4 +1,4 @@
-//! Tests of the limits on terms, names and answers in `docs/limits.md`: at their values, and just beyond.
+//! Tests of the limits on terms, names and answers in `docs/reference/limits.md`: at their values, and just beyond.
 
 use crate::builtins::outcome;
 use crate::http::request;

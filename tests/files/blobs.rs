@@ -65,7 +65,7 @@ fn a_fact_holds_the_hash_and_the_bytes_come_to_the_node_that_needs_them() {
 
 #[test]
 fn the_manuals_keeper_fetches_what_was_made_before_it_and_what_it_could_not_get_at_first() {
-    let manual = include_str!("../../docs/files.md");
+    let manual = include_str!("../../docs/guides/files.md");
     let keeper = manual.split("```prolog").nth(2).unwrap().split("```").next().unwrap();
     let (a, b) = (Peer::new("a"), Peer::new("b"));
     a.found_with(&b);

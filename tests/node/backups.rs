@@ -449,7 +449,7 @@ fn the_drill_of_the_page_does_what_the_page_shows() {
 
 /// Returns the commands of the drill, each with the lines that it prints.
 fn commands() -> Vec<(String, Vec<String>)> {
-    let page = include_str!("../../docs/backup.md");
+    let page = include_str!("../../docs/operating/backup.md");
     let mut commands: Vec<(String, Vec<String>)> = Vec::new();
     for block in page.split("```console\n").skip(1) {
         for line in block.split("```").next().unwrap().lines().map(str::trim_start) {

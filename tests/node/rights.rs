@@ -1,4 +1,4 @@
-//! Tests of access rights (`docs/security.md`): members of an agent's space, members of another one, observers, removed
+//! Tests of access rights (`docs/concepts/security.md`): members of an agent's space, members of another one, observers, removed
 //! nodes and strangers make the same requests.
 
 use crate::group::Place;

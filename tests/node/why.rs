@@ -45,7 +45,7 @@ fn check_guide(flags: &[&str]) {
     world.run_ok(["run", "--detach", &program].iter().chain(flags));
     let events = PERMISSIONS.lines().filter_map(|line| line.strip_prefix("    $ synod broadcast "));
     events.for_each(|event| drop(world.run_ok(["broadcast", "--wait", event.trim_matches('\'')])));
-    let guide = without_places(include_str!("../../docs/why.md"));
+    let guide = without_places(include_str!("../../docs/guides/why.md"));
     for (goal, status) in [("may(ann, read, doc7)", 0), ("may(bob, read, doc7)", 1)] {
         let ran = world.run(["why", goal]);
         let shown = format!("$ synod why '{goal}'\n{}```", without_places(&ran.stdout));

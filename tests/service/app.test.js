@@ -16,7 +16,7 @@ const BASE = `${ORIGIN}/apps/todo`;
 
 /** Starts nginx with the very lines of the documentation. @param {App} app */
 function startNginx(app) {
-  const [, location] = /```nginx\n(.*?)```/s.exec(readFileSync(source('docs/web.md'), 'utf8')) ?? [];
+  const [, location] = /```nginx\n(.*?)```/s.exec(readFileSync(source('docs/guides/web.md'), 'utf8')) ?? [];
   const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`).join(' ');
   app.write('nginx.conf', `daemon off; master_process off; user root; pid nginx.pid; events {}
     http { access_log off; ${folders} server { listen 127.0.0.1:8080; ${location} } }`);

@@ -23,7 +23,7 @@ export class SynodError extends Error {
   constructor(body, { status, cause } = {}) {
     super(body.message, cause === undefined ? undefined : { cause });
     this.name = 'SynodError';
-    /** What programs should look at; docs/api.md lists the codes. */
+    /** What programs should look at; docs/reference/api.md lists the codes. */
     this.code = body.code;
     /** What tells errors of one code apart, if anything does. */
     this.reason = body.reason ?? WORDS.find(([, words]) => this.message.includes(words))?.[0];

@@ -28,7 +28,7 @@
 % `transaction/1`. An error that no clause matches counts as a handler that has failed.
 %
 % Key is a ground term, and an agent has one activity for each. While that is pending, the same call again changes nothing, and
-% one with other Work or Options cancels it first. If Key names a [subject](erasure.md), Work and the result are sealed whole.
+% one with other Work or Options cancels it first. If Key names a [subject](../guides/erasure.md), Work and the result are sealed whole.
 %
 % ```
 % ?- start_activity(charge(17), http("https://pay.example/charges", [json(object([cents=250]))]), [timeout(5)]).

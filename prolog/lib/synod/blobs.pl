@@ -2,7 +2,7 @@
 
 %% blob(+File, -Hash) is det.
 %
-% Copies a file that the program may read into the node's [store](files.md#blobs), from where the members of the space
+% Copies a file that the program may read into the node's [store](../guides/files.md#blobs), from where the members of the space
 % can fetch it. Hash is its BLAKE3, a string of 64 digits. The bytes stay while a fact of the space holds that string.
 %
 % Errors: existence_error(source_sink, File), permission_error(open, source_sink, File).

@@ -18,9 +18,9 @@
 %
 % - `one`, the default: of all nodes that run the program, one is active and the others stand by for failover.
 % - `each`: every node that runs the program has an active agent of its own, `Name@Node`.
-% - `partitions(N)`: N engines [share the events](partitions.md), on all nodes that run the program. Its rule
+% - `partitions(N)`: N engines [share the events](../guides/partitions.md), on all nodes that run the program. Its rule
 %   `partition_key(Event, Key)` gives an event's key, and the events of one key are handled in their order.
-% - `engine(swi)` or `engine(scryer)`: the [Prolog that runs it](engines.md), whatever `--engine` says. It counts in the
+% - `engine(swi)` or `engine(scryer)`: the [Prolog that runs it](../concepts/engines.md), whatever `--engine` says. It counts in the
 %   program's main file, also within `:- if`. In any other file it is an error unless that engine runs.
 % - `record(true)`: the log records every trigger that the agent handles, also messages and timers for which it
 %   writes nothing, and everything that it sends, so that a replay shows all of it.

@@ -11,7 +11,7 @@
 % comments before their first clauses.
 %
 % A signature in place of an indicator, such as `add(+title:string, -id:integer)`, also makes the predicate a
-% [route of the HTTP API](rpc.md).
+% [route of the HTTP API](../guides/rpc.md).
 
 %% :- exported(+PIs, +Options).
 %
@@ -20,7 +20,7 @@
 % - `to(members)`, the default: all nodes that share the space, and their agents;
 % - `to(agent(Name))`: the agent Name, and its instances;
 % - `to(role(Role))`: nodes that are a `voter`, `learner` or `observer` of the space;
-% - `to(users)`: the holders of a [JWT](rpc.md#users), who reach nothing else;
+% - `to(users)`: the holders of a [JWT](../guides/rpc.md#users), who reach nothing else;
 % - `to(anyone)`: every node of the network.
 %
 % Several of them add up. A call that passes one of these limits ends with an error, except that `answers(N)` ends it
@@ -88,7 +88,7 @@ signature_pi(Head, Name/Arity) :-
 %
 % | Who | asks |
 % |---|---|
-% | `user(Name)` | with a verified [JWT](rpc.md#users); Name is its `sub`, as an atom |
+% | `user(Name)` | with a verified [JWT](../guides/rpc.md#users); Name is its `sub`, as an atom |
 % | `token(Id)` | with a token that `synod web list` shows as Id |
 % | `agent(Name)`, `node(Name)` | an agent of the space; the administrator of another member |
 % | `local` | this node's administrator, or the agent's own activity or watch |

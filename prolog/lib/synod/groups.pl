@@ -2,7 +2,7 @@
 
 %% group_join(+Name, +Address) is det.
 %
-% Makes the agent's node a member of the [group](groups.md) Name, after the commit. Address is any text by which others
+% Makes the agent's node a member of the [group](../guides/groups.md) Name, after the commit. Address is any text by which others
 % reach the program that the group is for, or `''`. The node stays a member, through restarts, until it parts.
 %
 % From then on `on(group(Name, Change))` is called with joined(Node, Address) for each other member that there is or that

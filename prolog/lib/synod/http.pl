@@ -3,7 +3,7 @@
 %% http_request(+Url, -Response, +Options) is det.
 %
 % Has the node make an HTTP or HTTPS request, and waits for `response(Status, Headers, Body)`, whatever the status. The agent
-% needs `synod run --allow-http HOST`, or `--allow-net`; see [security](security.md#http-and-secrets).
+% needs `synod run --allow-http HOST`, or `--allow-net`; see [security](../concepts/security.md#http-and-secrets).
 %
 % The agent handles nothing else meanwhile, and a handler that runs again calls again. So a service uses start_activity/3,
 % whose `http(Url, Options)` has the same options, or else once_outside/2. Replays, rebuilds, `synod test` and goals that

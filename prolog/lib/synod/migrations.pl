@@ -7,7 +7,7 @@
 % `:- migration(currencies, account/2, account/3).` the rule may be `currencies(account(A, N), account(A, eur, N)).`
 %
 % A space applies it once, atomically, before the program handles anything. If the rule fails, throws or has different
-% solutions for a fact, nothing changes and the program is refused. See [migrations](migrations.md).
+% solutions for a fact, nothing changes and the program is refused. See [migrations](../guides/migrations.md).
 
 declare_migration(Module, Name, From, To) :-
     must_be_bound(Name, migration/3),

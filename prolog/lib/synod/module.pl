@@ -106,7 +106,7 @@ agent), and when it has no room for another letter (1,024 letters, or 4 MiB), un
 reload NAME`: the agent handles its letters first, in their order, and goes on where it was. If its node ends
 meanwhile, it begins with them again there; a standby that takes over does not. A restart of its node
 and a failover end the pause, too, and the count begins anew. **A letter is handled after the events that have overtaken
-it.** Where the last event is to win, keep its position in the fact and compare, or [rebuild](history.md) the agent.
+it.** Where the last event is to win, keep its position in the fact and compare, or [rebuild](../guides/history.md) the agent.
 
 ### Modules and files
 
@@ -120,7 +120,7 @@ not replicated. It gives file, line and the name that may have been meant.
 
 ### Imports, and programs written for SWI-Prolog
 
-This section is about Scryer. A program for SWI-Prolog runs unchanged on [that engine](engines.md).
+This section is about Scryer. A program for SWI-Prolog runs unchanged on [that engine](../concepts/engines.md).
 
 A program need not import what it calls: what it does not define is imported from the library of Scryer Prolog that has
 it, as SWI-Prolog's autoloader does. What the program defines always wins. Predicates for files, processes and the

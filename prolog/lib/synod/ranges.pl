@@ -9,7 +9,7 @@ ascending(Key, Fact) :- in_order(ascending, Key, Fact, []).
 %
 % Solves Fact in the order of its argument Key, a variable, which `replicated(reading/3+ordered(2))` has declared. Facts are
 % read as they are needed: of all, or of one first argument if that is ground. Only the part of the range that was read can
-% conflict, or concern a live goal. Numbers are ordered by value, and equal keys by clause order: see [Facts](facts.md).
+% conflict, or concern a live goal. Numbers are ordered by value, and equal keys by clause order: see [Facts](../guides/facts.md).
 %
 % | option | |
 % |---|---|

@@ -4,7 +4,7 @@
 %
 % Answers the event that is being handled. A sender that waits (`synod broadcast --wait`) gets Term when the handler
 % has committed. A later reply replaces an earlier one, and a rollback undoes it. Where no sender waits, as for a timer,
-% the result of an activity, a retried letter or a goal, it has no effect. See [replies](replies.md).
+% the result of an activity, a retried letter or a goal, it has no effect. See [replies](../guides/replies.md).
 %
 % ```
 % on(event(_, _, balance(Name))) :- account(Name, X), reply(X).

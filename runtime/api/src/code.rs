@@ -1,4 +1,4 @@
-//! The codes of errors, each with its HTTP status (RFC 9110, section 15). `docs/api.md` says what they mean.
+//! The codes of errors, each with its HTTP status (RFC 9110, section 15). `docs/reference/api.md` says what they mean.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,7 @@ pub struct Level(pub u32);
 impl Level {
     /// The level of every log at its beginning, and the only one of releases up to 0.2.
     pub const FIRST: Self = Self(1);
-    /// `docs/log.md` lists what it adds.
+    /// `docs/reference/formats.md` lists what it adds.
     pub const SECOND: Self = Self(2);
     /// The highest level that this build supports.
     pub const SUPPORTED: Self = Self::SECOND;

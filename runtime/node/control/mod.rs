@@ -1,4 +1,4 @@
-//! The control API: HTTP/1.1 with JSON on the Unix socket `DATA/control.sock`. `docs/api.md` describes the routes.
+//! The control API: HTTP/1.1 with JSON on the Unix socket `DATA/control.sock`. `docs/reference/api.md` describes the routes.
 //!
 //! A stream consists of server-sent events, with one JSON object in each `data:` line. A client that accepts
 //! `application/json` and no events gets one object at the end instead. JSON is converted to CBOR (RFC 8949) for

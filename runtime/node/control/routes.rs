@@ -321,13 +321,13 @@ async fn module_versions(
 async fn no_such_path(uri: Uri) -> ApiError {
     ApiError::new(
         Code::NotFound,
-        format!("there is no {} here: docs/api.md names the requests that there are", uri.path()),
+        format!("there is no {} here: docs/reference/api.md names the requests that there are", uri.path()),
     )
 }
 
 async fn no_such_method(method: Method, uri: Uri) -> ApiError {
     ApiError::new(
         Code::BadMethod,
-        format!("{} does not take {method}: docs/api.md names what it takes", uri.path()),
+        format!("{} does not take {method}: docs/reference/api.md names what it takes", uri.path()),
     )
 }
