@@ -64,7 +64,8 @@ pub(crate) fn loss_warnings(spaces: &Spaces) -> Vec<String> {
     let forked = spaces.folder.with_other_history().into_iter().map(|name| {
         format!(
             "{DATA_LOSS}this node has committed writes of {name} that the leader lacks. If most voters say so, none \
-             can join anew: choose one of the two histories (\"Two histories after a rollback\" in docs/concepts/spaces.md)"
+             can join anew: choose one of the two histories (\"Two histories after a rollback\" in \
+             docs/operating/recover.md)"
         )
     });
     let elsewhere = spaces.all().into_iter().filter_map(|(name, space)| {
