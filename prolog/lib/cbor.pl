@@ -25,8 +25,8 @@ Agents exchange terms by another codec, which preserves every Prolog term.
 
 %% cbor_term(?Bytes, ?Term) is det.
 %
-% Converts between a CBOR item and a term. Bytes is a string of the characters 0 to 255. If Bytes is bound, it is
-% decoded; otherwise Term is encoded, in deterministic form.
+% Decodes Bytes if it is bound, and otherwise encodes Term as deterministic CBOR. Bytes is a string of the characters 0
+% to 255.
 %
 % ```
 % ?- cbor_term("\x83\\x1\\x2\\x3\", T).
@@ -35,8 +35,8 @@ Agents exchange terms by another codec, which preserves every Prolog term.
 %    Bytes = "\x83\\x1\\x2\\x3\", T = [1,2,3].
 % ```
 %
-% Errors: instantiation_error if neither is bound; syntax_error(cbor(Why)) if Bytes is not exactly one item;
-% domain_error(cbor, Why) if Term has no CBOR form.
+% Errors: `instantiation_error` if neither is bound; `syntax_error(cbor(Why))` unless Bytes is exactly one item;
+% `domain_error(cbor, Why)` if Term has no CBOR form.
 cbor_term(Bytes, Term) :-
     (   nonvar(Bytes) ->
         must_be(chars, Bytes),

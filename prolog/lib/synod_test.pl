@@ -1,4 +1,4 @@
-/** Tests of a program, which `synod test FILE` runs.
+/** Unit tests for programs. Run them with `synod test FILE`.
 
 ```prolog
 test(a_deposit_adds_up) :-
@@ -7,13 +7,12 @@ test(a_deposit_adds_up) :-
     expect(account(alice, 15)).
 ```
 
-The clauses of `test/1` stand in the program, or beside `bank.pl` in `bank_test.pl`. Each test sees the program without
-facts, and what it writes is rolled back. Messages, timers and subscriptions of its handlers are recorded and not
-performed: `expect(effect(after(5, clear)))`. Time passes only by elapse/1, an activity ends only by result/2, and any
-other trigger comes by trigger/1.
+Put `test/1` clauses in the program, or for `bank.pl` in `bank_test.pl`. Each test starts without facts, and its writes
+are rolled back. Messages, timers and subscriptions are only recorded: check them with
+`expect(effect(after(5, clear)))`. Advance time with `elapse/1`, finish activities with `result/2`, and send other
+triggers with `trigger/1`.
 
-A handler that fails or throws writes nothing and has no effects, and event/1 then throws `failed(Why)`. So this tests
-that a handler fails:
+If a handler fails or throws, it is rolled back and `event/1` throws `failed(Why)`:
 
 ```prolog
 test(no_overdraft) :-
@@ -22,10 +21,11 @@ test(no_overdraft) :-
     expect(account(alice, 10)).
 ```
 
-A reply and a refusal are effects: `expect(effect(reply(X)))`, `expect(effect(refuse(Why)))`. event/1 succeeds after both.
+`event/1` succeeds after a reply or refusal. Check them with `expect(effect(reply(X)))` and
+`expect(effect(refuse(Why)))`.
 
-`use_module(net(fees))` takes `fees.pl` beside the program. No other agent runs: clauses in the file with the tests stand
-in for the predicates of `use_module(remote(Agent), PIs)`.
+`use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
+for the predicates of `use_module(remote(Agent), PIs)`.
 */
 
 :- module(synod_test, [called_by/1, called_by/2, effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
@@ -41,7 +41,7 @@ in for the predicates of `use_module(remote(Agent), PIs)`.
 
 %% given(+Facts) is det.
 %
-% Adds a fact, or a list of them. The test fails if their predicate is neither replicated nor dynamic.
+% Adds a fact, or a list of facts. The predicate must be replicated or dynamic.
 given(Facts) :-
     (   Facts = [Fact|Rest] -> given(Fact), given(Rest)
     ;   Facts == [] -> true
@@ -58,21 +58,20 @@ undeclared(Fact, Name/Arity) :-
 
 %% called_by(+Who) is det.
 %
-% Makes `caller/1` give Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`.
+% Makes `caller/1` return Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`.
 called_by(Who) :-
     called_by(Who, []).
 
 %% called_by(+Who, +Claims) is det.
 %
-% The same with a list of `Name=Json` for `caller_claim/2`.
+% As `called_by/1`, with a list of `Name=Json` for `caller_claim/2`.
 called_by(Who, Claims) :-
     host_do(test_caller(Who-object(Claims))),
     fresh_tables.
 
 %% event(+Term) is det.
 %
-% Has the program handle an event, as if somebody had broadcast Term. It is an error if no handler takes it. The
-% events of a test have the positions 1-1, 2-1 and so on.
+% Handles Term as an event, and throws if no handler accepts it. Positions are `1-1`, `2-1` and so on.
 event(Term) :-
     event_from(test, Term).
 
@@ -82,8 +81,8 @@ event_from(From, Term) :-
 
 %% elapse(+Seconds) is det.
 %
-% Moves the test's clock, which begins at 2026-01-01T00:00:00Z. Seconds is evaluated, as in `elapse(30*86400)`. The scheduled
-% events and the timers on the way are handled, each at its own `event_time/1`, unless no clause matches.
+% Advances the test clock, which starts at 2026-01-01T00:00:00Z: `elapse(30*86400)`. Due schedules and timers that match
+% a clause are handled, each at its own `event_time/1`.
 elapse(Expression) :-
     Seconds is Expression,
     host(test_agenda(after(Seconds)), Until),
@@ -96,7 +95,7 @@ elapse(Expression) :-
 
 %% pending(?What) is nondet.
 %
-% What the handlers of this test have planned and is not over: `event(Term)`, `timer(Term)` or `activity(Key, Work)`.
+% Enumerates pending work: `event(Term)`, `timer(Term)` or `activity(Key, Work)`.
 pending(What) :-
     (   \+ member(What, [event(_), timer(_), activity(_, _)]) -> domain_error(event_or_timer_or_activity, What, pending/1)
     ;   true
@@ -106,7 +105,7 @@ pending(What) :-
 
 %% result(?Key, +Result) is det.
 %
-% Ends the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and has that handled. The test
+% Finishes the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and runs its handler. The test
 % fails if there is no such activity, or no clause for its error.
 result(Key, Result) :-
     expect(synod_test:pending(activity(Key, Work))),
@@ -124,7 +123,7 @@ result(Key, Result) :-
 
 %% trigger(+Trigger) is det.
 %
-% The same for any trigger of on/1, such as `timer(Term)`.
+% As `event/1`, for any trigger of `on/1`, such as `timer(Term)`.
 trigger(Trigger) :-
     handler_module(Module),
     fresh_tables,
@@ -141,16 +140,16 @@ trigger(Trigger) :-
 
 %% effect(?Effect) is nondet.
 %
-% What the handlers of this test have done outside of the facts: `after(Seconds, Term)`, `every(Seconds, Term)`,
-% `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
-% `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and the calls about schedules and activities. Whole seconds are integers.
+% Enumerates the side effects of the test's handlers: `after(Seconds, Term)`, `every(Seconds, Term)`, `cancel(Term)`,
+% `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
+% `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
 effect(Effect) :-
     host(effects, Effects),
     member(Effect, Effects).
 
 %% expect(:Goal) is det.
 %
-% The test fails, and says so, if Goal does. The variables of Goal are bound, for what follows.
+% Calls Goal and keeps its bindings. If Goal fails, the test fails with a message.
 expect(Goal) :-
     (   call(Goal) -> true
     ;   throw(failed([expected(Goal)]))

@@ -2,16 +2,16 @@
 
 %% blob(+File, -Hash) is det.
 %
-% Copies a file that the program may read into the node's [store](../guides/files.md#blobs), from where the members of the space
-% can fetch it. Hash is its BLAKE3, a string of 64 digits. The bytes stay while a fact of the space holds that string.
-%
-% Errors: existence_error(source_sink, File), permission_error(open, source_sink, File).
+% Copies File into the node's [blob store](../guides/files.md#blobs), where members of the space can fetch it. Hash is
+% its BLAKE3 hash, a string of 64 hex digits. The blob is kept while a fact contains that string.
 %
 % ```
 % :- replicated(report/1).
 % on(start) :- every(3600, store).
 % on(timer(store)) :- blob("report.pdf", Hash), assertz(report(Hash)).
 % ```
+%
+% Errors: `existence_error(source_sink, File)`, `permission_error(open, source_sink, File)`, and for an unbound File:
 %
 % ```
 % ?- blob_store(_, Hash).
@@ -24,22 +24,21 @@ blob(File, Hash) :-
 
 %% blob_store(+File, -Hash) is det.
 %
-% The same, by a name that is free in SWI-Prolog, which has a blob/2 of its own.
+% As `blob/2`. Use this name on SWI-Prolog, which has its own `blob/2`.
 blob_store(File, Hash) :-
     blob(File, Hash).
 
 %% blob_file(+Hash, -File) is det.
 %
-% File is the name of a file with the bytes of Hash, as a string, which the program may read and not change. If the node
-% does not have them, it fetches them from the members of the space first. That time does not count towards the
-% handler's limit.
-%
-% Errors: existence_error(blob, Hash) if no member that can be reached has them; domain_error(hash, Hash).
+% Returns the path of a read-only file with the blob's contents, as a string. The node fetches the blob from other
+% members if needed, which does not count towards the handler's time limit.
 %
 % ```
 % on(start) :- subscribe(reports).
 % on(message(reports, _, stored(Hash))) :- blob_file(Hash, File), agent_log(info, "it is in ~s", [File]).
 % ```
+%
+% Errors: `existence_error(blob, Hash)` if no reachable member has it; `domain_error(hash, Hash)`.
 blob_file(Hash, File) :-
     must_be_text(Hash, blob_file/2),
     host(capability(blob_file(Hash)), Found),

@@ -2,25 +2,24 @@
 
 %% date_parse(+Text, +Format, +Zone, -Time) is det.
 %
-% Time is the moment that Text names, as a float of seconds since 1970. Format is as for `date_format/4`; with `iso` the
-% time of day and the offset may be missing. Zone counts only if Text has no offset or zone of its own. A text that does
-% not fit throws `syntax_error(date(Why))`.
-%
-% In all predicates of dates, Zone is a name such as `"Europe/Berlin"` or `utc`, or an offset such as `"+05:30"`. The
-% rules of the zones are built into Synod. A local time that a change of the clocks skips is moved on by the length of
-% the gap, and one that occurs twice is the first. A given Time is a number of seconds, or an `iso` text with an offset.
+% Parses Text into a float of seconds since 1970. Format is as for `date_format/4`; with `iso`, the time of day and
+% offset are optional. Zone applies if Text has no offset or zone. Invalid text throws `syntax_error(date(Why))`.
 %
 % ```
 % ?- date_parse("01.07.2027 14:00", "%d.%m.%Y %H:%M", "Europe/Berlin", Time).
 %    Time = 1814443200.0.
 % ```
+%
+% In all date predicates, Zone is a name such as `"Europe/Berlin"` or `utc`, or an offset such as `"+05:30"`. Zone rules
+% are built in. A local time skipped by a clock change moves forward by the gap, and an ambiguous time means the earlier
+% one. An input Time is a number of seconds, or an `iso` text with an offset.
 date_parse(Text, Format, Zone, Time) :-
     host(date_parse(Text, Format, Zone), Time).
 
 %% date_format(+Time, +Format, +Zone, -Text) is det.
 %
-% Text is Time as the clocks of Zone show it. Format is `iso` for RFC 3339, or a text with the
-% [directives of strftime](https://docs.rs/jiff/1/jiff/fmt/strtime/). Names of days and months are English.
+% Formats Time in Zone. Format is `iso` for RFC 3339, or a [strftime pattern](https://docs.rs/jiff/1/jiff/fmt/strtime/).
+% Day and month names are English.
 %
 % ```
 % ?- date_format(1814443200, iso, "Europe/Berlin", Text).
@@ -33,9 +32,9 @@ date_format(Time, Format, Zone, Text) :-
 
 %% date_add(+Time, +Amount, +Zone, -Sum) is det.
 %
-% Sum is Amount after Time. `years(N)`, `months(N)`, `weeks(N)` and `days(N)` keep the time of day in Zone, and a day that
-% the month lacks becomes its last. `hours(N)`, `minutes(N)` and `seconds(N)` are elapsed time. N may be negative, and
-% only seconds have fractions. The amounts of a list are added one after another.
+% Adds Amount, or a list of amounts in order, to Time. `years(N)`, `months(N)`, `weeks(N)` and `days(N)` keep the local
+% time of day, and clamp to the end of the month. `hours(N)`, `minutes(N)` and `seconds(N)` are elapsed time. N may be
+% negative; only seconds may be fractional.
 %
 % ```
 % ?- date_add("2027-01-31T09:00+01:00", months(3), "Europe/Berlin", T), date_format(T, iso, "Europe/Berlin", Text).
@@ -46,10 +45,9 @@ date_add(Time, Amount, Zone, Sum) :-
 
 %% date_parts(?Time, +Zone, ?Parts) is semidet.
 %
-% Time has these Parts in Zone: a list with any of `year(N)`, `month(N)`, `day(N)`, `hour(N)`, `minute(N)`, `second(N)`
-% and `microsecond(N)`, or all of them if Parts is unbound. A given Time also has `weekday(N)`, from 1 for Monday, and
-% `offset(Seconds)` east of UTC. An unbound Time is made of the parts: the year is required, and those that are missing
-% are as small as possible.
+% Converts between Time and a list with any of `year(N)`, `month(N)`, `day(N)`, `hour(N)`, `minute(N)`, `second(N)` and
+% `microsecond(N)`. An unbound Parts gets all of these. With a bound Time, you can also ask for `weekday(N)` (Monday is
+% 1) and `offset(Seconds)` east of UTC. To build a Time, give at least the year; missing parts default to their minimum.
 %
 % ```
 % ?- date_parts(1814443200, "Asia/Tokyo", [hour(H), weekday(D)]).

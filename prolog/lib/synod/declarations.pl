@@ -2,39 +2,33 @@
 
 %% :- replicated(+PIs).
 %
-% Declares predicates whose clauses are facts of the space. PIs is a predicate indicator, or a list or comma
-% sequence of them, as for dynamic/1. `job/3+key(2)` makes the second argument a key, too: calls that bind it are as
-% fast as those that bind the first argument, and conflict as rarely. A clause of a replicated predicate in the
-% program's text is permission_error(modify, replicated_procedure, PI).
+% Declares predicates whose clauses are facts of the space. PIs is a predicate indicator, or a list or comma sequence of
+% them. Each can have annotations:
 %
-% `reading/3+ordered(2)` keeps the facts sorted by their second argument, for ascending/3 and descending/3.
+% | annotation | effect |
+% |---|---|
+% | `job/3+key(2)` | makes argument 2 an additional key, for fast lookups and fewer conflicts |
+% | `reading/3+ordered(2)` | keeps the facts sorted by argument 2, for `ascending/3` and `descending/3` |
+% | `person/3+subject(1)` | encrypts each fact with a key for the [subject](../guides/erasure.md) in argument 1, which `synod forget` destroys |
 %
-% `person/3+subject(1)` says that the first argument names a subject, such as a person: what the facts say is stored
-% under a key of the subject's own, which `synod forget` destroys.
+% Errors: `permission_error(modify, replicated_procedure, PI)` if the program text has a clause for such a predicate.
 
 %% :- agent(+Options).
 %
-% Sets an option, or a list of them:
+% Sets one agent option, or a list of them.
 %
-% - `one`, the default: of all nodes that run the program, one is active and the others stand by for failover.
-% - `each`: every node that runs the program has an active agent of its own, `Name@Node`.
-% - `partitions(N)`: N engines [share the events](../guides/partitions.md), on all nodes that run the program. Its rule
-%   `partition_key(Event, Key)` gives an event's key, and the events of one key are handled in their order.
-% - `engine(swi)` or `engine(scryer)`: the [Prolog that runs it](../concepts/engines.md), whatever `--engine` says. It counts in the
-%   program's main file, also within `:- if`. In any other file it is an error unless that engine runs.
-% - `record(true)`: the log records every trigger that the agent handles, also messages and timers for which it
-%   writes nothing, and everything that it sends, so that a replay shows all of it.
-% - `letters(errors)`: an event whose handler throws or fails becomes a letter, as one on which engines die does by
-%   default. When the program was mended, its letters are handled first, in their order.
-% - `events([registered/3+subject(1)])`: the first argument of such events names a subject, as for replicated/1.
-% - `batch(1)`: each event is handled in a transaction of its own, so that the log tells exactly what it changed.
-%   Otherwise up to 256 events that wait are one transaction, which is many times as fast; 4,096 where commits are slow.
-%   A handler that calls another
-%   agent is one by itself, unless the program says `batch(N)`: then the conflict of a neighbour repeats its calls.
-% - `autoload(false)`: the program states all its imports. Otherwise what it calls and does not define is imported from
-%   the library that has it.
-% - `sources(true)`: clients of pengines may send clauses with a goal (`src_text`). The goal is solved in an engine of its
-%   own, which is thrown away afterwards.
+% | option | effect |
+% |---|---|
+% | `one` (default) | The agent is active on one node. Other nodes that run the program are standbys. |
+% | `each` | Each node that runs the program has an active instance, `Name@Node`. |
+% | `partitions(N)` | N engines [share the events](../guides/partitions.md). Events with the same `partition_key(Event, Key)` stay in order. |
+% | `engine(swi)`, `engine(scryer)` | Selects the [engine](../concepts/engines.md), overriding `--engine`. Put it in the main file; `:- if` is allowed. |
+% | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. |
+% | `letters(errors)` | Keeps events whose handlers fail or throw as [dead letters](#dead-letters). |
+% | `events([registered/3+subject(1)])` | Declares the subject of events, as in `replicated/1`. |
+% | `batch(N)` | Commits at most N events (1 to 256) per transaction; each still succeeds or fails alone. Without it, batches hold up to 256, or 4,096 if commits are slow. `batch(1)` is much slower, but logs each event's changes separately. Setting N also batches handlers that call other agents, so a conflict in the batch repeats their calls. |
+% | `autoload(false)` | Requires explicit imports. |
+% | `sources(true)` | Lets pengines clients send clauses (`src_text`), which run in a temporary engine. |
 
 % The clauses for use_module(remote(Agent), PIs).
 stubs([], _, []).

@@ -2,8 +2,8 @@
 
 %% broadcast(+Term) is det.
 %
-% Appends Term to the space's log as an event when the transaction commits. Every agent of the space, this one
-% included, handles it by `on(event(Position, From, Term))`, in the same order.
+% Appends the event Term to the log when the transaction commits. Every agent of the space, including this one, receives
+% `on(event(Position, From, Term))`.
 %
 % ```
 % ?- broadcast(open(dora)).
@@ -17,15 +17,14 @@ broadcast(Term) :-
 
 %% publish(+Topic, +Term) is det.
 %
-% Sends Term to all subscribers of the atom Topic, on any node, after the commit. Delivery is best effort and
-% unordered.
-%
-% Errors: resource_error(published_term_bytes) for a term of more than 80,000 bytes.
+% Sends Term to all subscribers of the atom Topic, on any node, after the commit. Delivery is best effort and unordered.
 %
 % ```
 % ?- publish(prices, price(eur, 108)).
 %    true.
 % ```
+%
+% Errors: `resource_error(published_term_bytes)` above 80,000 bytes.
 publish(Topic, Term) :-
     must_be(atom, Topic),
     must_be_bound(Term, publish/2),
@@ -33,8 +32,8 @@ publish(Topic, Term) :-
 
 %% subscribe(+Topic) is det.
 %
-% Subscribes the agent to the atom Topic: `on(message(Topic, From, Term))` is called for each message. A subscription
-% outlives the engine, but not the node: make it in `on(start)`.
+% Subscribes to the atom Topic. Each message triggers `on(message(Topic, From, Term))`. Subscriptions end at a restart,
+% so subscribe in `on(start)`.
 %
 % ```
 % on(start) :- subscribe(prices).
@@ -63,8 +62,7 @@ unsubscribe(Topic) :-
 
 %% send(+Agent, +Term) is det.
 %
-% Sends Term to the agent of this name, on whichever node it runs, after the commit. It is handled by
-% `on(sent(From, Term))`, at most once.
+% Sends Term to the named agent, on any node, after the commit. It triggers `on(sent(From, Term))` at most once.
 %
 % ```
 % ?- send(bert, hello).

@@ -1,36 +1,37 @@
-%%%% What others may call.
+%%%% Exports and callers.
 
 %% :- exported(+PIs).
 %
-% Declares the predicates that can be called from elsewhere: by other agents (`Agent::Goal`, `remote/3`,
-% `use_module(remote(Agent), PIs)`) and by other nodes. PIs is a predicate indicator, or a list or comma sequence of
-% them. Such a goal may combine them with `,`, `;`, `->` and `\+`, and test and compare terms, but has to call one of them.
-% Everything else, such as module qualification and meta-calls, is permission_error(call, remote, PI). Without this
-% declaration every member of the space can call every predicate; `exported([])` leaves them only `true/0`.
-% The node's own clients may call all predicates. `synod agent exports` lists the predicates on the agent's node, with the
-% comments before their first clauses.
+% Declares which predicates other agents and nodes may call. PIs is a predicate indicator, or a list or comma sequence
+% of them. A signature such as `add(+title:string, -id:integer)` also creates an [HTTP route](../guides/rpc.md).
+% `synod agent exports` lists the exports with their comments.
 %
-% A signature in place of an indicator, such as `add(+title:string, -id:integer)`, also makes the predicate a
-% [route of the HTTP API](../guides/rpc.md).
+% **Without this declaration, every member of the space can call every predicate.** `exported([])` allows only `true/0`.
+% The node's own clients can always call everything.
+%
+% A remote goal must call at least one export. It may also use `,`, `;`, `->`, `\+`, type tests and comparisons.
+%
+% Errors: `permission_error(call, remote, PI)` for anything else, including module qualification and meta-calls.
 
 %% :- exported(+PIs, +Options).
 %
-% The same with conditions. Who may call:
+% Exports predicates with access rules and limits: `exported(stock/2, [to(agent(shop)), time(0.5), answers(100)])`.
+% Several `to/1` options add up.
 %
-% - `to(members)`, the default: all nodes that share the space, and their agents;
-% - `to(agent(Name))`: the agent Name, and its instances;
-% - `to(role(Role))`: nodes that are a `voter`, `learner` or `observer` of the space;
-% - `to(users)`: the holders of a [JWT](../guides/rpc.md#users), who reach nothing else;
-% - `to(anyone)`: every node of the network.
+% | option | effect |
+% |---|---|
+% | `to(members)` (default) | allows all nodes of the space and their agents |
+% | `to(agent(Name))` | allows that agent and its instances |
+% | `to(role(Role))` | allows each `voter`, `learner` or `observer` |
+% | `to(users)` | allows holders of a [JWT](../guides/rpc.md#users), who can call nothing else |
+% | `to(anyone)` | allows every node on the network |
+% | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws beyond this time per answer, inference count or engine memory |
+% | `answers(N)` | stops after N answers |
+% | `writes` | requires a transaction (`synod transact`), and answers only after a commit |
 %
-% Several of them add up. A call that passes one of these limits ends with an error, except that `answers(N)` ends it
-% after N answers: `time(Seconds)` for each answer, `inferences(N)`, `memory(Bytes)` of the engine that solves it. So
-% `exported(stock/2, [to(agent(shop)), time(0.5), answers(100)])` serves the agent shop, and for half a second an answer.
-%
-% With the option `writes`, a goal may call the predicate only if it is sent as a transaction (`synod transact`), and one from
-% elsewhere may call nothing beside it. Its answer is told only after a commit, also if it has written nothing. Queries, live goals,
-% pengines and other agents get permission_error(call, outside_transaction, PI), and a combined goal
-% permission_error(call, combined_goals, PI), before anything runs. The program's own clauses call it as usual.
+% Errors with `writes`: `permission_error(call, outside_transaction, PI)` for queries, live goals, pengines and other
+% agents; `permission_error(call, combined_goals, PI)` if a remote goal calls anything else as well. The program's own
+% clauses are unrestricted.
 
 declare_exported(PIs, Options) :-
     must_be(list, Options),
@@ -83,21 +84,22 @@ signature_pi(Head, Name/Arity) :-
 
 %% caller(?Who) is semidet.
 %
-% Who has asked the running goal. Fails in a handler, so pass it along in an event. It also fails for a token
-% whose goal reaches another node by `/v1/call`, pengines or the toplevel.
+% Identifies who called the running goal. Fails in a handler, so pass the caller in the event. Also fails for a token
+% whose goal is forwarded to another node by `/v1/call`, pengines or the toplevel.
 %
-% | Who | asks |
+% | Who | caller |
 % |---|---|
-% | `user(Name)` | with a verified [JWT](../guides/rpc.md#users); Name is its `sub`, as an atom |
-% | `token(Id)` | with a token that `synod web list` shows as Id |
-% | `agent(Name)`, `node(Name)` | an agent of the space; the administrator of another member |
+% | `user(Name)` | the holder of a verified [JWT](../guides/rpc.md#users); Name is its `sub`, as an atom |
+% | `token(Id)` | the holder of a token in `synod web list` |
+% | `agent(Name)` | an agent of the space |
+% | `node(Name)` | another member's administrator |
 % | `local` | this node's administrator, or the agent's own activity or watch |
-% | `stranger` | a node outside of the space |
+% | `stranger` | a node outside the space |
 caller(Who) :- host(caller, found(Who)).
 
 %% caller_claim(+Path, ?Value) is semidet.
 %
-% Value is a claim of the caller's JWT, as by `json_get/3`: `caller_claim(role, "admin")`. Fails for other callers.
+% Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. Fails without a JWT.
 caller_claim(Path, Value) :-
     host(caller_claims, found(Claims)),
     json_get(Claims, Path, Value).

@@ -2,11 +2,11 @@
 
 %% group_join(+Name, +Address) is det.
 %
-% Makes the agent's node a member of the [group](../guides/groups.md) Name, after the commit. Address is any text by which others
-% reach the program that the group is for, or `''`. The node stays a member, through restarts, until it parts.
+% Adds this node to the [group](../guides/groups.md) Name, after the commit. Address is any text that tells others how
+% to reach your service, or `''`. Membership survives restarts.
 %
-% From then on `on(group(Name, Change))` is called with joined(Node, Address) for each other member that there is or that
-% comes, and with left(Node, Address) for each that goes. That ends when timers do, so join in `on(start)`.
+% `on(group(Name, Change))` then receives `joined(Node, Address)` for every other existing or new member, and
+% `left(Node, Address)` when one leaves. Notifications end at a restart, so join in `on(start)`.
 %
 % ```
 % on(start) :- group_join(chat, 'tcp://10.1.2.3:4000').
@@ -24,7 +24,7 @@ group_join(Name, Address) :-
 
 %% group_part(+Name) is det.
 %
-% Ends the node's membership of a group, after the commit, and the triggers of all its agents, except those that wait already.
+% Removes this node from a group, after the commit. Its agents receive only the notifications already queued.
 %
 % ```
 % on(start) :- group_join(chat, '').
@@ -36,8 +36,8 @@ group_part(Name) :-
 
 %% group_member(?Name, ?Member) is nondet.
 %
-% Member is member(Node, Address), of the group Name, as this node knows it now: the nearest come first, and so this node
-% if it is one. All three are atoms. Membership is no fact of the space: other nodes may see it change earlier or later.
+% Enumerates a group's members as `member(Node, Address)`, nearest first, including this node if it has joined. Name,
+% Node and Address are atoms. This is the local view: other nodes may see changes earlier or later.
 %
 % ```
 % on(start) :- every(10, tick).

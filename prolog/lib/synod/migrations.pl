@@ -2,12 +2,12 @@
 
 %% :- migration(+Name, +From, +To).
 %
-% Replaces each fact Old of the predicate From by what the program's rule `Name(Old, New)` gives: a fact of the predicate
-% To, or a list of such facts, which may be empty. To may be From itself, or a list of predicates. For
-% `:- migration(currencies, account/2, account/3).` the rule may be `currencies(account(A, N), account(A, eur, N)).`
+% Replaces each fact Old of predicate From with the result of the rule `Name(Old, New)`. New is a fact of To, or a
+% possibly empty list of them. To may be From itself, or a list of predicates. For
+% `:- migration(currencies, account/2, account/3).`, write `currencies(account(A, N), account(A, eur, N)).`
 %
-% A space applies it once, atomically, before the program handles anything. If the rule fails, throws or has different
-% solutions for a fact, nothing changes and the program is refused. See [migrations](../guides/migrations.md).
+% A [migration](../guides/migrations.md) runs once per space, atomically, before any handler. If the rule fails, throws
+% or has different solutions for a fact, nothing changes and the program is refused.
 
 declare_migration(Module, Name, From, To) :-
     must_be_bound(Name, migration/3),

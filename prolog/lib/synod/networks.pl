@@ -2,14 +2,13 @@
 
 %% net_address(?Node, -Ip) is nondet.
 %
-% Node has the address Ip in a private network of the space, which `synod net add` makes: an atom such as '10.10.10.2',
-% as sockets want it.
+% Returns Node's address in a [private network](../guides/networks.md) of the space, as an atom such as `'10.10.10.2'`.
 net_address(Node, Ip) :-
     fact('$net'(_, Node, Ip, _)).
 
 %% net_peers(-Peers) is det.
 %
-% All members of the space's private networks, as a list of peer(Network, Node, Ip).
+% Lists the members of the space's private networks as `peer(Network, Node, Ip)`.
 %
 % ```
 % ?- net_peers(Peers).

@@ -1,24 +1,10 @@
-%%%% Other systems.
+%%%% External systems.
 
 %% once_outside(+Key, :Goal) is semidet.
 %
-% Runs once(Goal), which calls another system, and keeps its answer in the space, under Key, before it succeeds. When
-% the handler runs again, after a conflict, a crash or on another node, Goal gets that answer and is not called. Key is
-% a ground term for what is to be done once, such as `pay(Position)` with an event's position.
-%
-% While Goal runs, others with the same Key wait for its answer, on any node, within their own time limit. A handler that
-% uses this predicate is committed by itself, unless the program says `batch(N)`.
-%
-% A Goal that fails or throws is called again. So is one whose engine or node ends, or is cut off for 10 s, after the call
-% and before its answer is kept:
-% only the other system can tell such a call from a new one, if Key is part of the request. In a rebuild of an agent,
-% Goal is never called; it gets the answers that the agent got.
-%
-% The answers are the facts `once_outside(Key, Agent, Goal)`, one set for each instance of an `agent(each)`. A program
-% that declares once_outside/3 as replicated can retract those that it no longer needs.
-%
-% Errors: domain_error(answer_of(Known), Goal) if what is known under Key is the answer of another goal;
-% existence_error(answer, Key) in a rebuild. Without a quorum nothing is called: the handler waits until its time limit.
+% Runs `once(Goal)`, typically a call to an external system, and stores its answer under the ground Key, such as
+% `pay(Position)`. If the handler runs again after a conflict, crash or failover, it gets the stored answer instead.
+% Concurrent callers with the same Key wait for that answer, up to their own time limit.
 %
 % ```
 % ?- once_outside(pay(7), X = "receipt 4711").
@@ -28,6 +14,16 @@
 % ?- once_outside(pay(_), true).
 %    error(instantiation_error,once_outside/2).
 % ```
+%
+% - Goal runs again if it failed or threw, or if its engine or node crashed or was partitioned for 10 s before the
+%   answer was stored. **Send Key with the request**, so that the other system can detect duplicates.
+% - Without a quorum, Goal is not called and the handler waits until its time limit. A rebuild uses only stored answers.
+% - The handler is not batched, unless the program sets `batch(N)`.
+% - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
+%   `once_outside/3` as replicated to retract old ones.
+%
+% Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal; `existence_error(answer, Key)` in
+% a rebuild.
 once_outside(Key, Goal) :-
     (   ground(Key) -> true
     ;   instantiation_error(once_outside/2)

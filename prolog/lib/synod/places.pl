@@ -1,9 +1,8 @@
-%%%% Who and where.
+%%%% Agent and node information.
 
 %% self(-Agent) is det.
 %
-% The name under which the agent was started, as in the From of its events. With `agent(each)` that From is Name@Node
-% instead; this_node/1 gives the node.
+% Returns the agent's name, which is also the From of its events. With `agent(each)`, From is `Name@Node` instead.
 %
 % ```
 % ?- self(Agent).
@@ -15,7 +14,7 @@ self(Agent) :-
 
 %% this_node(-Node) is det.
 %
-% The name of the node that the engine runs on.
+% Returns the name of this node.
 %
 % ```
 % ?- this_node(Node).
@@ -27,7 +26,7 @@ this_node(Node) :-
 
 %% space_members(-Members) is det.
 %
-% The nodes that take part in the space, as a list of member(Node, Role). Role is voter, learner or observer.
+% Lists the space's nodes as `member(Node, Role)`. Role is `voter`, `learner` or `observer`.
 %
 % ```
 % ?- space_members(Members).
@@ -39,13 +38,14 @@ space_members(Members) :-
 
 %% agent_log(+Level, +Format, +Arguments) is det.
 %
-% Writes a line to the agent's log. Level is debug, info, warning or error; Format and Arguments are those of format/2
-% in library(format). Errors: domain_error(log_level, Level) and those of format/2.
+% Writes a line to the agent's log, formatted as by `format/2`. Level is `debug`, `info`, `warning` or `error`.
 %
 % ```
 % ?- agent_log(info, "~w has ~d", [alice, 70]).
 %    true.
 % ```
+%
+% Errors: `domain_error(log_level, Level)`, and those of `format/2`.
 agent_log(Level, Format, Arguments) :-
     must_be(atom, Level),
     (   member(Level, [debug, info, warning, error]) -> true

@@ -2,22 +2,23 @@
 
 %% ascending(-Key, ?Fact) is nondet.
 %
-% As ascending/3 without options.
+% As `ascending/3` without options.
 ascending(Key, Fact) :- in_order(ascending, Key, Fact, []).
 
 %% ascending(-Key, ?Fact, +Options) is nondet.
 %
-% Solves Fact in the order of its argument Key, a variable, which `replicated(reading/3+ordered(2))` has declared. Facts are
-% read as they are needed: of all, or of one first argument if that is ground. Only the part of the range that was read can
-% conflict, or concern a live goal. Numbers are ordered by value, and equal keys by clause order: see [Facts](../guides/facts.md).
+% Enumerates facts in ascending order of Key, a variable in an argument declared `ordered`:
+% `ascending(T, reading(pump, T, V), [T >= 100])`. A ground first argument restricts the scan to that key. Numbers sort
+% by value, and ties by clause order. Facts are read lazily, so only the part read can cause a conflict or update a live
+% goal. See [facts](../guides/facts.md).
 %
-% | option | |
+% | option | selects |
 % |---|---|
-% | `Key > X`, `Key >= X`, `Key < X`, `Key =< X` | only such numbers; X is evaluated, and may be on either side |
-% | `Key @> X`, `Key @>= X`, `Key @< X`, `Key @=< X` | only such terms; X is ground |
+% | `Key > X`, `Key >= X`, `Key < X`, `Key =< X` | a range of numbers; X is evaluated, and may be on either side |
+% | `Key @> X`, `Key @>= X`, `Key @< X`, `Key @=< X` | a range of terms; X is ground |
 % | `limit(N)` | at most N answers |
 %
-% Errors: existence_error(declaration, What), domain_error(range_option, Option), domain_error(variable_argument, Key).
+% Errors: `domain_error(range_option, Option)`, `domain_error(variable_argument, Key)`, and without the declaration:
 %
 % ```
 % ?- ascending(Name, account(Name, _), [limit(3)]).
@@ -27,18 +28,18 @@ ascending(Key, Fact, Options) :- in_order(ascending, Key, Fact, Options).
 
 %% descending(-Key, ?Fact) is nondet.
 %
-% As descending/3 without options.
+% As `descending/3` without options.
 descending(Key, Fact) :- in_order(descending, Key, Fact, []).
 
 %% descending(-Key, ?Fact, +Options) is nondet.
 %
-% As ascending/3, from the other end. `descending(T, reading(pump, T, V), [limit(10)])` gives the pump's last ten readings.
+% As `ascending/3`, in reverse. `descending(T, reading(pump, T, V), [limit(10)])` gives the pump's last ten readings.
 descending(Key, Fact, Options) :- in_order(descending, Key, Fact, Options).
 
 %% retract_range(-Key, +Fact, +Options) is det.
 %
-% Retracts the facts that ascending/3 finds, in one transaction. `retract_range(T, reading(_, T, _), [T < Now - 3600])` conflicts
-% with no write of a newer reading.
+% Retracts the facts that `ascending/3` finds, in one transaction.
+% `retract_range(T, reading(_, T, _), [T < Now - 3600])` does not conflict with writes of newer readings.
 retract_range(Key, Fact, Options) :-
     range_request(retract_range, Key, Fact, Options, N, Bounds, Limit),
     (   take_range(Fact, take_range(Fact, N, retract_range, Bounds, Limit)) -> true
@@ -50,8 +51,8 @@ retract_each(Key, Fact, Options) :-
 
 %% count_facts(+Fact, -Count) is det.
 %
-% The number of facts that match. It needs no scan if the arguments are distinct variables, but for at most one ground key.
-% SWI-Prolog goes through the facts of a key that has a string or a list in it.
+% Counts matching facts. No scan is needed if all arguments are distinct variables, apart from one ground key. On
+% SWI-Prolog, a key that contains a string or list is scanned.
 %
 % ```
 % ?- count_facts(account(alice, _), N).

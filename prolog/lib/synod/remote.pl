@@ -1,8 +1,8 @@
-%%%% Goals solved by other agents.
+%%%% Calling another agent.
 
 %% +Agent :: ?Goal is nondet.
 %
-% Solves Goal in another agent, as `remote(Agent, Goal, [])`. `Agent::Closure` takes up to three more arguments, as in
+% Short for `remote(Agent, Goal, [])`. `Agent::Closure` takes up to three extra arguments, as in
 % `maplist(bert::stock, [apple, pear], Ns)`.
 %
 % ```
@@ -23,21 +23,12 @@ remote_closure(Agent, Closure, Arguments) :-
 
 %% remote(+Agent, ?Goal, +Options) is nondet.
 %
-% Solves Goal with the program and the facts of the agent named Agent, on the node where it runs, in an engine of its
-% own. Its output appears here. Answers are returned on backtracking and fetched in chunks: of 16 at first, then of
-% twice as many each time; from the second on, the next chunk is found while these answers are used. Goal is sent as it
-% is, without goal expansion or module qualification, and is not part of the caller's transaction. Options:
-% timeout(Seconds) is how long to wait for the next answer, 10 by default; chunk(N) finds N answers at a time, and no
-% more before they were used. Goal writes, sends and calls others for an answer only when the caller has backtracked over
-% all before it, so a cut stops that as in a local call.
+% Solves Goal with the program and facts of Agent, on that agent's node. Output appears at the caller. Goal is sent
+% without expansion or module qualification. Answers are prefetched in growing chunks, but side effects wait until the
+% caller backtracks to them, so a cut works as it does locally.
 %
-% A handler that runs again calls again, and what Goal has written stays: put a call that writes into once_outside/2.
-% If Goal writes what the handler has read, the handler conflicts with its own call. So one that calls agents and meets
-% conflicts for 5 s is given up, and its event becomes a dead letter. Other events do not make it call again: it is
-% committed alone. To that end its first call may throw resource_error(batch); that run is undone, whatever it does next.
-%
-% Errors: existence_error(agent, Agent); resource_error(call_time) at the timeout; system_error(Why), which names the
-% node, if the connection breaks; and whatever Goal throws there.
+% - `timeout(Seconds)`: how long to wait for the next answer. The default is 10.
+% - `chunk(N)`: fetch N answers at a time, without prefetching.
 %
 % ```
 % ?- remote(bert, stock(pear, N), [timeout(2.5)]).
@@ -45,6 +36,14 @@ remote_closure(Agent, Closure, Arguments) :-
 % ?- remote(nobody, stock(pear, N), []).
 %    error(existence_error(agent,nobody),synod).
 % ```
+%
+% **The call is not part of the caller's transaction.** A retried handler calls again, so wrap calls that write in
+% `once_outside/2`. If Goal writes facts that the handler read, the handler conflicts with its own call, and its event
+% becomes a dead letter after 5 s. A calling handler is not batched: its first call may throw `resource_error(batch)`,
+% which discards that run and restarts it alone.
+%
+% Errors: `existence_error(agent, Agent)`; `resource_error(call_time)` on timeout; `system_error(Why)` if the connection
+% breaks; any exception of Goal.
 remote(Agent, Goal, Options) :-
     must_be(atom, Agent),
     must_be_bound(Goal, remote/3),
@@ -99,15 +98,14 @@ remote_solution(Answer, Goal, Values) :-
     ;   Values = Answer
     ).
 
-%%%% Goals solved by several agents at once.
+%%%% Calling several agents.
 
 %% remote_all(+Agents, ?Goal, -Answers).
 %
-% Solves Goal in several agents at the same time. Agents is a list of names, or the name of one agent that stands for
-% all its instances (`:- agent(each)`). Answers has a pair `Agent-Solutions` for each, in order, where Solutions lists
-% Goal with the bindings of each answer. If an agent throws, cannot be reached or takes too long, its pair is
-% `Agent-partial(Solutions, Error)`, with the answers that had come. `remote_all(Agents, Goal, Answers,
-% [timeout(Seconds)])` says how long that may take in all; the default is 10.
+% Solves Goal in several agents in parallel. Agents is a list of names, or the name of an `agent(each)` for all its
+% instances. Answers has one `Agent-Solutions` pair per agent, in order, or `Agent-partial(Solutions, Error)` if the
+% agent throws, is unreachable or times out. `remote_all/4` takes `[timeout(Seconds)]` for the whole call; the default
+% is 10.
 %
 % ```
 % ?- remote_all([ann, bert], stock(apple, N), As).
@@ -123,9 +121,8 @@ remote_all(Agents, Goal, Answers, Options) :-
 
 %% first_answer(+Agents, ?Goal) is semidet.
 %
-% Solves Goal in several agents at once, as remote_all/3, and takes the first answer of any. The others are stopped.
-% False if none has an answer. If there is none, and some could not say, the error of one of them is thrown.
-% `first_answer(Agents, Goal, [timeout(Seconds)])` waits for another time than 10 seconds.
+% As `remote_all/3`, but takes the first answer of any agent and stops the others. Without an answer, it throws one
+% agent's error, or fails if there was no error. `first_answer/3` takes `[timeout(Seconds)]`; the default is 10.
 first_answer(Agents, Goal) :-
     first_answer(Agents, Goal, []).
 
@@ -138,9 +135,8 @@ first_answer(Agents, Goal, Options) :-
 
 %% remote_maplist(+Agents, +Closure, ?Xs, ?Ys) is semidet.
 %
-% Like maplist/3, and without Ys like maplist/2, with the calls of Closure spread over several agents, which work at the
-% same time. Agents is as for remote_all/3. Each call takes its first answer. If an agent cannot be reached, another one
-% solves its calls. False if any call is; an error of any call is thrown.
+% Like `maplist/3` (without Ys, `maplist/2`), with the calls spread over Agents in parallel. Each call gives its first
+% answer. Calls of an unreachable agent move to another. Fails or throws if any call does.
 %
 % ```
 % ?- remote_maplist(worker, square, [1,2,3], Ys).

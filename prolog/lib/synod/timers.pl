@@ -2,18 +2,18 @@
 
 %% after(+Seconds, +Term) is det.
 %
-% Sets a timer: `on(timer(Term))` is called once, Seconds after the commit. A timer outlives the engine, but not the
-% node: use `schedule_event/2` for what must not be lost. Each call sets one of its own; what is due while the agent still has to handle an equal Term is dropped. Only the
-% agent itself can set timers, watches and subscriptions. A goal that is solved beside it (a query, a transaction from
-% outside, `Agent::Goal`) throws a permission_error.
-%
-% The events that were committed before a timer is due are handled first, and can still cancel it. So without a quorum
-% timers wait, unless the program has no clause for events or datagrams and watches no predicate.
+% Triggers `on(timer(Term))` once, Seconds after the commit. Timers are lost at a restart; use `schedule_event/2` for
+% durable deadlines.
 %
 % ```
 % on(start) :- after(0.05, tick).
 % on(timer(tick)) :- write(tick), nl.
 % ```
+%
+% - Each call sets a new timer. A due timer is dropped if an equal Term is still waiting to be handled.
+% - Events committed before a timer is due are handled first, and can cancel it. So timers wait for a quorum, unless the
+%   program handles no events or datagrams and watches no predicate.
+% - Only handlers can set timers, watches and subscriptions. Queries and other goals get a `permission_error`.
 %
 % ```
 % ?- after(-1, tick).
@@ -26,8 +26,7 @@ after(Seconds, Term) :-
 
 %% every(+Seconds, +Term) is det.
 %
-% Sets a periodic timer: `on(timer(Term))` is called every Seconds seconds. It replaces a periodic timer with an equal
-% Term.
+% Triggers `on(timer(Term))` every Seconds seconds. Replaces any periodic timer with an equal Term.
 %
 % ```
 % on(start) :- every(1.0, tick).
@@ -65,22 +64,22 @@ seconds_micros(Seconds, PI, Micros) :-
 
 %% watch(+PI) is det.
 %
-% Watches a replicated predicate: `on(changed(What))` is called for each change of its facts, in the order of the log.
-% The exchange of an agent and its rebuild is no such change.
-% What is assertz(Fact), asserta(Fact) or retract(Fact). A fact that one handler adds and removes again is not a
-% change. The same holds for a fact that successive handlers of an agent on another node add and remove, as they may
-% be committed together. A watch that an event's handler sets or ends does so at that event's place in the log.
-% The writes of handlers stand where they are committed, which for an agent that is behind is after all events that wait.
+% Watches a replicated predicate. Each change triggers `on(changed(What))` in log order, where What is `assertz(Fact)`,
+% `asserta(Fact)` or `retract(Fact)`.
 %
 % ```
 % on(start) :- watch(account/2).
 % on(changed(assertz(account(Who, Sum)))) :- write(Who-Sum), nl.
 % ```
 %
-% `watch(live(Goal))` watches the answers of a goal, by whatever rules they follow from the facts: `on(live(Goal, Change))`
-% is called for each answer that there is, and for each that comes or goes later. Change is added(Answer) or
-% removed(Answer), where Answer is Goal with its values. Changes that follow each other quickly may be told as one. The
-% goal may write nothing.
+% - A fact added and removed within one commit is not reported, and a commit can span several handlers. A rebuild swap
+%   is not reported either.
+% - A watch set or ended by an event's handler takes effect at that event's position. Handlers' writes appear where they
+%   commit, after any backlog of events.
+%
+% `watch(live(Goal))` watches the answers of a read-only goal. `on(live(Goal, Change))` receives `added(Answer)` for
+% each existing or new answer, and `removed(Answer)` when one disappears. Answer is Goal with its bindings. Rapid
+% changes may be merged.
 %
 % ```
 % on(start) :- watch(live(account(_, _))).
@@ -95,13 +94,14 @@ watch(PI) :-
 
 %% watch(+PI, +Options) is det.
 %
-% As watch/1. The option `others` leaves out the agent's own changes. Errors: domain_error(watch_option, Option),
-% existence_error(replicated_procedure, PI).
+% As `watch/1`. The option `others` omits the agent's own changes.
 %
 % ```
 % on(start) :- watch(account/2, [others]).
 % on(changed(What)) :- write(What), nl.
 % ```
+%
+% Errors: `domain_error(watch_option, Option)`, and if PI is not replicated:
 %
 % ```
 % ?- watch(nothing/0, []).

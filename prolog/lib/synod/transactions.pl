@@ -2,10 +2,9 @@
 
 %% transaction(:Goal) is semidet.
 %
-% Runs once(Goal) as one transaction of the space. It succeeds, fails or throws as Goal does. Goal sees its own writes,
-% and backtracking does not undo them. If Goal fails or throws, all of its writes are rolled back, clause order
-% included. If something that it read has changed before the commit, Goal runs again. Inside another transaction, such
-% as a handler, it is a savepoint.
+% Runs `once(Goal)` as one transaction, and retries it on a conflict. Goal sees its own writes, and backtracking does
+% not undo them. If Goal fails or throws, all its writes are rolled back. Inside a handler or another transaction, this
+% is a savepoint.
 %
 % ```
 % ?- transaction(( retract(account(alice, X)), X >= 30, Y is X-30, assertz(account(alice, Y)) )).
@@ -16,17 +15,15 @@
 %    false.
 % ```
 %
-% Errors: conflict(Keys), such as `conflict(["account/2 key alice"])`, if it has lost for 5 s and five times with its keys
-% reserved, as when an agent that it calls writes what it has read; unknown(Id) if the node cannot tell whether it
-% was committed (ask `outcome/2` later); and whatever Goal throws.
+% Errors: `conflict(Keys)`, such as `conflict(["account/2 key alice"])`, after 5 s and five retries with reserved keys;
+% `unknown(Id)` if the node cannot tell whether it committed (see `outcome/2`); any exception of Goal.
 transaction(Goal) :-
     transaction(Goal, []).
 
 %% transaction(:Goal, +Options) is semidet.
 %
-% As transaction/1. With the option `fresh` the read is linearizable: Goal sees all that was committed before the call.
-% Without it, a Goal that fails or writes nothing may have read the engine's slightly older replica.
-% Errors: domain_error(transaction_option, Option).
+% As `transaction/1`. The option `fresh` makes reads linearizable. Without it, a Goal that fails or writes nothing may
+% read slightly stale facts.
 %
 % ```
 % ?- transaction(account(alice, X), [fresh]).
@@ -81,13 +78,14 @@ undo_from(Level) :-
 
 %% linearizable(:Goal) is nondet.
 %
-% Solves Goal by a linearizable read: it sees all that was committed before the call. It is a permission_error inside
-% a transaction, whose version is fixed.
+% Solves Goal on facts that include everything committed before the call.
 %
 % ```
 % ?- linearizable(account(alice, X)).
 %    X = 70.
 % ```
+%
+% Errors: `permission_error` inside a transaction.
 linearizable(Goal) :-
     host_do(linearizable),
     fresh_tables,
@@ -95,14 +93,15 @@ linearizable(Goal) :-
 
 %% as_of(+Index, :Goal) is nondet.
 %
-% Solves Goal on the facts as they were after the command at Index. All answers are computed before the first one is
-% returned. Errors: permission_error if Goal writes, and inside a transaction; existence_error(index, Index) if the
-% log does not go back to Index.
+% Solves Goal on the facts as they were after log entry Index. All answers are computed up front.
 %
 % ```
 % ?- as_of(3, account(alice, X)).
 %    X = 100.
 % ```
+%
+% Errors: `permission_error` inside a transaction or if Goal writes; `existence_error(index, Index)` if the log does not
+% reach back that far.
 as_of(Index, Goal) :-
     must_be(integer, Index),
     host_do(as_of(Index)),
@@ -116,9 +115,8 @@ as_of(Index, Goal) :-
 
 %% outcome(+Id, -Outcome) is det.
 %
-% The outcome of a transaction that threw unknown(Id): committed(Index), refused or unknown. Id is a string of two
-% numbers, "SESSION-NUMBER"; `synod outcome` takes it, too.
-% Errors: type_error(proposal_id, Id).
+% Looks up a transaction that threw `unknown(Id)`, like `synod outcome`. Id is a string `"SESSION-NUMBER"`. Outcome is
+% `committed(Index)`, `refused` or `unknown`.
 %
 % ```
 % ?- outcome("7-1", Outcome).

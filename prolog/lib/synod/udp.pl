@@ -1,15 +1,15 @@
-%%%% SWI-Prolog's library(udp_broadcast): the groups that the agent was started with.
+%%%% UDP broadcast.
 
 %% udp_send(+Scope, +Term) is det.
 %
-% Sends Term to the SWI-Prolog programs that listen to a group by `library(udp_broadcast)`, after the commit, as
-% `broadcast(udp(Scope, Term))` does there. Scope is one of the agent's `--multicast` groups, as in
-% `on(udp(Scope, From, Term))`: '239.0.0.2:20005'. Delivery is best effort and unordered.
+% Sends Term, after the commit, to SWI-Prolog programs that use `library(udp_broadcast)`, like their
+% `broadcast(udp(Scope, Term))`. Scope is one of the agent's `--multicast` groups, as an atom. Delivery is best effort
+% and unordered.
 %
-% Scryer has one type where SWI-Prolog has several. Lists of characters and strings, `[a,b]` and `"ab"`, are sent as
-% strings; `""` and `'[]'` are sent as `[]`. The subterms of a request are returned in a reply as they came.
+% Scryer sends `[a,b]` and `"ab"` as strings, and `""` and `'[]'` as `[]`. A reply returns the subterms of its request
+% unchanged.
 %
-% Errors: resource_error(sent_term_bytes) for a term of more than 65,000 bytes.
+% Errors: `resource_error(sent_term_bytes)` above 65,000 bytes, and for invalid arguments:
 %
 % ```
 % ?- udp_send("239.0.0.2:20005", hello).
@@ -35,15 +35,14 @@ udp_request(Scope, Term, Reply) :-
 
 %% udp_request(+Scope, +Term, ?Reply, +Options) is nondet.
 %
-% Sends a request to the SWI-Prolog programs that listen to a group by `library(udp_broadcast)`, as
-% `broadcast_request(udp(Scope, Term))` does there. Reply is Term as a program has solved it. Further replies come on
-% backtracking, in the order of their arrival, until the timeout. It is not part of a transaction.
-% Options: timeout(Seconds), 0.25 by default.
+% Sends a request like SWI-Prolog's `broadcast_request(udp(Scope, Term))`, outside any transaction. Reply is Term with a
+% responder's bindings. Further replies come on backtracking, in arrival order, until `timeout(Seconds)` expires
+% (default 0.25).
 %
-% An agent answers such requests by clauses of `on/2`: each solution of `on(udp_request(Scope, From, Term), Reply)` is
-% a reply. It is solved in an engine beside the agent's.
+% To answer requests, define `on(udp_request(Scope, From, Term), Reply)`. It runs in a separate engine, and each
+% solution is a reply.
 %
-% Errors: existence_error(udp_scope, Scope) if the agent was not started with that group.
+% Errors, for a group that the agent was not started with and for an unknown option:
 %
 % ```
 % ?- udp_request('239.0.0.9:9', number(_), R, [timeout(0.1)]).

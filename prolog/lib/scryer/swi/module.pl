@@ -1,7 +1,6 @@
-/** The everyday predicates of SWI-Prolog 9.
+/** Common SWI-Prolog 9 predicates for Scryer: strings, lambdas, `aggregate_all/3` and more.
 
-A program that was written for SWI-Prolog loads this library and mostly runs unchanged: predicates
-have the results, errors and determinism that they have there.
+With this library, most SWI-Prolog programs run unchanged, with the same results, errors and determinism.
 
 ```
 :- use_module(library(swi)).
@@ -12,23 +11,20 @@ main :-
     forall(nth1(I, Fields, Field), format("~d: ~w~n", [I, Field])).
 ```
 
-- A program's own definition of a predicate wins, except for format/2 and format/3.
-- Strings are lists of characters. Text that stands in the program or comes from a predicate for
-  strings is written as text, and a list of characters such as `[a,b]` as a list; the empty string
-  is `[]`. `[a,b]` is text in a clause that also has `"ab"`, and in the heads of a file that has.
-- **Facts and events do not keep the two apart.** From them, `[a,b]` and `"ab"` are both text, or both a list if a clause
-  anywhere in the program has `[a,b]` and none has `"ab"`. That decides how they are written, and what `string/1` and
-  `is_list/1` say: **`is_list/1` fails for `[a,b]` of an event**. Where it matters, store text as an atom, test for a list by
-  `( L == [] ; L = [_|_] )`, and write one of single letters item by item. `atomic/1` fails for all text, and `compound/1` succeeds.
-- The standard order of terms has numbers by their values: for the predicates of this library,
-  and in the predicates of a program that imports it.
-- Text in a grammar rule matches codes, too, but only in a file that imports this library, or has
-  it imported by itself, as one that uses `library(dcg/basics)` does.
-- setarg/3 works only for a term that the same clause has made by duplicate_term/2 or functor/3. There is no nb_setarg/3.
-- There are no dicts, rules with `=>`, plunit, clause references, dates, heaps or red-black trees, and no negative zero.
-- Built-in predicates such as write/1, and arithmetic such as `X is 4/2`, do as in SWI-Prolog, too.
-  The engine does not let a library replace them, so goal expansion does, in modules that import
-  this library.
+- Your own definitions override the library's, except for `format/2,3`.
+- Built-ins such as `write/1` and `is/2` behave as in SWI-Prolog in modules that import this library, through goal
+  expansion. Numbers sort by value in the whole program.
+- Strings are lists of characters, and `""` is `[]`. String literals and results of string predicates print as text.
+  `[a,b]` prints as a list, unless `"ab"` occurs in the same clause or, for a clause head, in the same file. `atomic/1`
+  fails for text, and `compound/1` succeeds.
+- **Facts and events do not distinguish `[a,b]` from `"ab"`.** Both count as text, unless the program contains `[a,b]`
+  and no `"ab"`. This affects printing, `string/1` and `is_list/1`, which can fail for `[a,b]` from an event. Where it
+  matters, store text as atoms, test for lists with `( L == [] ; L = [_|_] )`, and print lists of letters item by item.
+- Text in grammar rules also matches codes, but only in files that import or autoload this library, as with
+  `library(dcg/basics)`.
+- `setarg/3` works only on a term created in the same clause by `duplicate_term/2` or `functor/3`.
+- Not supported: `nb_setarg/3`, dicts, `=>` rules, plunit, clause references, dates, heaps, red-black trees and negative
+  zero.
 */
 
 :- module(swi, [
