@@ -1,5 +1,5 @@
 // @ts-check
-/** A libp2p peer for a page or a Node program, by the gateway's first dialect. docs/guides/gateway.md has the bytes. */
+/** A libp2p peer for a page or a Node program, in the first dialect of docs/reference/protocols.md, "Gateway". */
 
 const [START, LISTEN, STOP, CLOSE, SEND, CONNECT] = [0, 1, 2, 3, 4, 5];
 const [HELLO, IDENTIFY, ACCEPTED, CLOSED, DATA, NOT_LISTENING, STOPPED, CONNECTED, REFUSED, ERROR, LISTENING] =

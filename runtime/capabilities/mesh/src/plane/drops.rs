@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn the_manual_explains_each_reason() {
-        let manual = include_str!("../../../../../docs/guides/networks.md");
+        let manual = include_str!("../../../../../docs/reference/networking.md");
         for name in NAMES {
             assert!(manual.contains(&format!("| `{name}` |")), "{name}");
         }
