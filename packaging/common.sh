@@ -66,7 +66,7 @@ stage() {
     # The documents link to the examples, the clients and the schemas.
     (
         cd "$root" || exit
-        shopt -s globstar
-        copy_sources . "$share/doc/synod" docs examples clients ./*.md LICENSE-* runtime/**/*.cddl
+        mapfile -d '' schemas < <(sources . | grep -z '\.cddl$')
+        copy_sources . "$share/doc/synod" docs examples clients ./*.md LICENSE-* "${schemas[@]}"
     )
 }
