@@ -3,6 +3,15 @@ import { find, join } from './join.js';
 
 const { agent, name } = await join('board');
 const input = find('#add input', HTMLInputElement);
+// Before anything is awaited: the form is enabled, and without a handler it would reload the page.
+find('#add', HTMLFormElement).onsubmit = async (event) => {
+  event.preventDefault();
+  const Text = input.value;
+  input.value = '';
+  await agent.run('broadcast(add(Who, Text))', { Who: name, Text });
+};
+input.focus();
+
 const columns = await agent.query('column(Column, Title)');
 
 const lists = new Map(columns.map(({ Column, Title }) => {
@@ -41,11 +50,3 @@ function button(id, sign, label, event, Id) {
   button.onclick = () => agent.run(`broadcast(${event})`, { Id });
   return button;
 }
-
-find('#add', HTMLFormElement).onsubmit = async (event) => {
-  event.preventDefault();
-  const Text = input.value;
-  input.value = '';
-  await agent.run('broadcast(add(Who, Text))', { Who: name, Text });
-};
-input.focus();

@@ -37,6 +37,16 @@ test('two people move the tasks of a board, on a phone and by keyboard', async (
   const node = await startNode(t);
   const ann = await openPage(t, node, 'board.html', { viewport: { width: 360, height: 640 }, hasTouch: true, colorScheme: 'dark' });
   const bob = await openPage(t, node, 'board.html');
+  // On a slow phone the first task is typed before the agent has named the columns.
+  await ann.evaluate(() => {
+    const { postMessage } = Worker.prototype;
+    const submitted = new Promise((resolve) => addEventListener('submit', resolve));
+    Worker.prototype.postMessage = function (/** @type {any} */ request) {
+      const send = () => postMessage.call(this, request);
+      if (request.does === 'query') submitted.then(send);
+      else send();
+    };
+  });
   await Promise.all([join(ann, 'Ann'), join(bob, 'Bob')]);
   await ann.getByLabel('New task').fill('Paint <i>it</i>');
   await ann.getByRole('button', { name: 'Add' }).tap();
