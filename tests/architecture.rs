@@ -163,6 +163,8 @@ fn every_member_of_the_workspace_has_its_arrows() {
     let unknown: Vec<_> = members
         .split(',')
         .map(|member| member.trim().trim_matches('"').to_owned())
+        // The fuzz targets may use every crate, and no crate can use them.
+        .filter(|member| member != "fuzz")
         .filter(|member| !PACKAGES.iter().any(|(_, folder, _)| folder == member))
         .collect();
     assert_none("members of the workspace that are not among PACKAGES", &unknown);
