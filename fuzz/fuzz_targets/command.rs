@@ -5,10 +5,10 @@
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use synod_core::apply::{Change, Outcome, Restore, State};
-use synod_term::cbor::{Reader, Writer};
 use synod_core::command::{Batch, Command};
 use synod_core::datagrams::Datagram;
 use synod_core::transaction::Draft;
+use synod_term::cbor::{Reader, Writer};
 
 fuzz_target!(|bytes: &[u8]| {
     let bytes = Bytes::copy_from_slice(bytes);
@@ -51,7 +51,10 @@ fuzz_target!(|bytes: &[u8]| {
 
 fn check_change(change: &Change) {
     let bytes = written(|w| change.write(w));
-    assert_eq!(Change::read(&mut Reader::new(&bytes)), Ok(Change { time: 0, is_by_agent: false, ..change.clone() }));
+    assert_eq!(
+        Change::read(&mut Reader::new(&bytes)),
+        Ok(Change { time: 0, is_by_agent: false, ..change.clone() })
+    );
 }
 
 fn check_outcome(outcome: &Outcome) {

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use std::path::Path;
 use synod_core::apply::Restore;
-use synod_term::cbor::Reader;
 use synod_core::kb::Indicator;
 use synod_core::log::{self, Limits, Log};
 use synod_core::snapshot::{self, Snapshot};
 use synod_sim::disk::SimDisk;
+use synod_term::cbor::Reader;
 
 /// What a header begins with.
 const TAG: &[u8] = b"\xd9\xd9\xf7";

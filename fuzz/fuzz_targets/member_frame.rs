@@ -4,10 +4,10 @@
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use synod_term::cbor::Reader;
 use synod_core::group::Frame;
 use synod_core::order::{Config, Input, Members, Order, Output, Recovered, peek};
 use synod_core::time::Time;
+use synod_term::cbor::Reader;
 
 fuzz_target!(|bytes: &[u8]| {
     let bytes = Bytes::copy_from_slice(bytes);

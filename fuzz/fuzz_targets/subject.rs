@@ -6,9 +6,9 @@
 
 use libfuzzer_sys::fuzz_target;
 use std::collections::BTreeSet;
-use synod_term::cbor::{Reader, Writer};
 use synod_core::subject::{KeyId, KeyRing, Opened, Subjects, find_keys};
 use synod_term::Term;
+use synod_term::cbor::{Reader, Writer};
 
 fuzz_target!(|bytes: &[u8]| {
     let _ = KeyRing::decode(bytes);

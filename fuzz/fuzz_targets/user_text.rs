@@ -8,9 +8,9 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 use synod_api::{moment, rfc3339};
 use synod_bridge::{Identity, PrivateKey};
+use synod_core::{kb, module_text, plain_text, retention};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
-use synod_core::{kb, module_text, plain_text, retention};
 use synod_udp_shim::network::{NetworkState, Prefix};
 use synod_udp_shim::{JoinSpec, tunnel};
 
