@@ -1,15 +1,20 @@
-//! Tests that compare the pages in `docs/` with the code: the language reference is generated from the libraries'
-//! comments, each guarantee has its test, and the log page contains the grammar.
+//! Tests that compare the pages in `docs/` with the code: the references of the language and of the commands are
+//! generated, each guarantee has its test, the page of formats contains the grammar, links lead somewhere, and the
+//! tutorial runs.
 //!
 //! `SYNOD_WRITE_DOCS=1 cargo nextest run --workspace --test docs` writes the generated parts.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 #[path = "sim/tests/support/cddl.rs"]
 mod cddl;
+mod support;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use synod_term::cbor::Reader;
+
+const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
@@ -33,8 +38,8 @@ fn check(path: &str, made: &str) {
 #[test]
 fn the_language_reference_is_what_the_libraries_say() {
     let mut page = String::from(
-        "# The language\n\nMade from the comments of the libraries; do not edit. What the modes and \
-         determinisms mean is as in SWI-Prolog's manual.\n",
+        "# The language\n\nGenerated from the libraries' comments; do not edit. Modes and determinism \
+         are written as in SWI-Prolog's manual.\n",
     );
     page.push_str("\n## library(synod)\n");
     page.push_str(&documented(synod_prolog::library::SYNOD));
@@ -98,6 +103,80 @@ fn every_exported_predicate_is_in_the_language_reference() {
 }
 
 #[test]
+fn the_command_reference_is_what_the_help_says() {
+    let output = |args: &[&str]| {
+        let output = Command::new(SYNOD).args(args).env_clear().output().unwrap();
+        assert!(output.status.success(), "{args:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    // Each command has a manual page, whose synopsis begins with its words.
+    let folder = tempfile::tempdir().unwrap();
+    output(&["man", folder.path().to_str().unwrap()]);
+    let mut commands: Vec<String> = (fs::read_dir(&folder).unwrap())
+        .map(|entry| fs::read_to_string(entry.unwrap().path()).unwrap())
+        .map(|page| page.split(".SH SYNOPSIS\n\\fB").nth(1).unwrap().replace("\\-", "-"))
+        .map(|synopsis| synopsis.split('\\').next().unwrap().to_owned())
+        .collect();
+    commands.sort();
+
+    let mut page = String::from(
+        "# Commands\n\nGenerated from `synod help COMMAND`; do not edit. The options `--data`, `--json`, `--verbose` \
+         and `--help` apply to all commands.\n",
+    );
+    for command in &commands {
+        let words: Vec<&str> = ["help"].into_iter().chain(command.split(' ').skip(1)).collect();
+        let level = if words.len() > 2 { "###" } else { "##" };
+        let help = without_global_options(&output(&words));
+        page.push_str(&format!("\n{level} {command}\n\n```text\n{help}\n```\n"));
+    }
+    check("docs/reference/commands.md", &page);
+}
+
+/// Returns a command's help without the options that all commands have.
+fn without_global_options(help: &str) -> String {
+    const GLOBAL: [&str; 4] = ["      --data ", "      --json", "  -v, --verbose", "  -h, --help"];
+    let mut is_global = false;
+    let mut kept = String::new();
+    for line in help.lines() {
+        let continues =
+            line.starts_with("          ") || (line.is_empty() && kept.ends_with("\n\n"));
+        is_global = GLOBAL.iter().any(|it| line.starts_with(it)) || (is_global && continues);
+        if !is_global {
+            kept.push_str(line.trim_end());
+            kept.push('\n');
+        }
+    }
+    let kept = kept.replace("Options:\n\n  ", "Options:\n  ") + "\n";
+    kept.replace("Options:\n\n", "").trim_end().to_owned()
+}
+
+#[test]
+fn every_link_leads_to_a_page_and_a_heading() {
+    if !support::installed("python3") {
+        return support::skip("docs::links", "python3 is not installed");
+    }
+    assert!(
+        Command::new(root().join("packaging/links.py")).arg(root()).status().unwrap().success()
+    );
+}
+
+#[cfg(feature = "tunnels")]
+#[test]
+fn the_tutorial_runs_as_it_is_written() {
+    /// What the script exits with when it lacks privileges.
+    const NEEDS_ROOT: i32 = 77;
+    let programs = ["python3", "curl", "ip", "swipl", "unshare"];
+    if let Some(program) = programs.into_iter().find(|program| !support::installed(program)) {
+        return support::skip("docs::tutorial", &format!("{program} is not installed"));
+    }
+    let status = Command::new(root().join("tests/tutorial.py")).arg(SYNOD).status().unwrap();
+    if status.code() == Some(NEEDS_ROOT) {
+        return support::cannot_run("docs::tutorial", "its tunnel needs root");
+    }
+    assert!(status.success());
+}
+
+#[test]
 fn each_guarantee_names_a_test_that_exists() {
     let mut folders = ["tests", "prolog/tests", "runtime/core"].map(|it| root().join(it)).to_vec();
     let mut sources = String::new();
@@ -127,7 +206,10 @@ fn the_page_of_the_log_holds_its_grammar() {
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
     let grammar = read("runtime/core/log.cddl");
-    check("docs/reference/formats.md", &format!("{before}{BEGIN}```cddl\n{grammar}```\n{END}{after}"));
+    check(
+        "docs/reference/formats.md",
+        &format!("{before}{BEGIN}```cddl\n{grammar}```\n{END}{after}"),
+    );
 }
 
 #[test]

@@ -321,7 +321,10 @@ async fn module_versions(
 async fn no_such_path(uri: Uri) -> ApiError {
     ApiError::new(
         Code::NotFound,
-        format!("there is no {} here: docs/reference/api.md names the requests that there are", uri.path()),
+        format!(
+            "there is no {} here: docs/reference/api.md names the requests that there are",
+            uri.path()
+        ),
     )
 }
 

@@ -7,7 +7,7 @@ use synod_cli::{Failure, Global, Verdict};
 use synod_net::repair::{Repaired, repair};
 use synod_store::folder::Folder;
 
-/// Mend the damaged records of a space's log from the log of another member
+/// Repair the damaged records of a space's log from the log of another member
 #[derive(Debug, Args)]
 #[command(after_help = "\
 For a space in which too few voters have a whole log for one to join anew. Stop this node first. The other log may be \

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the relative links in the Markdown files of a folder whose file or anchor does not exist, and fails if any:
 
-    packaging/links FOLDER
+    packaging/links.py FOLDER
 
 Anchors are made from headings as GitHub makes them. Images count as links. Code and comments are ignored.
 """
@@ -114,7 +114,7 @@ def pages(root: Path) -> Iterator[Path]:
 
 def main() -> int:
     if len(sys.argv) != 2 or not Path(sys.argv[1]).is_dir():
-        print("usage: packaging/links FOLDER", file=sys.stderr)
+        print("usage: packaging/links.py FOLDER", file=sys.stderr)
         return 2
     root = Path(sys.argv[1])
     dead = [link for page in pages(root) for link in dead_links(page, root)]
