@@ -1,7 +1,8 @@
 //! Tests of `synod run`, `up` and `down`.
 
 use crate::SHOP;
-use crate::world::{Process, RunOutput, TIMEOUT, World, ask, is_running, wait_for};
+use crate::support::{installed, skip};
+use crate::world::{Process, RunOutput, SYNOD, TIMEOUT, World, ask, is_running, wait_for};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::os::unix::process::CommandExt;
@@ -179,6 +180,23 @@ fn detached_again_while_its_node_is_down_it_runs() {
     assert!(ran.code == 0 || ran.stderr.contains("runs already"), "{ran:?}");
     world.run_ok(["status"]);
     wait_for("the agent", || state(&world, "shop").as_deref() == Some("running"));
+}
+
+#[test]
+fn down_waits_for_a_node_whose_process_it_cannot_watch() {
+    if !installed("strace") {
+        return skip("down without pidfd_open", "there is no strace");
+    }
+    let inject = "inject=pidfd_open:error=ENOSYS";
+    let args = ["-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=pidfd_open", "-e", inject];
+    for _ in 0..8 {
+        let world = World::new();
+        let _background = Background(&world);
+        world.run_ok(["up", "--detach"]);
+        let down = world.command_of("strace", args).args([SYNOD, "down"]).output().unwrap();
+        assert!(down.status.success(), "{down:?}");
+        assert_eq!(world.run(["status"]).code, 2);
+    }
 }
 
 #[test]

@@ -5,11 +5,14 @@ use rustix::fd::OwnedFd;
 use rustix::io::retry_on_intr;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde_json::Value;
+use std::time::Duration;
 use synod_api::Status;
 use synod_cli::{CallError, Client, Failure, Global, Verdict};
 
 /// Seconds that the process of the node may take to exit after the reply.
 const EXIT_TIMEOUT_S: i64 = 30;
+/// How often the socket is tried if the process cannot be watched.
+const RETRY: Duration = Duration::from_millis(20);
 
 /// Stops the node. Returns when its process has ended, so that the data folder can be used again.
 pub async fn run(global: &Global) -> Result<Verdict, Failure> {
@@ -27,15 +30,28 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
         Ok(_) | Err(CallError::NoReply(_)) => {}
         Err(error) => return Err(error.into()),
     }
-    match process {
-        Some(process) if !has_ended(&process) => Err(Failure::error(format!(
+    let has_stopped = match process {
+        Some(process) => has_ended(&process),
+        // In another PID namespace, or without pidfd_open(2), only the socket shows whether the node runs.
+        None => has_closed(client).await?,
+    };
+    if !has_stopped {
+        return Err(Failure::error(format!(
             "process {pid} has been asked to stop and still runs after {EXIT_TIMEOUT_S} s"
-        ))),
-        Some(_) => Ok(Verdict::Yes),
-        // In another PID namespace the pid is unknown here, so only the socket shows whether the node runs.
-        None if client.is_up().await? => Err(Failure::error("the node still runs".to_owned())),
-        None => Ok(Verdict::Yes),
+        )));
     }
+    Ok(Verdict::Yes)
+}
+
+async fn has_closed(client: &Client) -> Result<bool, Failure> {
+    let closing = async {
+        while client.is_up().await? {
+            tokio::time::sleep(RETRY).await;
+        }
+        Ok(true)
+    };
+    let limit = Duration::from_secs(EXIT_TIMEOUT_S.unsigned_abs());
+    tokio::time::timeout(limit, closing).await.unwrap_or(Ok(false))
 }
 
 fn has_ended(process: &OwnedFd) -> bool {
