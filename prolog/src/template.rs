@@ -71,6 +71,10 @@ impl Template {
                 *running = Some(template);
                 Ok(Spawned { child: Process::new(pid, &ours)?, socket: ours })
             }
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                let seconds = BOOT_TIMEOUT.as_secs();
+                Err(io::Error::other(format!("Scryer Prolog has not booted within {seconds} s")))
+            }
             Err(error) => {
                 let why = end(template).map_or_else(|e| e.to_string(), |status| status.to_string());
                 Err(io::Error::other(format!("the template of engines ended ({why}): {error}")))

@@ -12,7 +12,7 @@ use std::thread::{self, JoinHandle};
 /// A thread that ends the process if the node goes while the machine boots, which takes seconds on a slow computer.
 #[derive(Debug)]
 pub(super) struct BootWatch {
-    /// The thread ends when this is closed.
+    /// The thread ends when this is closed. It waits for the end of input, since gVisor wakes no poll for `RDHUP`.
     booting: UnixStream,
     thread: JoinHandle<()>,
 }
@@ -23,12 +23,13 @@ impl BootWatch {
         let (booting, booted) = UnixStream::pair()?;
         let thread = thread::Builder::new().name("boot watch".into()).spawn(move || {
             let hung_up = PollFlags::RDHUP | PollFlags::HUP | PollFlags::ERR;
-            let mut ends = [&node, &booted].map(|end| PollFd::new(end, PollFlags::RDHUP));
+            let mut ends =
+                [PollFd::new(&node, PollFlags::RDHUP), PollFd::new(&booted, PollFlags::IN)];
             while let Ok(_) | Err(rustix::io::Errno::INTR) = poll(&mut ends, None) {
                 if ends[0].revents().intersects(hung_up) {
                     exit::success();
                 }
-                if ends[1].revents().intersects(hung_up) {
+                if !ends[1].revents().is_empty() {
                     break;
                 }
             }

@@ -10,6 +10,7 @@ crate::tests! {
     files_can_be_read_in_the_programs_folder_only
     relative_names_mean_the_programs_folder
     the_fence_holds_where_the_kernel_can_do_less
+    a_kernel_without_seccomp_is_named_and_runs_trusted_programs
     everything_is_open_without_a_sandbox
 }
 
@@ -155,6 +156,17 @@ fn the_fence_holds_where_the_kernel_can_do_less() {
     }
 }
 
+fn a_kernel_without_seccomp_is_named_and_runs_trusted_programs() {
+    let options = || Options { kernel: Some("without seccomp"), ..Options::side() };
+    let mut node = Node::launch("", options());
+    let FromEngine::NotLoaded { problems, .. } = node.next_frame() else { panic!("it is loaded") };
+    let text = &problems[0].text;
+    assert!(text.contains("(seccomp)") && text.contains("--no-sandbox"), "{text}");
+
+    let trusted = Options { sandbox: Sandbox { on: false, ..closed() }, ..options() };
+    assert_eq!(Node::start("one(1).", trusted).query("one(X)").0, ["X = 1"]);
+}
+
 /// Less capable kernels, and what the engine logs there.
 pub(crate) const KERNELS: &[(&str, &str)] = &[
     ("without landlock", "reading of files is not restricted"),
@@ -170,13 +182,13 @@ pub(crate) fn enter_kernel(name: &str) {
     let (load, equals, has, ends) = (0x20, 0x15, 0x45, 0x06);
     let step = |code, jt, jf, k| libc::sock_filter { code, jt, jf, k };
     let allowed = step(ends, 0, 0, libc::SECCOMP_RET_ALLOW);
+    let without = |call| {
+        let is_call = step(equals, 0, 1, number(call));
+        vec![step(load, 0, 0, 0), is_call, step(ends, 0, 0, enosys), allowed]
+    };
     let mut filter = match name {
-        "without landlock" => vec![
-            step(load, 0, 0, 0),
-            step(equals, 0, 1, number(libc::SYS_landlock_create_ruleset)),
-            step(ends, 0, 0, enosys),
-            allowed,
-        ],
+        "without landlock" => without(libc::SYS_landlock_create_ruleset),
+        "without seccomp" => without(libc::SYS_seccomp),
         // The second argument of seccomp(2) has the flag.
         "without listeners" => vec![
             step(load, 0, 0, 0),

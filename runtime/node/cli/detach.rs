@@ -68,9 +68,12 @@ pub(crate) fn start(
 
 /// Moves this process to a session of its own, so that it does not end with its terminal.
 pub(crate) fn leave_terminal() -> Result<(), Failure> {
-    rustix::process::setsid()
-        .map(drop)
-        .map_err(|error| Failure::error(format!("a session of its own: {error}")))
+    // SAFETY: takes no arguments. rustix relies on a result above 0, which gVisor does not give.
+    if unsafe { libc::setsid() } < 0 {
+        let error = std::io::Error::last_os_error();
+        return Err(Failure::error(format!("a session of its own: {error}")));
+    }
+    Ok(())
 }
 
 /// Returns the last error in the log after a position.

@@ -121,3 +121,12 @@ pub(super) fn install(rules: &Rules, listens: bool) -> io::Result<Option<OwnedFd
         thread => Err(io::Error::other(format!("thread {thread} cannot be restricted"))),
     }
 }
+
+/// Fails if the kernel installs no filters on all threads.
+pub(super) fn probe() -> io::Result<()> {
+    let (set, flags) = (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_TSYNC);
+    // SAFETY: the kernel checks the pointer. It comes as far as to refuse it only if it knows the mode and the flag.
+    unsafe { libc::syscall(libc::SYS_seccomp, set, flags, std::ptr::null::<libc::sock_fprog>()) };
+    let error = io::Error::last_os_error();
+    if error.raw_os_error() == Some(libc::EFAULT) { Ok(()) } else { Err(error) }
+}

@@ -55,6 +55,7 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
         return Ok(());
     }
     let supervisor = supervisor.ok_or_else(|| io::Error::other("it has no supervisor"))?;
+    filter::probe().map_err(lacking("filter its system calls (seccomp)"))?;
     for fd in INHERITED.get().into_iter().flatten() {
         // SAFETY: nothing owns the descriptor, and only one call comes this far.
         unsafe { libc::close(*fd) };
@@ -68,7 +69,9 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
         return Err(too_weak("/proc is that of another PID namespace"));
     }
     // No fork drops out of the supervisor's sight when its parent ends.
-    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
+        .map_err(io::Error::from)
+        .map_err(lacking("adopt orphaned processes (PR_SET_CHILD_SUBREAPER)"))?;
     // The first call may read `/proc`, and panics if it cannot.
     std::hint::black_box(rustix::param::page_size());
     let has_landlock = paths::restrict(&permissions)?;
@@ -99,6 +102,16 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     Ok(())
 }
 
+/// Names what the sandbox needs and is refused, as by gVisor or by a container's own filter.
+fn lacking(ability: &str) -> impl FnOnce(io::Error) -> io::Error {
+    move |error| {
+        io::Error::other(format!(
+            "this kernel or container runtime does not let a process {ability}: {error}. \
+             If you trust the program, run it with --no-sandbox"
+        ))
+    }
+}
+
 fn too_weak(why: &str) -> io::Error {
     io::Error::other(format!(
         "SWI-Prolog can load native code, which cannot be confined here: {why}. \
@@ -122,7 +135,7 @@ fn restrict_calls(permissions: &Permissions, has_landlock: bool) -> io::Result<O
             return Err(too_weak(&why));
         }
         warn(format_args!("what the sandbox refuses is not named here: {why}"));
-        install(false)
+        install(false).map_err(lacking("install a filter of system calls (seccomp)"))
     })
 }
 
