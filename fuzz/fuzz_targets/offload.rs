@@ -12,7 +12,7 @@ use offload::{HEADER_BYTES, Header, Joiner, split};
 fuzz_target!(|bytes: &[u8]| {
     let Some(header) = Header::read(bytes) else { return };
     let mut packet = bytes[HEADER_BYTES..].to_vec();
-    let mut joiner = Joiner::new(bytes.len() % 2 == 0);
+    let mut joiner = Joiner::new(bytes.len().is_multiple_of(2));
     let mut written = 0;
     joiner.add(&packet.clone(), |part| written += part.len());
     let _ = split(&header, &mut packet, &mut Vec::new(), |part| {
