@@ -3,6 +3,8 @@
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 use std::net::TcpListener;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::{Duration, Instant};
 
 /// How long a failover may take.
@@ -15,14 +17,29 @@ pub(crate) struct Place {
     pub(crate) world: World,
     pub(crate) name: &'static str,
     address: String,
+    _reservation: UnixDatagram,
     running: Option<Node>,
+}
+
+/// Returns a port that stays free while its node is down, and the socket whose name keeps other tests from it. The
+/// kernel hands out no port below 32768 by itself.
+fn reserve_port() -> (u16, UnixDatagram) {
+    const FIRST: u16 = 22_000;
+    // A test begins elsewhere than the one before, whose nodes may still be ending.
+    let offset = (std::process::id() % 1_000 * 8) as u16;
+    let reserve = |port: u16| {
+        let name = SocketAddr::from_abstract_name(format!("synod-test-port-{port}")).unwrap();
+        let reservation = UnixDatagram::bind_addr(&name).ok()?;
+        TcpListener::bind(("127.0.0.1", port)).ok().map(|_| (port, reservation))
+    };
+    (FIRST + offset..32_768).find_map(reserve).unwrap()
 }
 
 impl Place {
     pub(crate) fn new(name: &'static str) -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let (port, _reservation) = reserve_port();
         let address = format!("/ip4/127.0.0.1/tcp/{port}");
-        Self { world: World::on_loopback(), name, address, running: None }
+        Self { world: World::on_loopback(), name, address, _reservation, running: None }
     }
 
     /// Returns the node's flags.
