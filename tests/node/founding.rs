@@ -57,7 +57,8 @@ fn a_second_space_is_closed_when_the_peer_is_back() {
 #[test]
 fn a_second_space_is_closed_when_a_former_member_dials_in() {
     let [mut alpha, mut beta] = after_the_loss();
-    beta.kill();
+    // Killed so soon after its join, it might not have the members on its disk.
+    beta.down();
     alpha.start();
     alpha.world.run_ok(["space", "create", SPACE]);
     beta.start();
