@@ -168,7 +168,6 @@ class Terminal:
     def __init__(self, folder: Path, machine: str, is_host: bool) -> None:
         home, programs = folder / machine, folder / "bin"
         self.home, self.output = home, b""
-        self.home_on_page = "/root" if is_host else "/home/me"
         self.master, slave = os.openpty()
         fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("4H", 50, 2000, 0, 0))
         home.mkdir(exist_ok=True)
@@ -187,7 +186,7 @@ class Terminal:
                 self.output += os.read(self.master, 1 << 16)
             except OSError as error:
                 raise Failure(f"the shell has ended:\n{self.output.decode(errors='replace')}") from error
-        return rendered(self.output.decode(errors="replace")).replace(str(self.home), self.home_on_page)
+        return rendered(self.output.decode(errors="replace")).replace(str(self.home), "/home/me")
 
     def status(self) -> int | None:
         """Returns the exit status of the last command, if it has ended."""
