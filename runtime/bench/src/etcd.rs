@@ -1,16 +1,16 @@
-//! An etcd cluster on the same disk, for comparison in `bench cluster` and `bench read`. Writes use gRPC ([`grpc`]).
-//! Reads use the HTTP gateway, since those of Synod are HTTP requests too.
+//! An etcd cluster on the same disk, for comparison in `bench cluster` and `bench read`. It is measured by gRPC
+//! ([`grpc`]), as its clients use it.
 
 mod grpc;
+
+pub(crate) use grpc::Kv;
 
 use super::node::Folder;
 use super::rivals::{Process, free_ports, without};
 use bytes::Bytes;
-use grpc::Puts;
 use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1::SendRequest;
+use hyper::Request;
 use hyper::header::{CONTENT_TYPE, HOST};
-use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use std::fs::File;
 use std::process::{Command, Stdio};
@@ -29,12 +29,6 @@ pub(crate) struct Etcd {
     ports: Vec<u16>,
     /// The client port of the leader.
     leader: u16,
-}
-
-/// A connection for reads.
-pub(crate) struct EtcdClient {
-    sender: SendRequest<Full<Bytes>>,
-    host: String,
 }
 
 impl Etcd {
@@ -69,8 +63,8 @@ impl Etcd {
     }
 
     /// Opens a connection for writes to the leader.
-    pub(crate) async fn puts(&self) -> Result<Puts, Failure> {
-        Puts::connect(self.leader).await
+    pub(crate) async fn puts(&self) -> Result<Kv, Failure> {
+        Kv::connect(self.leader).await
     }
 
     /// Returns the port for reads of a client. The numbers `n` are distributed over the members.
@@ -79,44 +73,20 @@ impl Etcd {
     }
 }
 
-impl EtcdClient {
-    /// Reads the value of a key; linearizable, which is etcd's default.
-    pub(crate) async fn get(&mut self, n: u64) -> Result<(), Failure> {
-        let key = data_encoding::BASE64.encode(format!("key{n}").as_bytes());
-        let bytes = self.post("/v3/kv/range", format!(r#"{{"key":"{key}"}}"#)).await?;
-        let found: serde_json::Value = serde_json::from_slice(&bytes).map_err(failed)?;
-        match found["count"].as_str() {
-            Some("1") => Ok(()),
-            _ => Err(Failure::error(format!("etcd: key{n} is not there: {found}"))),
-        }
-    }
-
-    async fn post(&mut self, path: &str, body: String) -> Result<Bytes, Failure> {
-        let request = Request::builder()
-            .method(Method::POST)
-            .uri(path)
-            .header(HOST, &self.host)
-            .header(CONTENT_TYPE, "application/json")
-            .body(Full::from(body))
-            .map_err(failed)?;
-        let answer = self.sender.send_request(request).await.map_err(failed)?;
-        let status = answer.status();
-        let bytes = answer.into_body().collect().await.map_err(failed)?.to_bytes();
-        if !status.is_success() {
-            let text = String::from_utf8_lossy(&bytes).into_owned();
-            return Err(Failure::error(format!("etcd: {status}: {text}")));
-        }
-        Ok(bytes)
-    }
-}
-
-pub(crate) async fn connect(port: u16) -> Result<EtcdClient, Failure> {
+/// Asks a member for its status, by the JSON gateway.
+async fn status(port: u16) -> Result<serde_json::Value, Failure> {
     let stream = TcpStream::connect(("127.0.0.1", port)).await.map_err(failed)?;
-    stream.set_nodelay(true).map_err(failed)?;
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (sender, connection) = handshake.map_err(failed)?;
+    let (mut sender, connection) = handshake.map_err(failed)?;
     tokio::spawn(connection);
-    Ok(EtcdClient { sender, host: format!("127.0.0.1:{port}") })
+    let request = Request::post("/v3/maintenance/status")
+        .header(HOST, format!("127.0.0.1:{port}"))
+        .header(CONTENT_TYPE, "application/json")
+        .body(Full::<Bytes>::from("{}"))
+        .map_err(failed)?;
+    let answer = sender.send_request(request).await.map_err(failed)?;
+    let bytes = answer.into_body().collect().await.map_err(failed)?.to_bytes();
+    serde_json::from_slice(&bytes).map_err(failed)
 }
 
 /// Returns the client port of the leader.
@@ -124,11 +94,7 @@ async fn find_leader(ports: &[u16]) -> Result<u16, Failure> {
     let until = Instant::now() + READY_TIMEOUT;
     while Instant::now() < until {
         for &port in ports {
-            let Ok(mut client) = connect(port).await else { continue };
-            let Ok(bytes) = client.post("/v3/maintenance/status", "{}".to_owned()).await else {
-                continue;
-            };
-            let status: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
+            let Ok(status) = status(port).await else { continue };
             let me = &status["header"]["member_id"];
             if me.is_string() && *me == status["leader"] {
                 return Ok(port);

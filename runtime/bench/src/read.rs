@@ -1,7 +1,7 @@
 //! `synod bench read`: reads of facts by key, one request each, from a space of several nodes.
 
 use super::clients::{Turns, at_once};
-use super::etcd::{Etcd, connect};
+use super::etcd::{Etcd, Kv};
 use super::latency::{Load, median};
 use super::local_cluster::{LocalCluster, SPACE};
 use super::node::Folder;
@@ -106,7 +106,7 @@ impl Read {
         let client = |n, mut turns: Turns| {
             let (port, facts, mut key) = (etcd.port(n), self.facts, n as u64);
             async move {
-                let mut client = connect(port).await?;
+                let mut client = Kv::connect(port).await?;
                 while turns.take().is_some() {
                     turns.timed(client.get(key % facts)).await?;
                     key += STRIDE;

@@ -1,7 +1,7 @@
-//! Writes to etcd by gRPC, any number at a time on one connection.
+//! Writes to etcd and reads from it by gRPC, any number at a time on one connection.
 //!
 //! A call is an HTTP/2 stream. Its body is a prefix of five bytes and a message, and its trailers hold the status. The
-//! only message has two fields, so it is encoded here instead of by generated code.
+//! messages have at most two fields, so they are encoded here instead of by generated code.
 
 use super::failed;
 use crate::clients::{Turns, at_once};
@@ -10,7 +10,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE};
-use hyper::{Method, Request};
+use hyper::{Method, Request, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::time::Instant;
 use synod_cli::Failure;
@@ -20,31 +20,48 @@ use tokio::net::TcpStream;
 const KEYS: u64 = 1_000;
 const VALUE_BYTES: usize = 256;
 
-/// A connection for writes.
+/// A connection to the service `KV`.
 #[derive(Clone)]
-pub(crate) struct Puts {
+pub(crate) struct Kv {
     sender: SendRequest<Full<Bytes>>,
-    uri: String,
+    put: Uri,
+    range: Uri,
 }
 
-impl Puts {
+impl Kv {
     pub(crate) async fn connect(port: u16) -> Result<Self, Failure> {
         let stream = TcpStream::connect(("127.0.0.1", port)).await.map_err(failed)?;
         stream.set_nodelay(true).map_err(failed)?;
         let (sender, connection) =
             handshake(TokioExecutor::new(), TokioIo::new(stream)).await.map_err(failed)?;
         tokio::spawn(connection);
-        Ok(Self { sender, uri: format!("http://127.0.0.1:{port}/etcdserverpb.KV/Put") })
+        let uri = |method| format!("http://127.0.0.1:{port}/etcdserverpb.KV/{method}").parse();
+        Ok(Self { sender, put: uri("Put").map_err(failed)?, range: uri("Range").map_err(failed)? })
     }
 
     /// Writes the value of key number `n`.
     pub(crate) async fn put(&mut self, n: u64) -> Result<(), Failure> {
+        let request = message(&[format!("key{n}").as_bytes(), &[b'x'; VALUE_BYTES]]);
+        self.call(self.put.clone(), request).await.map(drop)
+    }
+
+    /// Reads the value of key number `n`; linearizable, which is etcd's default.
+    pub(crate) async fn get(&mut self, n: u64) -> Result<(), Failure> {
+        let reply = self.call(self.range.clone(), message(&[format!("key{n}").as_bytes()])).await?;
+        // Without the value, a reply has only a header of four numbers.
+        if reply.len() < VALUE_BYTES {
+            return Err(failed(format_args!("key{n} is not there")));
+        }
+        Ok(())
+    }
+
+    async fn call(&mut self, method: Uri, message: Bytes) -> Result<Bytes, Failure> {
         let request = Request::builder()
             .method(Method::POST)
-            .uri(&self.uri)
+            .uri(method)
             .header(CONTENT_TYPE, "application/grpc")
             .header(TE, "trailers")
-            .body(Full::new(message(&format!("key{n}"), &[b'x'; VALUE_BYTES])))
+            .body(Full::new(message))
             .map_err(failed)?;
         self.sender.ready().await.map_err(failed)?;
         let reply = self.sender.send_request(request).await.map_err(failed)?;
@@ -53,8 +70,8 @@ impl Puts {
         let body = reply.into_body().collect().await.map_err(failed)?;
         let in_trailers = body.trailers().and_then(status).cloned();
         match in_trailers.or(in_headers) {
-            Some(status) if status == "0" => Ok(()),
-            status => Err(Failure::error(format!("etcd: a put ended with status {status:?}"))),
+            Some(status) if status == "0" => Ok(body.to_bytes()),
+            status => Err(failed(format_args!("a call ended with status {status:?}"))),
         }
     }
 
@@ -88,11 +105,12 @@ fn status(headers: &HeaderMap) -> Option<&HeaderValue> {
     headers.get("grpc-status")
 }
 
-/// Encodes a `PutRequest` (`key` is field 1, `value` field 2) as the body of a call.
-fn message(key: &str, value: &[u8]) -> Bytes {
+/// Encodes fields from number 1 on as the body of a call. A `RangeRequest` has the key, and a `PutRequest` the value too.
+fn message(fields: &[&[u8]]) -> Bytes {
     let mut message = BytesMut::new();
-    for (tag, bytes) in [(0x0a, key.as_bytes()), (0x12, value)] {
-        message.put_u8(tag);
+    for (bytes, number) in fields.iter().zip(1..) {
+        // Wire type 2: a length, and as many bytes.
+        message.put_u8(number << 3 | 2);
         let mut len = bytes.len();
         while len >= 0x80 {
             message.put_u8(len as u8 | 0x80);
@@ -111,7 +129,7 @@ fn message(key: &str, value: &[u8]) -> Bytes {
 
 #[test]
 fn a_put_is_written_as_protobuf_does() {
-    let body = message("k1", &[7; 130]);
+    let body = message(&[b"k1", &[7; 130]]);
     assert_eq!(body[..5], [0, 0, 0, 0, 137]);
     assert_eq!(body[5..12], [0x0a, 2, b'k', b'1', 0x12, 0x82, 1]);
     assert_eq!(body[12..], [7; 130]);
