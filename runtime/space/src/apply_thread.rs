@@ -1,7 +1,8 @@
 //! The thread that drives the [`Applier`]: it applies commands, publishes the changes, answers readers of the state,
 //! and writes snapshots in small steps between commands.
 //!
-//! If it is idle, the order thread applies small batches by itself, which saves a wake-up for each write.
+//! If it is idle, the order thread applies small batches by itself, and readers look up a few facts by themselves. That saves
+//! wake-ups.
 
 mod driver;
 mod images;
@@ -13,7 +14,7 @@ use super::fatal::{exit_on_panic, fatal};
 use super::mailbox::{Receiver, Sender};
 use super::sharing::PackOrder;
 pub(super) use driver::{ApplyDriver, Report};
-pub(super) use inline::try_apply;
+pub(super) use inline::{peek, try_apply};
 use packer::Packer;
 use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -175,6 +176,11 @@ fn poisoned() -> ! {
 }
 
 impl Replica {
+    /// The index of the space, if this entry has been applied.
+    pub(super) fn index_after(&self, entry: u64) -> Option<u64> {
+        (self.applier.through().index >= entry).then(|| self.applier.state().index())
+    }
+
     fn wait(&self) -> Wait {
         if self.driver.is_writing() {
             return Wait::WhileWriting;
@@ -244,13 +250,10 @@ impl Replica {
             ApplyInput::ReplaceSnapshot { damaged, error } => {
                 self.replace_snapshot(&damaged, error)
             }
-            ApplyInput::NotifyApplied { entry, notify } => {
-                if self.applier.through().index >= entry {
-                    notify(self.applier.state().index());
-                } else {
-                    self.waiting.push((entry, notify));
-                }
-            }
+            ApplyInput::NotifyApplied { entry, notify } => match self.index_after(entry) {
+                Some(index) => notify(index),
+                None => self.waiting.push((entry, notify)),
+            },
             ApplyInput::Place(reply) => drop(reply.send(self.applier.place())),
             ApplyInput::SnapshotIfDue => {
                 if !self.applier.is_wrong()

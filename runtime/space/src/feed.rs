@@ -57,19 +57,21 @@ pub struct Published {
     pub(super) change: Arc<Change>,
     /// As the log has it, if that is sealed, and how many keys had been destroyed when it was opened.
     pub(super) sealed: Option<(Arc<Change>, u64)>,
+    /// What it counts for. It is needed again when the change has long left the processor's caches.
+    size: usize,
 }
 
 impl From<Change> for Published {
     fn from(change: Change) -> Self {
-        Self { change: Arc::new(change), sealed: None }
+        Self::new(Arc::new(change), None)
     }
 }
 
 impl Published {
-    /// What it counts for. One large retraction must not push itself out before anybody has read it.
-    fn size(&self) -> usize {
-        let sealed = self.sealed.as_ref().map_or(0, |(sealed, _)| size(sealed));
-        (size(&self.change) + sealed).min(MAX_BYTES / 2 + 2 * CHANGE_OVERHEAD)
+    pub(super) fn new(change: Arc<Change>, sealed: Option<(Arc<Change>, u64)>) -> Self {
+        let bytes = size(&change) + sealed.as_ref().map_or(0, |(sealed, _)| size(sealed));
+        // One large retraction must not push itself out before anybody has read it.
+        Self { change, sealed, size: bytes.min(MAX_BYTES / 2 + 2 * CHANGE_OVERHEAD) }
     }
 }
 
@@ -127,17 +129,17 @@ impl Feed {
     pub fn push(&self, index: u64, changes: impl IntoIterator<Item = Published>) {
         let mut buffer = self.write();
         for change in changes {
-            buffer.bytes += change.size();
+            buffer.bytes += change.size;
             buffer.changes.push_back(change);
         }
         while buffer.bytes - buffer.aged.1 > FRESH_BYTES {
             let (count, bytes) = buffer.aged;
-            buffer.aged = (count + 1, bytes + buffer.changes[count].size());
+            buffer.aged = (count + 1, bytes + buffer.changes[count].size);
         }
         while buffer.bytes > MAX_BYTES {
             let Some(oldest) = buffer.changes.pop_front() else { break };
-            buffer.bytes -= oldest.size();
-            buffer.aged = (buffer.aged.0 - 1, buffer.aged.1 - oldest.size());
+            buffer.bytes -= oldest.size;
+            buffer.aged = (buffer.aged.0 - 1, buffer.aged.1 - oldest.size);
             buffer.base = oldest.change.index;
             buffer.earlier.add(oldest);
         }

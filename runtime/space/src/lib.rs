@@ -14,6 +14,7 @@ mod apply_thread;
 mod availability;
 mod change_stream;
 mod clock;
+mod confirming;
 mod fatal;
 mod feed;
 mod freshness;
@@ -59,7 +60,7 @@ mod watched;
 use crate::latency::Latency;
 use crate::rates::Meter;
 pub use agenda::Summaries;
-use apply_thread::ApplyInput;
+use apply_thread::{ApplyInput, Replica, peek};
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
 pub use feed::{Changes, Feed, Published};
@@ -88,7 +89,7 @@ use shared::Shared;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 pub use subjects::SpaceSubjects;
@@ -127,6 +128,8 @@ struct Inner {
     id: [u8; 32],
     order: Sender<OrderInput>,
     apply: Sender<ApplyInput>,
+    /// The threads own it.
+    replica: Weak<Mutex<Replica>>,
     feed: Arc<Feed>,
     subjects: Arc<SpaceSubjects>,
     shared: Arc<Shared>,
@@ -135,6 +138,7 @@ struct Inner {
     scrubber: Arc<Scrubber>,
     node_session: NodeSession,
     schedule_session: NodeSession,
+    unasked: confirming::Unasked,
     freshness: freshness::Freshness,
     hearsay: hearsay::Hearsay,
     /// Set if this node is an observer.
@@ -209,8 +213,17 @@ impl Space {
         result.await.ok()
     }
 
+    /// Passes the state to a function on this thread, unless another one has it. That saves two wake-ups, and is for
+    /// functions that take microseconds.
+    pub fn peek_state<T>(&self, with: impl FnOnce(&State) -> Option<T>) -> Option<T> {
+        peek(&self.inner.replica, |replica| with(replica.applier.state()))
+    }
+
     /// Waits until this node has applied an index. Returns false after a timeout.
     pub async fn wait_for_index(&self, index: u64) -> bool {
+        if self.inner.feed.applied() >= index {
+            return true;
+        }
         let mut applied = self.inner.feed.follow();
         let reached = applied.wait_for(|applied| *applied >= index);
         matches!(tokio::time::timeout(INDEX_TIMEOUT, reached).await, Ok(Ok(_)))
@@ -407,31 +420,6 @@ impl Space {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(lost()),
         }
-    }
-
-    /// Waits until this node has applied all writes that were acknowledged anywhere before this call. Returns the
-    /// index; none if no leader confirms it in time.
-    pub async fn read_index(&self) -> Option<u64> {
-        if let Some(observer) = &self.inner.observer {
-            return self.observed_index(observer).await;
-        }
-        self.check_reads(Reading::Newest).ok()?;
-        let (membership, Leader { role, leader, .. }) = (self.membership(), self.leader());
-        // A node may lead before it has applied its own admission.
-        let is_sole = self.is_alone() || membership.members().keys().eq(&leader);
-        if is_sole && role == "leader" {
-            // No other node can have acknowledged a write.
-            return Some(self.inner.feed.applied());
-        }
-        let (reply, entry) = oneshot::channel();
-        self.inner.order.send(Input::ReadIndex(reply).into()).ok()?;
-        let entry = tokio::time::timeout(READ_TIMEOUT, entry).await.ok()?.ok()??;
-        let (sender, applied) = oneshot::channel();
-        let notify = Box::new(move |index| {
-            let _ = sender.send(index);
-        });
-        self.inner.apply.send(ApplyInput::NotifyApplied { entry, notify }).ok()?;
-        tokio::time::timeout(READ_TIMEOUT, applied).await.ok()?.ok()
     }
 
     /// Returns a way back to this handle that does not keep the space in memory.

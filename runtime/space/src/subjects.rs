@@ -138,7 +138,7 @@ impl SpaceSubjects {
             self.follow(&followed);
         }
         let sealed = (opened != change).then(|| (Arc::new(change), destroyed));
-        Published { change: Arc::new(opened), sealed }
+        Published::new(Arc::new(opened), sealed)
     }
 
     /// As [`Feed::changes_after`], without what the log would no longer tell of forgotten subjects. `begun` is the index
@@ -160,7 +160,7 @@ impl SpaceSubjects {
         begun: u64,
     ) -> Changes {
         let destroyed = self.destroyed();
-        let readable = |Published { change, sealed }| {
+        let readable = |Published { change, sealed, .. }| {
             let Some((sealed, _)) = sealed.filter(|(_, then)| *then != destroyed) else {
                 return change;
             };

@@ -301,7 +301,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a head. The content of strings, and the items of arrays, maps and tags, follow.
-    #[inline]
+    // Most of its work falls away where the kind of item is known, but the compiler finds it too large to inline.
+    #[inline(always)]
     pub fn head(&mut self) -> Result<Head, Error> {
         if let [first, rest @ ..] = self.rest()
             && let major @ 0..7 = first >> 5
@@ -348,6 +349,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads `len` raw bytes, the content of a string whose head has just been read.
+    #[inline]
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], Error> {
         let taken = self.rest().get(..len).ok_or_else(|| self.error(ErrorKind::Truncated))?;
         self.at += len;
@@ -498,6 +500,7 @@ impl<'a> Reader<'a> {
         Ok(&self.input[start..self.at])
     }
 
+    #[inline(always)]
     fn next(&mut self) -> Result<(usize, Head), Error> {
         let at = self.at;
         Ok((at, self.head()?))

@@ -13,6 +13,9 @@ use synod_term::{MAX_ARITY, Term, TermError};
 pub const MAX_SCANNED_FACTS: usize = 16_384;
 /// The number of facts that are checked at a time.
 const CHUNK: usize = 256;
+/// The most facts, and the most bytes, that [`State::read_quickly`] checks.
+const QUICK_FACTS: usize = 16;
+const QUICK_BYTES: usize = 64 << 10;
 
 /// A call of a predicate, whose solutions are read.
 #[derive(Clone, Debug)]
@@ -209,6 +212,25 @@ impl State {
                 return Err(ReadError::Scan(goal.indicator.clone()));
             }
         }
+    }
+
+    /// As [`State::read`], if an index that is there leads to a few small facts. So it takes microseconds.
+    pub fn read_quickly(&self, goal: &Goal, max_facts: usize, max_bytes: usize) -> Option<Facts> {
+        let predicate = self.kb.predicate(&goal.indicator)?;
+        let candidates = predicate.find(&predicate.prepared(&goal.encoded)?, None, QUICK_FACTS + 1);
+        let size: usize = candidates.iter().map(|(_, fact)| fact.len()).sum();
+        if candidates.len() > QUICK_FACTS || size > QUICK_BYTES {
+            return None;
+        }
+        let (mut found, mut bytes) =
+            (Facts { index: self.index, is_known: true, ..Facts::default() }, 0);
+        for fact in candidates.iter().filter_map(|(_, fact)| goal.matching(fact)) {
+            found.add(fact, &mut bytes, max_facts, max_bytes);
+            if found.more {
+                break;
+            }
+        }
+        Some(found)
     }
 
     /// Selects all facts that may match a goal, however many they are.

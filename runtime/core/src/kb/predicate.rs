@@ -175,6 +175,14 @@ impl Predicate {
         plan
     }
 
+    /// Like [`Predicate::prepare`], if there is nothing to build and no scan.
+    pub(crate) fn prepared(&self, goal: &[u8]) -> Option<Plan> {
+        let plan = self.plan(goal);
+        let (argument, _) = plan.lookup?;
+        let is_ready = |layer: &Layer| Sorting::of(argument).all(|it| layer.has_index(it));
+        self.layers.iter().all(is_ready).then_some(plan)
+    }
+
     /// Builds the index of an argument for tables that lack it.
     pub(crate) fn prepare_key(&mut self, argument: u32) {
         for layer in &mut self.layers {

@@ -49,8 +49,9 @@ impl FactReaders {
     ) -> Result<Facts, ErrorBody> {
         let is_spelled = space.wants_spellings();
         let max = max_facts(&request);
+        let quickly = |state: &State, goal| state.read_quickly(&goal, max, MAX_BYTES).map(Ok);
         let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
-        let (found, stale_ms) = self.read_facts(space, &request, pattern, read).await?;
+        let (found, stale_ms) = self.read_facts(space, &request, pattern, quickly, read).await?;
         let found = found.map_err(|e| match e {
             ReadError::Scan(_) => error(Code::TooLarge, e.to_string()),
             e => error(Code::BadRequest, e.to_string()),
@@ -77,7 +78,7 @@ impl FactReaders {
             )
         })?;
         let (mut selection, stale_ms) =
-            self.read_facts(space, &request, pattern, State::select).await?;
+            self.read_facts(space, &request, pattern, |_, _| None, State::select).await?;
         let is_spelled = space.wants_spellings();
         let max = max_facts(&request).max(1);
         let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
@@ -96,7 +97,7 @@ impl FactReaders {
         Ok(parts)
     }
 
-    /// Passes the state to `read` once it is recent enough for a request. Every read of facts for a client goes through
+    /// Passes the state to `quickly`, or else to `read`, once it is recent enough for a request. Every read of facts for a client goes through
     /// here: `Space::read_state` alone gives what this node has, however old, still sealed, and too little if keys are
     /// missing. A read without a bound also needs a permit of `streams`.
     pub(crate) async fn read_facts<T: Send + 'static>(
@@ -104,6 +105,7 @@ impl FactReaders {
         space: &Space,
         request: &FactsRequest,
         pattern: Term,
+        quickly: impl FnOnce(&State, Goal) -> Option<T>,
         read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
     ) -> Result<(T, Option<u64>), ErrorBody> {
         let goal = Goal::new(pattern).map_err(|e| error(Code::BadRequest, e.to_string()))?;
@@ -111,14 +113,20 @@ impl FactReaders {
         space.check_reads(reading).map_err(|why| why.body())?;
         let local = reach(space, request.min_index, request.local).await?;
         space.subjects().check_readable([goal.predicate()]).map_err(|why| why.body())?;
-        let _permit = self.readers.acquire().await.map_err(|_| stopping_error())?;
         let subjects = Arc::clone(space.subjects());
-        let read = space.read_state_mut(move |state| {
-            // Keys and declarations change with the state, so they are taken together with it.
-            let goal = if subjects.is_used() { goal.opened_by(&subjects.get()) } else { goal };
-            read(state, goal)
-        });
-        let found = read.await.ok_or_else(stopping_error)?;
+        // Keys and declarations change with the state, so they are taken together with it.
+        let opened = move |goal: Goal| match subjects.is_used() {
+            true => goal.opened_by(&subjects.get()),
+            false => goal,
+        };
+        let found = match space.peek_state(|state| quickly(state, opened(goal.clone()))) {
+            Some(found) => found,
+            None => {
+                let _permit = self.readers.acquire().await.map_err(|_| stopping_error())?;
+                let read = space.read_state_mut(move |state| read(state, opened(goal)));
+                read.await.ok_or_else(stopping_error)?
+            }
+        };
         Ok((found, local.and_then(|read| read.stale_ms())))
     }
 }

@@ -1,7 +1,7 @@
-//! Applying small batches on the order thread.
+//! Small jobs of the apply thread that other threads do in its place.
 
 use super::{ApplyInput, Replica};
-use std::sync::{Mutex, TryLockError};
+use std::sync::{Mutex, MutexGuard, TryLockError, Weak};
 use synod_core::command::{Batch, Checkpoint};
 use synod_core::member::{ApplierDriver, ApplierInput};
 
@@ -18,16 +18,30 @@ pub(crate) fn try_apply(
     if !is_small(committed) {
         return false;
     }
-    let mut replica = match replica.try_lock() {
-        Ok(replica) => replica,
-        Err(TryLockError::Poisoned(_)) => super::poisoned(),
-        Err(TryLockError::WouldBlock) => return false,
-    };
+    let Some(mut replica) = try_lock(replica) else { return false };
     if !replica.is_idle(sent) {
         return false;
     }
     replica.apply_inline(committed);
     true
+}
+
+/// Passes the replica to a function, unless it is in use or the space is closed.
+pub(crate) fn peek<T>(
+    replica: &Weak<Mutex<Replica>>,
+    with: impl FnOnce(&Replica) -> Option<T>,
+) -> Option<T> {
+    let replica = replica.upgrade()?;
+    let replica = try_lock(&replica)?;
+    with(&replica)
+}
+
+fn try_lock(replica: &Mutex<Replica>) -> Option<MutexGuard<'_, Replica>> {
+    match replica.try_lock() {
+        Ok(replica) => Some(replica),
+        Err(TryLockError::Poisoned(_)) => super::poisoned(),
+        Err(TryLockError::WouldBlock) => None,
+    }
 }
 
 /// Whether this is at most a few commands. A checkpoint is not among them, because it can cause a long repair.

@@ -23,19 +23,19 @@ impl EarlierEvents {
         Self { after: index, changes: VecDeque::new(), bytes: 0 }
     }
 
-    pub(super) fn add(&mut self, Published { change, sealed }: Published) {
+    pub(super) fn add(&mut self, Published { change, sealed, .. }: Published) {
         let stored = sealed.as_ref().map_or(&change, |(sealed, _)| sealed);
         if !stored.effects.iter().any(|(_, effect)| effect.is_trigger()) {
             return;
         }
         let sealed = sealed.map(|(it, destroyed)| (without_facts(it), destroyed));
-        let kept = Published { change: without_facts(change), sealed };
-        self.bytes += kept.size();
+        let kept = Published::new(without_facts(change), sealed);
+        self.bytes += kept.size;
         self.changes.push_back(kept);
         while self.bytes > MAX_BYTES
             && let Some(oldest) = self.changes.pop_front()
         {
-            (self.after, self.bytes) = (oldest.change.index, self.bytes - oldest.size());
+            (self.after, self.bytes) = (oldest.change.index, self.bytes - oldest.size);
         }
     }
 }

@@ -14,7 +14,10 @@ fn pair(a: Term, b: Term) -> Term {
 }
 
 fn read(state: &mut State, goal: Term, max: usize, bytes: usize) -> (Vec<Term>, bool) {
-    let found = state.read(&Goal::new(goal).unwrap(), max, bytes).unwrap();
+    let goal = Goal::new(goal).unwrap();
+    let quick = state.read_quickly(&goal, max, bytes);
+    let found = state.read(&goal, max, bytes).unwrap();
+    assert!(quick.is_none_or(|quick| quick == found));
     assert_eq!(found.index, state.index());
     (found.facts.iter().map(|fact| Term::decode(fact).unwrap()).collect(), found.more)
 }
@@ -43,6 +46,27 @@ fn facts_come_in_clause_order_up_to_the_bounds() {
     let same = pair(Term::Var(0), Term::Var(0));
     assert_eq!(read(state, same, ALL, ALL).0, [pair(0.into(), 0.into()), pair(1.into(), 1.into())]);
     assert_eq!(read(state, Term::atom("unheard_of"), ALL, ALL), (vec![], false));
+}
+
+#[test]
+fn a_quick_read_leaves_scans_and_many_or_large_facts_to_another() {
+    let mut space = Space::new();
+    let of = |key: &str, value: Term| pair(Term::atom(key), value);
+    space.write((0..3_i64).map(|n| assert(of("few", n.into()))).collect());
+    space.write((0..100_i64).map(|n| assert(of("many", n.into()))).collect());
+    space.write(vec![assert(of("large", Term::string("x".repeat(100_000))))]);
+    let state = &mut space.state;
+    assert_eq!(read(state, of("few", Term::Var(0)), 2, ALL).0.len(), 2);
+    let quick = |goal, max| {
+        let found = state.read_quickly(&Goal::new(goal).unwrap(), max, ALL)?;
+        Some((found.facts.len(), found.more))
+    };
+    assert_eq!(quick(of("few", Term::Var(0)), ALL), Some((3, false)));
+    assert_eq!(quick(of("few", Term::Var(0)), 2), Some((2, true)));
+    assert_eq!(quick(of("none", Term::Var(0)), ALL), Some((0, false)));
+    assert_eq!(quick(of("many", 99.into()), ALL), None);
+    assert_eq!(quick(of("large", Term::Var(0)), ALL), None);
+    assert_eq!(quick(pair(Term::Var(0), 1.into()), ALL), None);
 }
 
 #[test]

@@ -165,6 +165,23 @@ fn calls_ranges_and_counts_find_the_same_wherever_the_facts_are() {
 }
 
 #[test]
+fn a_quick_read_does_not_use_an_index_that_a_table_lacks() {
+    let (mut space, mut tables) = (ordered_space(), Tables::new());
+    let fact = |n: i64| encoded(&Term::structure("p", [n.into(), n.into()]));
+    space.write((0..200).map(|n| Op::Assert { end: End::Last, fact: fact(n) }).collect());
+    pack(&mut space.state, &mut tables);
+    let state = &mut space.state;
+    let by = |first, second| Goal::new(Term::structure("p", [first, second])).unwrap();
+    let (by_first, by_second) = (by(7.into(), Term::Var(0)), by(Term::Var(0), 7.into()));
+    state.read(&by_first, 9, usize::MAX).unwrap();
+    assert_eq!(state.read_quickly(&by_first, 9, usize::MAX).unwrap().facts, [fact(7)]);
+    state.kb.declare_key(&p2(), 2);
+    assert_eq!(state.read_quickly(&by_second, 9, usize::MAX), None);
+    state.read(&by_second, 9, usize::MAX).unwrap();
+    assert_eq!(state.read_quickly(&by_second, 9, usize::MAX).unwrap().facts, [fact(7)]);
+}
+
+#[test]
 fn a_range_conflicts_with_writes_into_what_was_read_and_with_no_others() {
     let gone = |order| Op::Retract { predicate: p2(), order };
     // Whether the call is of key 1, how many facts it takes downwards from 15..45, a write, and whether it counts.

@@ -57,9 +57,13 @@ impl Layer {
         self.indexes.iter().find(|(index, _)| index.is_by(sorting))
     }
 
+    pub(crate) fn has_index(&self, sorting: Sorting) -> bool {
+        self.index(sorting).is_some()
+    }
+
     /// Builds an index, unless it is there.
     pub(crate) fn prepare(&mut self, predicate: &Indicator, sorting: Sorting) {
-        if self.index(sorting).is_none() {
+        if !self.has_index(sorting) {
             self.add(Arc::new(Index::of(&self.table, &Sorter::new(predicate, sorting))));
         }
     }
