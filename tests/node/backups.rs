@@ -232,6 +232,8 @@ fn a_backup_that_is_not_whole_takes_the_place_of_none_that_is() {
             let ran = world.run(["backup", text(to)]);
             assert!(ran.code == 1 && ran.stderr.contains(why), "{ran:?}");
             assert!(ran.stderr.contains(".synod.incomplete, and earlier"), "{ran:?}");
+            let ran = World::on_loopback().run(["restore", text(to)]);
+            assert!(ran.code == 0 && ran.stderr.contains(".incomplete is newer"), "{ran:?}");
         }
         assert_eq!(std::fs::read(&file).unwrap(), good);
         assert!(world.run_ok(["backup", "verify", text(&folder)]).contains("000001.synod"));

@@ -183,6 +183,29 @@ fn a_node_by_itself_starts_what_was_deployed_to_it() {
     has_edition(&door, 5);
 }
 
+#[cfg(feature = "backup")]
+#[test]
+fn a_backup_has_the_deployed_version_of_an_agent_and_needs_no_earlier_file() {
+    let world = World::on_loopback();
+    let node = world.up(&["--accept", "deploys"]);
+    let old = world.program("old.pl", "edition(0).");
+    world.run_ok(["run", "--detach", "--agent", "app", "--allow-net", &old]);
+    world.run_ok(["deploy", &edition(&world, "edition(1).")]);
+    let check = |name: &str| {
+        let (file, other) = (world.path().join(name).display().to_string(), World::on_loopback());
+        world.run_ok(["backup", &file]);
+        other.run_ok(["restore", &file]);
+        let copy = std::fs::read_to_string(other.data.join("agents/app/program/lib/edition.pl"));
+        assert_eq!(copy.unwrap(), "edition(1).", "{name}");
+    };
+    check("with-the-file");
+    std::fs::remove_file(old).unwrap();
+    check("without-it");
+    world.run_ok(["down"]);
+    drop(node);
+    check("stopped");
+}
+
 #[test]
 fn permissions_pass_to_the_program_of_another_member_only_with_consent() {
     let [owner, other] = [(); 2].map(|()| World::on_loopback());

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
 use synod_agents::{DEPLOYED_FOLDER, MISSED_FILE, choice, sources};
-use synod_api::hex::hex;
+use synod_api::hex::{fixed, hex};
 use synod_api::{REBUILD_SUFFIX, RunRequest};
 use synod_core::level::Level;
 use synod_core::log::Reader;
@@ -225,9 +225,10 @@ impl Source {
                 }
                 continue;
             };
+            let version = self.deployed_program(&name, &deployed, &definition);
             self.known
                 .retain(|(known, _)| !deployed.exists() || known.split('@').next() != Some(&name));
-            match self.add_program(&name, &definition) {
+            match self.add_program(&name, &definition, version) {
                 Some(definition) => {
                     let path = format!("agents/{name}/agent.json");
                     self.files.push(SourceFile::of_bytes(path, definition));
@@ -237,8 +238,8 @@ impl Source {
                     self.agents.push(name);
                 }
                 None => self.leave_out(format!(
-                    "the agent {name} {LEFT_OUT}: its program, or {}, cannot be read",
-                    path.display()
+                    "the agent {name} {LEFT_OUT}: its program, {}, cannot be read",
+                    program_of(&definition).unwrap_or(path).display()
                 )),
             }
         }
@@ -250,10 +251,32 @@ impl Source {
         Ok(())
     }
 
-    /// Adds the files of an agent's program. Returns its definition with the program's path in the backup.
-    fn add_program(&mut self, agent: &str, definition: &[u8]) -> Option<Vec<u8>> {
+    /// Returns the main file of the deployed version that has taken the place of an agent's own file. A stopped node does
+    /// not know which that is, so its newest version only stands in for a file that is gone.
+    fn deployed_program(&self, agent: &str, folder: &Path, definition: &[u8]) -> Option<PathBuf> {
+        let is_gone = !program_of(definition)?.is_file();
+        let is_claimed = |hash: &[u8; 32]| {
+            self.known.iter().any(|it| it.0.split('@').next() == Some(agent) && it.1 == *hash)
+        };
+        let versions = fs::read_dir(folder).ok()?.flatten().filter_map(|version| {
+            let hash = fixed(version.file_name().to_str()?)?;
+            let mut files = fs::read_dir(version.path()).ok()?.flatten().map(|it| it.path());
+            let main = files.find(|file| choice::is_text_of(file, &hash))?;
+            Some((is_claimed(&hash), version.metadata().ok()?.modified().ok()?, main))
+        });
+        versions.max().filter(|(is_claimed, ..)| *is_claimed || is_gone).map(|(.., main)| main)
+    }
+
+    /// Adds the files of an agent's program, or of the deployed version that it runs instead. Returns its definition with
+    /// the program's path in the backup.
+    fn add_program(
+        &mut self,
+        agent: &str,
+        definition: &[u8],
+        deployed: Option<PathBuf>,
+    ) -> Option<Vec<u8>> {
+        let program = deployed.or_else(|| program_of(definition))?;
         let mut definition: Value = serde_json::from_slice(definition).ok()?;
-        let program = PathBuf::from(definition.get("program")?.as_str()?);
         let paths = sources::find(&program);
         let paths: Vec<(PathBuf, PathBuf)> =
             paths.into_iter().map(|path| (plain(&path), path)).collect();
@@ -287,6 +310,11 @@ impl Source {
             ));
         }
     }
+}
+
+fn program_of(definition: &[u8]) -> Option<PathBuf> {
+    let definition: Value = serde_json::from_slice(definition).ok()?;
+    Some(definition.get("program")?.as_str()?.into())
 }
 
 /// Returns the definition of an agent that has no file of it, as that of a `synod run` in the foreground.

@@ -212,6 +212,18 @@ impl Target {
     }
 }
 
+/// Returns an incomplete backup that was made after a file, and was to replace it or to follow it in its folder.
+pub(crate) fn incomplete_after(file: &Path, is_of_folder: bool) -> Option<PathBuf> {
+    let age = |path: &Path| path.metadata().and_then(|it| it.modified()).ok();
+    let stem = file.file_name()?.to_str()?;
+    let beside = fs::read_dir(folder_of(file)).ok()?.flatten().filter(|entry| {
+        let name = entry.file_name();
+        let meant = name.to_str().and_then(|name| name.strip_suffix(INCOMPLETE));
+        meant.is_some_and(|meant| is_of_folder || meant == stem)
+    });
+    beside.map(|entry| entry.path()).filter(|path| age(path) > age(file)).max()
+}
+
 /// Returns how long an item is, or how much of it is needed to know that. `None` if it is no item.
 fn length(has_header: bool, item: &[u8]) -> Option<usize> {
     if !has_header {

@@ -7,7 +7,7 @@ use super::node::{RestoreNode, RestoredNode, Which};
 use super::producer::{Label, Producer};
 use super::routes::{BackupRequest, MEDIA_TYPE};
 use super::source::Source;
-use super::target::{Target, TargetError};
+use super::target::{Target, TargetError, incomplete_after};
 use clap::{Args, Subcommand};
 use http_body_util::BodyExt;
 use serde::Serialize;
@@ -414,6 +414,12 @@ impl Restore {
         let other_owner = owner.filter(|owner| *owner != 0 && rustix::process::geteuid().is_root());
         let restored = interruptible(move |is_stopped| {
             let archive = Archive::open(&from).map_err(Failure::of)?;
+            if let Some(newer) = incomplete_after(archive.path(), from.is_dir()) {
+                say(format_args!(
+                    "synod: {} is newer, and incomplete: `synod backup verify` it to see what it lacks",
+                    newer.display()
+                ));
+            }
             let mut shown = Progress::new("restoring");
             let mut progress = |index| {
                 shown.at(index);
