@@ -136,7 +136,22 @@ impl Exports {
             return self.own.permit(goal).map(|()| (CallLimits::default(), false));
         }
         let limits = self.permit_predicates(caller, called_by(goal))?;
+        for call in calls_in(goal) {
+            let signature = self.signature_for(caller, predicate(call).unwrap_or_default());
+            signature.map_or(Ok(()), |it| it.check_inputs(call))?;
+        }
         Ok((limits, self.has(goal)))
+    }
+
+    /// Returns the signature to whose inputs a caller is held. A program relies on them, on whichever route a visitor comes.
+    pub(super) fn signature_for(
+        &self,
+        caller: &Caller,
+        (name, arity): (&str, usize),
+    ) -> Option<&Signature> {
+        let mut signatures = self.signatures.iter().filter(|_| caller.is_visitor());
+        let found = signatures.find(|it| it.name == name && it.fields.len() == arity)?;
+        found.fields.iter().any(|it| it.is_input).then_some(&**found)
     }
 
     /// Whether the arguments of a caller's goal count, too, so that [`Self::permit_predicates`] cannot judge it.
@@ -209,8 +224,13 @@ impl Exports {
     }
 }
 
-/// Returns the predicates that a goal calls, without the control constructs in which it combines them.
+/// Returns the predicates that a goal calls. What is no goal yet is called as by call/1.
 fn called_by(goal: &Term) -> Vec<(&str, usize)> {
+    calls_in(goal).into_iter().map(|call| predicate(call).unwrap_or(("call", 1))).collect()
+}
+
+/// Returns the calls of a goal, without the control constructs in which it combines them.
+fn calls_in(goal: &Term) -> Vec<&Term> {
     let (mut called, mut open) = (Vec::new(), vec![goal]);
     // A goal from elsewhere may be nested deeply.
     while let Some(goal) = open.pop() {
@@ -218,8 +238,7 @@ fn called_by(goal: &Term) -> Vec<(&str, usize)> {
             Term::Compound(name, args) if CONTROL.contains(&(&**name, args.len())) => {
                 open.extend(args.iter().rev());
             }
-            // What is no goal yet is called as by call/1.
-            goal => called.push(predicate(goal).unwrap_or(("call", 1))),
+            goal => called.push(goal),
         }
     }
     called

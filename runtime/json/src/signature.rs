@@ -104,6 +104,19 @@ impl Signature {
         Ok(if args.is_empty() { Term::Atom(name) } else { Term::Compound(name, args) })
     }
 
+    /// Checks that a goal has inputs which a request could have given. The error is a term to be thrown.
+    pub fn check_inputs(&self, goal: &Term) -> Result<(), Term> {
+        let mut given = self.fields.iter().zip(goal.parts());
+        let wrong = given.find(|(it, value)| it.is_input && it.kind.write(value, false).is_none());
+        let Some((Field { name, kind, .. }, value)) = wrong else { return Ok(()) };
+        let formal = match value.is_ground() {
+            true => Term::structure("type_error", [kind.term(), value.clone()]),
+            false => Term::atom("instantiation_error"),
+        };
+        let place = Term::atom(format!("the input {name} of {}", self.name));
+        Err(Term::structure("error", [formal, place]))
+    }
+
     /// Returns the JSON of an answer, given the value of each output. The error is a term to be thrown.
     pub fn answer(
         &self,

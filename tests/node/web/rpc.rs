@@ -21,6 +21,8 @@ deny :- bump(100, _), refuse("Not now.").
 sneak :- transaction(bump(100, _)).
 who(Kind) :- caller(Who), functor(Who, Kind, _).
 open_end(_).
+:- exported(above(+least:integer, -n:integer)).
+above(Least, N) :- count(N), N > Least.
 "#;
 
 impl Door {
@@ -104,6 +106,34 @@ fn what_is_refused_names_its_field_and_writes_nothing() {
             door.rpc(token, "app/who", "", r#"{"other":1}"#),
             answers(r#"{"kind":"token"}"#)
         );
+    });
+}
+
+#[test]
+fn a_token_is_held_to_the_inputs_on_every_route() {
+    on_both_engines("rpc::held", |door, token| {
+        let ask = |route: &str, goal: &str| {
+            let lines = [&*format!("Authorization: Bearer {token}"), "Accept: application/json"];
+            let body = json!({"agent": "app", "goal": goal}).to_string();
+            door.send(&format!("POST /v1/{route}"), &lines, &body).2
+        };
+        for (route, goal, text) in [
+            ("transact", "bump(1+2, N)", "type_error(integer,1+2)"),
+            ("transact", "slow(By, N)", "instantiation_error"),
+            ("query", "above(Least, N)", "instantiation_error"),
+            ("query", "above(1+1, N)", "type_error(integer,1+1)"),
+            ("query", "count(_) ; L = 1+1, above(L, N)", "the input least of above"),
+        ] {
+            let said = ask(route, goal);
+            assert!(said.contains(text), "{goal}: {said}");
+        }
+        assert_eq!(door.rpc(token, "app/count", "", ""), answers(""));
+        ask("transact", "bump(3, N)");
+        for goal in ["above(1, N)", "above(1, N), N > 2"] {
+            let said = ask("query", goal);
+            assert!(said.contains("N = 3"), "{goal}: {said}");
+        }
+        assert_eq!(door.node.query("app", "above(1+1, N)"), ["N = 3"], "its owner is not");
     });
 }
 

@@ -209,21 +209,33 @@ impl Host {
         let Some(caller) = &self.goals.caller else {
             return self.permit_writers(asked).map(|()| unlimited);
         };
-        if self.loading.access.judges_whole_goal(caller) {
-            return match asked {
-                Term::Compound(name, goal) if &**name == "whole" && goal.len() == 1 => {
-                    self.loading.access.permit(caller, &goal[0]).map(|_| unlimited)
-                }
-                _ => Ok(Reply::Term(Term::atom("whole"))),
-            };
+        let (access, whole) = (&self.loading.access, Reply::Term(Term::atom("whole")));
+        if let Term::Compound(name, goal) = asked
+            && let ("whole", [goal]) = (&**name, &goal[..])
+        {
+            let (limits, _) = access.permit(caller, goal)?;
+            return Ok(Reply::Term(Term::integer(limits.inferences)));
+        }
+        if access.judges_whole_goal(caller) {
+            return Ok(whole);
         }
         let called = indicators(asked);
         self.goals.combines = self.goals.is_transaction && called.len() > 1;
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
-        let limits = self.loading.access.permit_predicates(caller, called)?;
+        // Those of a typed call were read by their types.
+        let has_unchecked_inputs = self.goals.signature.is_none()
+            && called.clone().any(|it| access.signature_for(caller, it).is_some());
+        let limits = access.permit_predicates(caller, called)?;
         self.permit_writers(asked)?;
         self.limit_goal(limits);
-        Ok(Reply::Term(Term::integer(limits.inferences)))
+        Ok(if has_unchecked_inputs { whole } else { Reply::Term(Term::integer(limits.inferences)) })
+    }
+
+    /// Replies whether any of these predicates is exported with `writes`.
+    pub(super) fn has_writer(&self, called: &Term) -> Reply {
+        let called = indicators(called);
+        let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
+        self.loading.access.writer_among(called).is_some().into()
     }
 
     /// Refuses a goal that calls these predicates, if one of them is exported with `writes` and the goal is not its transaction.

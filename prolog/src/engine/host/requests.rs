@@ -53,6 +53,7 @@ impl Host {
             ("permit", [called]) => {
                 self.permit_goal(called).inspect_err(|it| self.goals.refusal = Some(it.clone()))
             }
+            ("has_writer", [called]) => Ok(self.has_writer(called)),
             ("goal_names", []) => self.goal_names(),
             ("last", [values]) => self.answered_values(false, arguments(values)),
             ("answer", [open, text, bindings, residuals]) => {
