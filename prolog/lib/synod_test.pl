@@ -24,6 +24,9 @@ test(no_overdraft) :-
 `event/1` succeeds after a reply or refusal. Check them with `expect(effect(reply(X)))` and
 `expect(effect(refuse(Why)))`.
 
+A call of an export with `writes` in a test's body is a transaction, as a client's is: invariants are checked, and an
+error rolls it back. In a helper predicate, use `transaction/1`.
+
 `use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
 for the predicates of `use_module(remote(Agent), PIs)`.
 */
@@ -155,6 +158,36 @@ expect(Goal) :-
     ;   throw(failed([expected(Goal)]))
     ).
 
+% as_client(+Module, +Goal0, -Goal): each call of an export with `writes` in a test's body is a transaction, as a client's is.
+as_client(Module, Goal0, Goal) :-
+    (   \+ callable(Goal0) -> Goal = Goal0
+    ;   Goal0 =.. [Name|Arguments0],
+        (   calls(Name, Kinds), arguments_as_client(Kinds, Module, Arguments0, Arguments) -> Goal =.. [Name|Arguments]
+        ;   functor(Goal0, Name, Arity), host(has_writer([Name/Arity]), true) -> Goal = synod:transaction(Module:Goal0)
+        ;   Goal = Goal0
+        )
+    ).
+
+% as_written(+Goal0, -Goal): the reverse, for messages.
+as_written(Goal0, Goal) :-
+    (   subsumes_term(synod:transaction(_:_), Goal0) -> Goal0 = synod:transaction(_:Goal)
+    ;   compound(Goal0), Goal0 =.. [Name|Arguments0], calls(Name, _) -> all_as_written(Arguments0, Arguments), Goal =.. [Name|Arguments]
+    ;   Goal = Goal0
+    ).
+
+all_as_written([], []).
+all_as_written([Goal0|Goals0], [Goal|Goals]) :- as_written(Goal0, Goal), all_as_written(Goals0, Goals).
+
+calls(Name, [goal, goal]) :- member(Name, [(','), (;), (->), (*->), forall]).
+calls(Name, [goal]) :- member(Name, [(\+), assertion, call, expect, ignore, once]).
+calls(catch, [goal, term, goal]).
+calls(findall, [term, goal, term]).
+
+arguments_as_client([], _, [], []).
+arguments_as_client([Kind|Kinds], Module, [Argument0|Arguments0], [Argument|Arguments]) :-
+    ( Kind == goal -> as_client(Module, Argument0, Argument) ; Argument = Argument0 ),
+    arguments_as_client(Kinds, Module, Arguments0, Arguments).
+
 % names(-Names): those of all tests, as strings.
 names(Names) :-
     findall(Text, ( case(Name, _), ball_chars(Name, Text) ), Names).
@@ -183,7 +216,10 @@ attempt(Goal) :-
     throw(tested(Why)).
 
 why(Ball, Why) :-
-    (   Ball = failed([expected(Goal0)]) -> ( Goal0 = _:Goal -> true ; Goal = Goal0 ), said("expected ", Goal, "", Why)
+    (   Ball = failed([expected(Goal0)]) ->
+        ( Goal0 = _:Goal1 -> true ; Goal1 = Goal0 ),
+        as_written(Goal1, Goal),
+        said("expected ", Goal, "", Why)
     ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is given, and neither replicated nor dynamic", Why)
     ;   Ball = failed([said(Text)]) -> Why = Text
     ;   Ball = failed([no_handler(event(_, _, Term))]) ->

@@ -272,6 +272,34 @@ test(tables) :- expect(\+ has_order), given(order(1)), expect(has_order).
 }
 
 #[test]
+fn an_export_that_writes_is_a_transaction_in_a_test_too() {
+    let world = World::on_loopback();
+    let program = r"
+:- use_module(library(synod)).
+:- replicated(seat/2).
+:- invariant(twice(S), (seat(S, A), seat(S, B), A \== B)).
+:- exported([book/2, deny/0], [writes]).
+book(Seat, Who) :- assertz(seat(Seat, Who)).
+deny :- book(9, eve), refuse(no).
+test(unchecked) :- book(1, ann), expect(book(1, bob)).
+test(caught) :- book(1, ann), catch((book(1, bob), fail), error(invariant_violated(_), _), true), expect(\+ seat(1, bob)).
+test(undone) :- catch(deny, refused(no), true), expect(\+ seat(_, _)).
+test(named) :- expect((book(1, ann), fail)).
+";
+    world.program("seats.pl", program);
+    let has_swi = crate::support::has_swi("an_export_that_writes");
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
+        let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
+        let failed = "FAILED  unchecked: it threw error(invariant_violated(twice(1))";
+        assert!(ran.stdout.starts_with(failed), "{engine}: {ran:?}");
+        let rest = "\nok      caught\nok      undone\nFAILED  named: expected book(1,ann),fail\n";
+        assert!(ran.stdout.contains(rest), "{engine}: {ran:?}");
+    }
+    let ran = here(&world, &["test", "seats.pl", "other"]);
+    assert!(ran.code == 2 && ran.stderr.contains("none of the 4 tests"), "{ran:?}");
+}
+
+#[test]
 fn what_tests_import_does_not_change_the_program() {
     let world = World::on_loopback();
     let program = "least(X) :- sort([3, 4.5], [X|_]).\nhalf(X) :- X is 4/2.\n";

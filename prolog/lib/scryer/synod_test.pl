@@ -38,7 +38,8 @@ explain(Given) :-
 joined(Parts, Text) :-
     lists:append(Parts, Text).
 
-add_case(Name, Goal) :-
+add_case(Name, Body) :-
+    as_client(user, Body, Goal),
     loader:expand_goal(Goal, user, Expanded),
     assertz(case(Name, Expanded)).
 

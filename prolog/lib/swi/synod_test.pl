@@ -47,12 +47,13 @@ run_unit_test(Test) :-
 
 note_case(Clause, Clauses) :-
     nonvar(Clause),
-    Clause = (Head :- Body),
+    Clause = (Head :- Body0),
     nonvar(Head),
     ( Head = test(Name), Options = [] ; Head = test(Name, Options) ),
     prolog_load_context(file, File),
     synod_program:is_own_file(File),
     prolog_load_context(module, Module),
+    as_client(Module, Body0, Body),
     (   atom_concat(plunit_, Unit, Module) ->
         ( case(Unit:Name, _) -> true ; assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))) ),
         % run_tests/1 also succeeds for a test that is blocked, that has a false condition, or that is known to fail.

@@ -148,6 +148,13 @@ impl Test {
                 false => out.line(format_args!("FAILED  {name}: {why}"))?,
             }
         }
+        if let (0, Some(part), Some(count @ 1..)) =
+            (passed + failed, &self.name, names.as_array().map(Vec::len))
+        {
+            return Err(Failure::error(format!(
+                "none of the {count} tests has a name with {part}"
+            )));
+        }
         if passed + failed == 0 {
             let tests = tests_beside(file);
             return Err(Failure::error(format!(
