@@ -34,7 +34,8 @@ pub(crate) async fn run(
     let before = node.agent().await?.handled;
     let mut samples = vec![sample(node, before).await?];
     let look = async || {
-        let sample = sample(node, before).await?;
+        let mut sample = sample(node, before).await?;
+        sample.usage = samples.last().map_or(sample.usage, |last| sample.usage.after(&last.usage));
         samples.push(sample);
         report.progress("handled", sample.handled, count);
         Ok(sample.handled)
@@ -96,12 +97,21 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_time_of_replaced_engines_counts() {
+        let all = [(1, 5), (1, 7), (2, 1), (2, 3), (3, 1)].into_iter();
+        let all =
+            all.map(|(engine, seconds)| Usage::for_test(engine, Duration::from_secs(seconds)));
+        let last = all.reduce(|earlier, it| it.after(&earlier)).unwrap();
+        assert_eq!(last.engine_time, Duration::from_secs(7 + 3 + 1));
+    }
+
+    #[test]
     fn times_between_samples_are_interpolated() {
         let start = Instant::now();
         let sample = |millis: u64, handled| Sample {
             at: start + Duration::from_millis(millis),
             handled,
-            usage: Usage::for_test(Duration::from_millis(millis)),
+            usage: Usage::for_test(0, Duration::from_millis(millis)),
         };
         let samples = [sample(0, 0), sample(1000, 100), sample(3000, 200)];
         assert_eq!(when(&samples, 50.0), Some((0.5, 1.0)));

@@ -279,6 +279,8 @@ pub(crate) struct Usage {
     pub(crate) node_time: Duration,
     pub(crate) engine: u64,
     pub(crate) engine_time: Duration,
+    /// The part of it that was used by engines which have been replaced.
+    replaced_time: Duration,
 }
 
 impl Usage {
@@ -288,7 +290,14 @@ impl Usage {
         let [node, engine] = pids;
         let (node, node_time) = of(node).ok_or_else(gone)?;
         let (engine, engine_time) = of(engine).ok_or_else(gone)?;
-        Ok(Self { pids, node, node_time, engine, engine_time })
+        Ok(Self { pids, node, node_time, engine, engine_time, replaced_time: Duration::ZERO })
+    }
+
+    /// Adds the time of the engines before this one, as far as an earlier measurement has seen it.
+    pub(crate) fn after(self, earlier: &Self) -> Self {
+        let is_same = self.pids == earlier.pids;
+        let replaced_time = if is_same { earlier.replaced_time } else { earlier.engine_time };
+        Self { engine_time: self.engine_time + replaced_time, replaced_time, ..self }
     }
 
     /// Returns the present values of the same processes.
@@ -297,8 +306,16 @@ impl Usage {
     }
 
     #[cfg(test)]
-    pub(crate) fn for_test(time: Duration) -> Self {
-        Self { pids: [0, 0], node: 0, node_time: time, engine: 0, engine_time: time }
+    pub(crate) fn for_test(engine: u32, time: Duration) -> Self {
+        let replaced_time = Duration::ZERO;
+        Self {
+            pids: [0, engine],
+            node: 0,
+            node_time: time,
+            engine: 0,
+            engine_time: time,
+            replaced_time,
+        }
     }
 
     /// Returns the processor time of both processes.
