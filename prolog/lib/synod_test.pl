@@ -25,7 +25,8 @@ test(no_overdraft) :-
 `expect(effect(refuse(Why)))`.
 
 A call of an export with `writes` in a test's body is a transaction, as a client's is: invariants are checked, and an
-error rolls it back. In a helper predicate, use `transaction/1`.
+error rolls it back. In a helper predicate, use `transaction/1` for that. All other writes are checked against the
+invariants before the next event or `given/1`, and at the end of the test. Only the facts of `given/1` are exempt.
 
 `use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
 for the predicates of `use_module(remote(Agent), PIs)`.
@@ -49,7 +50,7 @@ given(Facts) :-
     (   Facts = [Fact|Rest] -> given(Fact), given(Rest)
     ;   Facts == [] -> true
     ;   undeclared(Facts, PI) -> throw(failed([undeclared(PI)]))
-    ;   add_fact(Facts), fresh_tables
+    ;   host_do(test_check), add_fact(Facts), host_do(test_given), fresh_tables
     ).
 
 undeclared(Fact, Name/Arity) :-
@@ -128,6 +129,7 @@ result(Key, Result) :-
 %
 % As `event/1`, for any trigger of `on/1`, such as `timer(Term)`.
 trigger(Trigger) :-
+    host_do(test_check),
     handler_module(Module),
     fresh_tables,
     (   catch(synod:transaction(Module:on(Trigger)), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
@@ -205,7 +207,7 @@ tested(N, Why) :-
 attempt(Goal) :-
     host_do(test),
     begin_test,
-    (   catch(user:Goal, Ball, true) ->
+    (   catch(checked(Goal), Ball, true) ->
         (   var(Ball) -> Why = []
         ;   why(Ball, Why0),
             with_place(Ball, Why0, Why1),
@@ -214,6 +216,10 @@ attempt(Goal) :-
     ;   Why = "a goal of it failed; expect(Goal) says which"
     ),
     throw(tested(Why)).
+
+checked(Goal) :-
+    call(user:Goal),
+    host_do(test_check).
 
 why(Ball, Why) :-
     (   Ball = failed([expected(Goal0)]) ->

@@ -300,6 +300,35 @@ test(named) :- expect((book(1, ann), fail)).
 }
 
 #[test]
+fn only_given_facts_may_break_an_invariant_in_a_test() {
+    let world = World::on_loopback();
+    let program = r"
+:- use_module(library(synod)).
+:- replicated(seat/2).
+:- invariant(twice(S), (seat(S, A), seat(S, B), A \== B)).
+:- exported([book/2], [writes]).
+book(Seat, Who) :- assertz(seat(Seat, Who)).
+on(event(_, _, free(Seat))) :- retractall(seat(Seat, _)).
+crowd(Seat) :- book(Seat, ann), book(Seat, bob).
+test(helper) :- crowd(1).
+test(closure) :- maplist(book(2), [ann, bob]).
+test(before_an_event) :- crowd(3), event(free(3)).
+test(before_given) :- crowd(4), given(seat(9, eve)).
+test(given) :- given([seat(5, ann), seat(5, bob)]), maplist(book(6), [ann]), event(free(7)).
+";
+    world.program("seats.pl", program);
+    let has_swi = crate::support::has_swi("only_given_facts");
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
+        let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
+        for (seat, name) in (1..).zip(["helper", "closure", "before_an_event", "before_given"]) {
+            let line = format!("FAILED  {name}: it threw error(invariant_violated(twice({seat}))");
+            assert!(ran.stdout.contains(&line), "{engine}: {ran:?}");
+        }
+        assert!(ran.stdout.contains("\nok      given\n"), "{engine}: {ran:?}");
+    }
+}
+
+#[test]
 fn what_tests_import_does_not_change_the_program() {
     let world = World::on_loopback();
     let program = "least(X) :- sort([3, 4.5], [X|_]).\nhalf(X) :- X is 4/2.\n";

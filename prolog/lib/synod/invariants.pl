@@ -3,7 +3,7 @@
 %% :- invariant(+Name, +Goal).
 %
 % Declares that Goal must never have a solution. A transaction of any agent that would create one is rolled back. The
-% check runs at the end of the outermost transaction, and in `synod test` after each event and transaction.
+% check runs at the end of the outermost transaction, and in `synod test` for all writes but `given/1`.
 %
 % - Range: `:- invariant(overdrawn(A), (account(A, B), B < 0)).`
 % - Foreign key: `:- invariant(orphan(O), (order(O, C), \+ customer(C, _))).`

@@ -67,6 +67,8 @@ pub(super) struct RunState {
     /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
     pub(super) test_answers: BTreeMap<Vec<u8>, Term>,
     pub(super) test_agenda: super::test_agenda::TestAgenda,
+    /// Up to where the running test's writes were checked against the invariants, or were given.
+    pub(super) test_checked: Savepoint,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
     /// Whether the transaction has to run again.
@@ -188,6 +190,11 @@ impl RunState {
     /// Returns where a nested transaction has begun, if it is the outermost one of a test.
     pub(super) fn tested_since(&self, number: usize) -> Option<Savepoint> {
         self.marks.first().filter(|_| number == 1 && self.recorded.is_some()).map(|it| it.savepoint)
+    }
+
+    /// Whether a test runs, outside of its events and transactions.
+    pub(super) fn is_in_test_body(&self) -> bool {
+        self.recorded.is_some() && self.marks.is_empty()
     }
 
     /// Ends a nested transaction, and keeps what it did.

@@ -77,4 +77,20 @@ impl Host {
         self.run.keep_nested(number);
         Ok(())
     }
+
+    /// Fails if what a test has written outside of its transactions breaks an invariant.
+    pub(super) fn check_test_writes(&mut self) -> Result<(), Ball> {
+        if self.run.is_in_test_body() {
+            self.check_invariants(self.run.test_checked)?;
+            self.accept_test_writes();
+        }
+        Ok(())
+    }
+
+    /// Exempts the writes so far from that check.
+    pub(super) fn accept_test_writes(&mut self) {
+        if self.run.is_in_test_body() {
+            self.run.test_checked = self.facts.savepoint();
+        }
+    }
 }

@@ -168,7 +168,10 @@ impl Host {
                 self.run.test_answers.clear();
                 self.goals.tested_caller = None;
                 self.run.test_agenda = Default::default();
+                self.accept_test_writes();
             }
+            ("test_check", []) => self.check_test_writes()?,
+            ("test_given", []) => self.accept_test_writes(),
 
             ("declare", [name, arity, keys]) => self.declare(predicate(name, arity)?, keys)?,
             ("migration", [it]) => self.declare_migration(it)?,
