@@ -50,10 +50,12 @@ open_bank() {
 
 # Sends each request under its number until it is acknowledged, and notes it then.
 customer() {
-    local session seq=0
+    local session seq=0 acknowledged='"succeeded":true'
+    # An unknown outcome of a broadcast has status 200, too.
+    [ "$2" = transact ] || acknowledged='"outcome":"committed"'
     session=$(post "$1" session '{"label": "customer"}' | jq .session)
     until [ -e "$scratch/closed" ]; do
-        await post "$1" "$2" "{$3, \"once\": {\"session\": $session, \"seq\": $((seq + 1)), \"acked\": $seq}}"
+        await says "$acknowledged" post "$1" "$2" "{$3, \"once\": {\"session\": $session, \"seq\": $((seq + 1)), \"acked\": $seq}}"
         seq=$((seq + 1))
         echo >>"$scratch/$1.$2"
         [ -z "${pace:-}" ] || sleep "$pace"
