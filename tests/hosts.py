@@ -19,12 +19,12 @@ def run(*command: str) -> str:
     return done.stdout.strip()
 
 
-def wait_for(what: str, is_so: Callable[[], bool]) -> None:
+def wait_for(what: str, is_so: Callable[[], bool], pause: float = 0.02) -> None:
     until = time.monotonic() + TIMEOUT_SECONDS
     while not is_so():
         if time.monotonic() > until:
             sys.exit(f"waited too long for {what}")
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 class Host:

@@ -125,7 +125,8 @@ def main() -> int:
             names = (f"e{number}_{n}" if engine == "swi" else "same" for n in range(each))
             (folder / "events").write_text("".join(f"add({n % KEYS}, {name})\n" for n, name in enumerate(names)))
             hosts[number % 2].synod("broadcast", "--lines", str(folder / "events"))
-            wait_for("the events to be handled", lambda: b.succeeds("facts", f"total(events, {number * each})"))
+            # Each look starts a process, which competes with the handler.
+            wait_for("the events to be handled", lambda: b.succeeds("facts", f"total(events, {number * each})"), pause=1)
             use_capabilities(a, b, folder, token, number)
             wait_for("the datagrams", lambda: b.succeeds("facts", f"total(datagrams, {number * DATAGRAMS})"))
             line = f"{number * each:>10} events"
