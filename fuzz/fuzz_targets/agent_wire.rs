@@ -79,7 +79,8 @@ fuzz_target!(|bytes: &[u8]| {
     check_frame::<frame::FromEngine>(bytes);
     service::check(bytes);
     if let Ok(message) = messages::Message::decode(bytes) {
-        assert_eq!(message.encode(), bytes);
+        // A spelling is read in the term, too, and may be written beside it.
+        assert_eq!(messages::Message::decode(&message.encode()), Ok(message));
     }
     assert_eq!(proposals(bytes, 1 + bytes.len() % 13), proposals(bytes, usize::MAX));
 });

@@ -1,12 +1,14 @@
-//! A batch, command, draft, change or outcome is refused, or is the same after encoding and decoding it again. Any
-//! commands can be applied, and a snapshot of the state that follows restores it.
+//! A batch, command, draft, note, answer, change or outcome is refused, or is the same after encoding and decoding it
+//! again. Any commands can be applied, and a snapshot of the state that follows restores it.
 #![no_main]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
+use synod_core::agenda::Entry;
 use synod_core::apply::{Change, Outcome, Restore, State};
-use synod_core::command::{Batch, Command};
+use synod_core::command::{Batch, Command, KeptAnswer};
 use synod_core::datagrams::Datagram;
+use synod_core::replies::Report;
 use synod_core::transaction::Draft;
 use synod_term::cbor::{Reader, Writer};
 
@@ -28,6 +30,10 @@ fuzz_target!(|bytes: &[u8]| {
         let event = datagram.event().expect("a datagram is an event");
         assert_eq!(Datagram::read("tunnel:t", &event), Some(datagram));
     }
+    if let Ok(answer) = KeptAnswer::decode(&bytes) {
+        assert_eq!(KeptAnswer::decode(&answer.encode()), Ok(answer));
+    }
+    check_note(&bytes);
 
     let mut state = State::new([7; 32]);
     let mut r = Reader::new(&bytes);
@@ -48,6 +54,19 @@ fuzz_target!(|bytes: &[u8]| {
     }
     assert_eq!(restore.finish().expect("a whole snapshot").digest(), state.digest());
 });
+
+fn check_note(note: &[u8]) {
+    if let Some(entry) = Entry::decode(note)
+        && let Ok(again) = entry.clone().note().encode()
+    {
+        assert_eq!(Entry::decode(&again), Some(entry));
+    }
+    if let Some(report) = Report::decode(note)
+        && let Ok(again) = report.clone().note().encode()
+    {
+        assert_eq!(Report::decode(&again), Some(report));
+    }
+}
 
 fn check_change(change: &Change) {
     let bytes = written(|w| change.write(w));

@@ -6,12 +6,14 @@
 use libfuzzer_sys::fuzz_target;
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
+use synod_api::mark::Mark;
 use synod_api::{moment, rfc3339};
-use synod_bridge::{Identity, PrivateKey};
+use synod_bridge::{Identity, PrivateKey, parse_listen_address};
 use synod_core::{kb, module_text, plain_text, retention};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 use synod_udp_shim::network::{NetworkState, Prefix};
+use synod_udp_shim::site::AddressRange;
 use synod_udp_shim::{JoinSpec, tunnel};
 
 #[path = "../../runtime/verbs/src/repl/command.rs"]
@@ -52,6 +54,13 @@ fn check_values(text: &str) {
     if let Some(state) = NetworkState::parse(text) {
         assert!(NetworkState::parse(&state.to_string()).is_some());
     }
+    if let Some(mark) = Mark::parse(text) {
+        assert_eq!(Mark::parse(&mark.to_string()), Some(mark));
+    }
+    if let Ok(address) = parse_listen_address(text) {
+        assert_eq!(parse_listen_address(&address.to_string()).ok(), Some(address));
+    }
+    check_value::<AddressRange>(text);
     check_value::<retention::Retention>(text);
     check_value::<kb::Position>(text);
     check_value::<JoinSpec>(text);
