@@ -11,7 +11,7 @@ use std::time::Duration;
 use synod::control::Control;
 use synod::net::NetConfig;
 use synod::node::{Copied, Node, NodeConfig};
-use synod::process::this_program;
+use synod::process::{keep_little_free_memory, this_program};
 use synod_agents::Trust;
 use synod_api::socket_path;
 use synod_cli::{Failure, Global, Signals, units};
@@ -361,6 +361,7 @@ pub(crate) fn block_on<T>(
     logs_json: bool,
     verb: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
+    keep_little_free_memory();
     super::logging::begin(global, default_level, logs_json)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(workers()).enable_all().build();

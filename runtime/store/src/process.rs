@@ -17,6 +17,16 @@ pub fn release_memory() {
     };
 }
 
+/// Has large blocks given back to the system when they are freed. By itself, glibc comes to keep up to 64 MiB for each
+/// thread that has once needed them, which [`release_memory`] does not reach. To be called before threads are started.
+pub fn keep_little_free_memory() {
+    #[cfg(target_env = "gnu")]
+    for (setting, bytes) in [(libc::M_MMAP_THRESHOLD, 2 << 20), (libc::M_TRIM_THRESHOLD, 4 << 20)] {
+        // SAFETY: takes numbers.
+        unsafe { libc::mallopt(setting, bytes) };
+    }
+}
+
 /// The bit of SIGKILL in the signal sets of `/proc/PID/status`.
 const KILLED: u64 = 1 << (libc::SIGKILL - 1);
 /// The flag `PF_EXITING` (the kernel's `sched.h`) in `/proc/PID/stat`: the process is being removed.
@@ -68,6 +78,21 @@ mod tests {
         assert!(is_ending(child.id()));
         child.wait().unwrap();
         assert!(!is_ending(0), "what the kernel says of a process that this one cannot see");
+    }
+
+    #[test]
+    fn a_large_block_that_is_freed_is_not_kept() {
+        let resident = || {
+            let pages = std::fs::read_to_string("/proc/self/statm").unwrap();
+            pages.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
+        };
+        keep_little_free_memory();
+        let before = resident();
+        // glibc learns from the first block to keep the second.
+        for _ in 0..2 {
+            drop(std::hint::black_box(vec![1_u8; 30 << 20]));
+        }
+        assert!(resident() < before + (15 << 20), "{before} bytes have become {}", resident());
     }
 
     #[test]
