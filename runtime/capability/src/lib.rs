@@ -85,7 +85,10 @@ pub trait Part: Service {
     }
 
     /// Called with the whole control API and all tabs of the console, for a part that serves them elsewhere, too.
-    fn serve_api(self: Arc<Self>, _api: Routes, _tabs: Vec<Tab>) {}
+    /// Resolves when the part has been shut down and its clients have been answered, which the node waits for.
+    fn serve_api(self: Arc<Self>, _api: Routes, _tabs: Vec<Tab>) -> BoxFuture<'static, ()> {
+        Box::pin(async {})
+    }
 
     /// Called when the node has started. Resumes what ran when the node stopped.
     fn resume(self: Arc<Self>, _host: Arc<dyn Host>) -> BoxFuture<'static, ()> {

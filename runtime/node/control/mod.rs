@@ -73,13 +73,13 @@ impl Control {
         let router = routes::router(node.clone(), Slots::new(MAX_LISTENING)).into_router();
         let elsewhere = routes::router(node.clone(), Slots::new(MAX_LISTENING_ELSEWHERE));
         let tabs: Vec<Tab> = node.parts.iter().flat_map(|part| part.tabs()).copied().collect();
+        let mut connections = JoinSet::new();
         for part in &node.parts {
-            Arc::clone(part).serve_api(elsewhere.clone(), tabs.clone());
+            connections.spawn(Arc::clone(part).serve_api(elsewhere.clone(), tabs.clone()));
         }
         node.network.member_api.set(Some(elsewhere));
         let (stop, stopping) = watch::channel(false);
         let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-        let mut connections = JoinSet::new();
         let mut node_stops = pin!(node.stop.requested());
         loop {
             // Further clients wait in the socket's backlog until a connection ends.
@@ -108,7 +108,7 @@ impl Control {
         node.shutdown().await;
         let drained = async { while connections.join_next().await.is_some() {} };
         if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
-            tracing::info!("control socket: {} connections cut off", connections.len());
+            tracing::info!("connections that are still open are cut off");
         }
     }
 }

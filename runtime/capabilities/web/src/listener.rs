@@ -33,7 +33,8 @@ pub(crate) async fn serve(
         Err(e) => return tracing::error!("the API is not served over the network: {e}"),
     };
     let (table, api) = (Arc::new(api.access()), api.into_router());
-    let socket = get(socket::open).with_state(api.clone()).post_service(api.clone());
+    let socket =
+        get(socket::open).with_state((api.clone(), stopping.clone())).post_service(api.clone());
     let probes = tokens.host().map(probes::router).unwrap_or_default();
     let router = console::router(tabs)
         .merge(files::router(folder, door.origins()))

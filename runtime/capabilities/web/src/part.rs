@@ -27,6 +27,7 @@ struct Web {
     issuer: OnceLock<Arc<Issuer>>,
     /// The listener, until the API is there.
     opened: Mutex<Option<Opened>>,
+    /// Each connection has a receiver until it ends.
     is_stopping: watch::Sender<bool>,
 }
 
@@ -51,12 +52,14 @@ impl Part for Web {
         Ok(())
     }
 
-    fn serve_api(self: Arc<Self>, api: Routes, tabs: Vec<Tab>) {
+    fn serve_api(self: Arc<Self>, api: Routes, tabs: Vec<Tab>) -> BoxFuture<'static, ()> {
         let opened = self.opened.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if let Some(opened) = opened {
+        Box::pin(async move {
+            let Some(opened) = opened else { return };
             let stopping = self.is_stopping.subscribe();
-            tokio::spawn(listener::serve(opened, Arc::clone(&self.tokens), api, tabs, stopping));
-        }
+            listener::serve(opened, Arc::clone(&self.tokens), api, tabs, stopping).await;
+            self.is_stopping.closed().await;
+        })
     }
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {

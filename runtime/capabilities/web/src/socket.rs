@@ -30,6 +30,7 @@ use synod_capability::site::Expiry;
 use synod_capability::{ApiError, MAX_BODY_BYTES};
 use synod_cli::{EventBuffer, Streamed};
 use tokio::sync::mpsc::{Sender, channel};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_tungstenite::tungstenite::Error as SocketError;
@@ -97,7 +98,7 @@ struct Numbered {
 
 /// Opens a socket for the holder of a token, which closes when that ends.
 pub(crate) async fn open(
-    State(api): State<Router>,
+    State((api, stopping)): State<(Router, watch::Receiver<bool>)>,
     Extension(expiry): Extension<Expiry>,
     Extension(holder): Extension<Holder>,
     upgrade: WebSocketUpgrade,
@@ -110,27 +111,42 @@ pub(crate) async fn open(
     let ended = expiry.wait();
     upgrade.on_upgrade(async move |socket| {
         tokio::select! {
-            () = serve(socket, api, holder) => {}
+            () = serve(socket, api, holder, stopping) => {}
             () = ended => {}
         }
     })
 }
 
-async fn serve(mut socket: WebSocket, api: Router, holder: Holder) {
+/// Once the node stops, only the requests that are under way are answered.
+async fn serve(
+    mut socket: WebSocket,
+    api: Router,
+    holder: Holder,
+    mut stopping: watch::Receiver<bool>,
+) {
     let (messages, mut answers) = channel::<String>(MAX_WAITING);
     let takes_marks = socket.protocol().is_some_and(|it| it == WITH_MARKS);
-    let client = Client { messages, takes_marks };
+    let mut client = Some(Client { messages, takes_marks });
     let mut requests = Requests::default();
     let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
+        let stopped = async { drop(stopping.wait_for(|&is_stopping| is_stopping).await) };
         let message = tokio::select! {
-            Some(answer) = answers.recv() => Message::text(answer),
+            answer = answers.recv() => match answer {
+                Some(answer) => Message::text(answer),
+                None => break,
+            },
+            () = stopped, if client.is_some() => {
+                // The channel now ends with the last request.
+                client = None;
+                continue;
+            }
             _ = ping.tick() => Message::Ping(Default::default()),
             asked = socket.recv() => match asked {
                 Some(Ok(Message::Text(asked))) => {
                     requests.0.retain(|_, request| !request.is_finished());
-                    match begin(&asked, &api, &holder, &client, &mut requests.0) {
+                    match begin(&asked, &api, &holder, client.as_ref(), &mut requests.0) {
                         Ok(()) => continue,
                         Err(refusal) => Message::text(refusal),
                     }
@@ -162,12 +178,12 @@ fn too_large() -> ErrorBody {
     )
 }
 
-/// Begins what a client asks. Returns the answer if that cannot be done.
+/// Begins what a client asks. Returns the answer if that cannot be done. There is no `client` once the node stops.
 fn begin(
     asked: &str,
     api: &Router,
     holder: &Holder,
-    client: &Client,
+    client: Option<&Client>,
     requests: &mut HashMap<u64, AbortHandle>,
 ) -> Result<(), String> {
     let refused = |id: u64, why: String| refusal(id, error(Code::BadRequest, why));
@@ -184,6 +200,10 @@ fn begin(
         }
         return Ok(());
     }
+    let Some(client) = client else {
+        let text = "the node is going down: ask again when it is up";
+        return Err(refusal(id, error(Code::Stopping, text)));
+    };
     if requests.contains_key(&id) || requests.len() >= MAX_REQUESTS {
         let text = format!("the id is in use, or {MAX_REQUESTS} requests are under way");
         return Err(refused(id, text));
