@@ -12,6 +12,7 @@ mod rpc;
 mod socket;
 mod socket_limits;
 mod steps;
+mod stopping;
 mod whole;
 mod why;
 mod writes;

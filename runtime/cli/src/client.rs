@@ -255,7 +255,10 @@ impl Client {
         let path = socket_path(data).map_err(|error| other(error.to_string()))?;
         let shown = path.display();
         let stream = UnixStream::connect(&path).await.map_err(|error| match error.kind() {
-            ErrorKind::NotFound | ErrorKind::ConnectionRefused => ConnectError::NoNode,
+            // A node that ends resets the connections that wait in its backlog.
+            ErrorKind::NotFound | ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => {
+                ConnectError::NoNode
+            }
             ErrorKind::PermissionDenied => {
                 other(format!("{shown}: permission denied; it is open to the node's user only"))
             }
@@ -302,7 +305,7 @@ impl Client {
     }
 
     /// The id of the node's process, if that is visible from here.
-    async fn pid(&self) -> Option<u32> {
+    pub async fn pid(&self) -> Option<u32> {
         let Target::Folder(data) = &self.0 else { return None };
         pid_of(&UnixStream::connect(socket_path(data).ok()?).await.ok()?)
     }
@@ -458,6 +461,19 @@ pub fn encode(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt;
+
+    #[tokio::test]
+    async fn a_node_that_closes_its_socket_while_it_is_dialled_is_not_up() {
+        let data = tempfile::tempdir().unwrap();
+        let path = socket_path(data.path()).unwrap();
+        let listener = std::os::unix::net::UnixListener::bind(path).unwrap();
+        let client = Client::new(data.path());
+        let mut is_up = pin!(client.is_up());
+        assert!(is_up.as_mut().now_or_never().is_none(), "it waits in the backlog");
+        drop(listener);
+        assert!(!is_up.await.unwrap());
+    }
 
     #[test]
     fn names_are_encoded_for_paths() {

@@ -14,7 +14,8 @@ const EXIT_TIMEOUT_S: i64 = 30;
 /// How often the socket is tried if the process cannot be watched.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// Stops the node. Returns when its process has ended, so that the data folder can be used again.
+/// Stops the node. Returns when its process has ended, so that the data folder can be used again. A node on the network
+/// has stopped when it says so.
 pub async fn run(global: &Global) -> Result<Verdict, Failure> {
     stop(&global.client()?).await
 }
@@ -22,8 +23,13 @@ pub async fn run(global: &Global) -> Result<Verdict, Failure> {
 /// The same, for the node of a client.
 pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
     let Status { pid, .. } = client.check("/v1/status").await?;
+    if client.url().is_some() {
+        client.post::<Value>("/v1/shutdown", &Value::Null).await?;
+        return Ok(Verdict::Yes);
+    }
+    // The pid that the node reports is that of its own namespace.
+    let process = client.pid().await.and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
     // Opened before the node stops, since its pid can then be reused.
-    let process = i32::try_from(pid).ok().and_then(Pid::from_raw);
     let process = process.and_then(|pid| pidfd_open(pid, PidfdFlags::empty()).ok());
     match client.post::<Value>("/v1/shutdown", &Value::Null).await {
         // The node may have ended before its reply was sent.
@@ -33,7 +39,7 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
     let has_stopped = match process {
         Some(process) => has_ended(&process),
         // In another PID namespace, or without pidfd_open(2), only the socket shows whether the node runs.
-        None => has_closed(client).await?,
+        None => has_closed(client).await,
     };
     if !has_stopped {
         return Err(Failure::error(format!(
@@ -43,15 +49,15 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
     Ok(Verdict::Yes)
 }
 
-async fn has_closed(client: &Client) -> Result<bool, Failure> {
+async fn has_closed(client: &Client) -> bool {
     let closing = async {
-        while client.is_up().await? {
+        // A node that stops accepts no more, so these attempts come to fill its backlog.
+        while client.is_up().await.unwrap_or(true) {
             tokio::time::sleep(RETRY).await;
         }
-        Ok(true)
     };
     let limit = Duration::from_secs(EXIT_TIMEOUT_S.unsigned_abs());
-    tokio::time::timeout(limit, closing).await.unwrap_or(Ok(false))
+    tokio::time::timeout(limit, closing).await.is_ok()
 }
 
 fn has_ended(process: &OwnedFd) -> bool {
