@@ -124,6 +124,10 @@ refuse(What) :-
     problem(error, Place, What).
 
 refuse_foreign(Clause) :-
+    % First, since the clauses of libraries come by too, also of the one that is being loaded for pi_head/2.
+    in_program(Module),
+    prolog_load_context(term, Read),
+    Read =@= Clause,
     (   Clause = (:- Declaration) ->
         memberchk(Declaration, [multifile(PIs), dynamic(PIs)]),
         synod:item(PIs, (:-)/1, PI),
@@ -135,10 +139,7 @@ refuse_foreign(Clause) :-
     ),
     nonvar(Head),
     Head = Other:Plain,
-    in_program(Module),
     Other \== Module,
-    prolog_load_context(term, Read),
-    Read =@= Clause,
     functor(Plain, Name, Arity),
     refuse('~q belongs to the module ~q: a module of the space defines only its own predicates'-[Name/Arity, Other]).
 
