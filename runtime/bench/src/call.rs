@@ -28,14 +28,16 @@ const CALLS_PER_EVENT: u64 = 10_000;
 /// The answers that `synod query` prints.
 const PRINTED: u64 = 10_000;
 
-/// Goals that an agent has another node's agent solve: one answer, many answers, the first of many; and
-/// goals of many clients at once; beside SWI-Prolog's server of pengines if swipl is installed
+/// Measure calls to an agent on another node
+///
+/// Measures goals with one answer, with many answers, and the first of many answers, and then goals from many
+/// concurrent clients. Compares with SWI-Prolog's pengines server if swipl is installed.
 #[derive(Debug, Args)]
 pub(crate) struct Call {
-    /// Clients at once
+    /// Number of concurrent clients
     #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
     clients: usize,
-    /// Calls over which memory is compared
+    /// Number of calls over which memory use is compared
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "100k",
           value_parser = units::count, hide_env = true)]
     count: u64,

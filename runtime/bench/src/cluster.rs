@@ -20,25 +20,27 @@ const IDLE_TIME: Duration = Duration::from_secs(15);
 /// The pause before that, for the after-effects of earlier work.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
 
-/// A space of several nodes on this machine: 256-byte events one at a time and many in flight,
-/// beside etcd if it is installed; a leader killed; a cluster that does nothing
+/// Measure writes and failover in a cluster on this machine
+///
+/// Writes 256-byte events, one at a time and with many in flight, and compares with etcd if it is installed. Also
+/// measures failover after the leader is killed, and an idle cluster.
 #[derive(Debug, Args)]
 pub(crate) struct Cluster {
-    /// Nodes
+    /// Number of nodes
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]
     nodes: usize,
-    /// Events written one at a time
+    /// Number of events to write one at a time
     #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",
           value_parser = units::count, hide_env = true)]
     single: u64,
-    /// Events written with many in flight
+    /// Number of events to write with many in flight
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "400k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// How many in flight
+    /// Number of events in flight at once
     #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 500, hide_env = true)]
     in_flight: usize,
-    /// How often the leader is killed
+    /// Number of times to kill the leader
     #[arg(long, env = "SYNOD_KILLS", value_name = "N", default_value_t = 5, hide_env = true)]
     kills: u32,
 }

@@ -12,10 +12,10 @@ use synod_cli::Failure;
 const PROGRAM: &str = include_str!("compute.pl");
 const WORKS: [&str; 6] = ["recursion", "lists", "text", "clpfd", "tables", "assert"];
 
-/// Processor time of goals without facts on the engine swi, and in swipl beside it
+/// Compare the CPU time of goals without facts on the swi engine and in plain swipl
 #[derive(Debug, Args)]
 pub(crate) struct Compute {
-    /// Runs of each goal on each side, in turns; the fastest counts
+    /// Number of alternating runs of each goal on each side; the fastest run counts
     #[arg(long, env = "SYNOD_ROUNDS", value_name = "N", default_value_t = 5, hide_env = true)]
     rounds: u64,
 }

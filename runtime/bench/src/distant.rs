@@ -20,14 +20,16 @@ const CLIENTS: usize = 32;
 const KEYS: u64 = 10_000;
 const EVENTS_PER_COMMAND: u64 = 20;
 
-/// Transactions of 32 clients, and handlers, at the leader of three nodes that are far apart; needs root
+/// Measure transactions between distant nodes (needs root)
+///
+/// Measures transactions from 32 clients, and handlers, on the leader of three nodes with a long round-trip time.
 #[derive(Debug, Args)]
 pub(crate) struct Distant {
-    /// Transactions of each kind; there are 20 times as many events
+    /// Number of transactions of each kind; 20 times as many events are sent
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "3k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// The time from one node to another and back
+    /// Round-trip time between two nodes
     #[arg(long, env = "SYNOD_ROUND_TRIP", value_name = "TIME", default_value = "40ms",
           value_parser = units::milliseconds, hide_env = true)]
     round_trip: u64,

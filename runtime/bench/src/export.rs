@@ -16,15 +16,16 @@ use synod_store::past::{Past, Span};
 
 const MB: f64 = 1e6;
 
-/// Exporting a log, verifying the export and importing it, against reading the file and hashing its
-/// chain alone
+/// Measure exporting, verifying and importing a log
+///
+/// The baseline only reads the file and computes its hash chain.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
-    /// Commands
+    /// Number of log entries
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Bytes of the event that each of them emits
+    /// Size in bytes of the event in each entry
     #[arg(long, env = "SYNOD_EVENT", value_name = "SIZE", default_value = "200",
           value_parser = units::bytes, hide_env = true)]
     event: u64,

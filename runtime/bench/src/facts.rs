@@ -24,10 +24,16 @@ const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// The size of a fact whose updates are counted in bytes written.
 const PAYLOAD_BYTES: u64 = 1000;
 
-/// Many facts: memory, starts, updates by key, ranges beside sqlite3, queues, retractall and bytes written
+/// Measure a space with many facts
+///
+/// Measures memory use, start-up time, updates by key, range reads (compared with sqlite3), queues, retractall, and
+/// bytes written.
 #[derive(Debug, Args)]
 pub(crate) struct Facts {
-    /// Facts. Ranges are of a tenth as many, retractall of a third, up to 2M, and bytes written of a hundredth of 1 KB each
+    /// Number of facts
+    ///
+    /// Range reads use a tenth of this number, and retractall a third, up to 2M. Bytes written are measured with a
+    /// hundredth, at 1 KB per fact.
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "3M",
           value_parser = units::count, hide_env = true)]
     facts: u64,

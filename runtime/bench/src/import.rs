@@ -17,11 +17,12 @@ const TEMPLATE: &str = "--term=item(Id, Name:string, Class)";
 const TABLE: &str = "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; \
                      CREATE TABLE item(id INTEGER, name TEXT, class INTEGER); CREATE INDEX by_id ON item(id);";
 
-/// Importing facts from Prolog, CSV and JSON lines while an agent runs, and printing them as CSV, beside
-/// sqlite3 if that is installed
+/// Measure importing facts, and printing them as CSV
+///
+/// Imports Prolog, CSV and JSON Lines while an agent runs. Compares with sqlite3 if it is installed.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
-    /// Facts
+    /// Number of facts
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
           value_parser = units::count, hide_env = true)]
     count: u64,

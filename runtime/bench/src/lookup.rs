@@ -26,19 +26,21 @@ const REPETITIONS: usize = 5;
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 const MIB: f64 = (1 << 20) as f64;
 
-/// Facts read from Prolog by key and one after the other; keys that are read repeatedly, with native
-/// copies and without, against clauses in the program's text; how fast a node starts with the facts and
-/// without, and what it takes when idle
+/// Measure reading facts from Prolog
+///
+/// Reads facts by key and in sequence. Compares repeated reads of the same keys, with and without the fact cache, with
+/// clauses in the program text. Also measures a node's start-up time with and without the facts, and its resource use
+/// when idle.
 #[derive(Debug, Args)]
 pub(crate) struct Lookup {
-    /// Facts
+    /// Number of facts
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1M",
           value_parser = units::count, hide_env = true)]
     facts: u64,
-    /// The type of their keys
+    /// Type of the keys
     #[arg(long, env = "SYNOD_KEYS", value_enum, default_value = "integers", hide_env = true)]
     keys: Keys,
-    /// How long an idle node is measured
+    /// How long to measure the idle node
     #[arg(long, env = "SYNOD_IDLE", value_name = "TIME", default_value = "5s",
           value_parser = units::milliseconds, hide_env = true)]
     idle: u64,
@@ -50,7 +52,7 @@ enum Keys {
     Integers,
     /// "key0", "key1", …
     Strings,
-    /// Of six bytes at most
+    /// Atoms of at most six bytes
     Atoms,
 }
 

@@ -12,13 +12,16 @@ const KEYS: u64 = 1000;
 /// The events of each of the rounds that find how many steps take 1 ms.
 const TRIAL_EVENTS: u64 = 1000;
 
-/// Events per second with handlers that compute for 1 ms: without partitions, with one, and with several
+/// Measure how partitions increase an agent's throughput
+///
+/// Measures events per second with handlers that compute for 1 ms: without partitions, with one partition, and with
+/// several.
 #[derive(Debug, Args)]
 pub(crate) struct Partitions {
-    /// The partitions that are compared with one
+    /// Number of partitions to compare with a single partition
     #[arg(long, env = "SYNOD_PARTITIONS", value_name = "N", default_value_t = 2, hide_env = true)]
     partitions: u32,
-    /// Events of each run
+    /// Number of events in each run
     #[arg(long, env = "SYNOD_EVENTS", value_name = "N", default_value_t = 10_000, hide_env = true)]
     events: u64,
 }

@@ -20,15 +20,16 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The interval of messages that test whether the subscription is known.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Terms published at one node, as the lines of one request, and read by a subscriber at another:
-/// signed, batched, at most once
+/// Measure publishing to a subscriber on another node
+///
+/// The terms are published as the lines of one request. They are signed, batched, and delivered at most once.
 #[derive(Debug, Args)]
 pub(crate) struct Publish {
-    /// Messages
+    /// Number of messages
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Bytes of a message's term
+    /// Size in bytes of each message's term
     #[arg(long, env = "SYNOD_BYTES", value_name = "N", default_value_t = 100, hide_env = true)]
     bytes: usize,
 }

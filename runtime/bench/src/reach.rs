@@ -24,11 +24,12 @@ const REACH_ROUNDS: u64 = 5;
 /// Repetitions of each measurement, of which the least time is reported.
 const REPETITIONS: usize = 5;
 
-/// Keyed look-ups of facts that do not change, and the nodes that can be reached in a graph of them,
-/// against the same program over clauses in its own text: with native copies of the facts, and without
+/// Measure look-ups by key and graph reachability on unchanging facts
+///
+/// Runs with and without the fact cache, and compares with the same program over clauses in the program text.
 #[derive(Debug, Args)]
 pub(crate) struct Reach {
-    /// Edges of the graph
+    /// Number of edges in the graph
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "50k",
           value_parser = units::count, hide_env = true)]
     facts: u64,

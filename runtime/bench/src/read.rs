@@ -19,22 +19,23 @@ const ROUNDS: u64 = 5;
 /// The step between keys: a prime, so that clients do not read the same keys together.
 const STRIDE: u64 = 7919;
 
-/// Facts of a space of several nodes, read by key with an HTTP request each: linearizable, so that
-/// all earlier writes are seen, beside etcd if it is installed; and from the state of the node that is
-/// asked
+/// Measure reading facts over HTTP in a cluster
+///
+/// Each request reads one key. Measures linearizable reads, which see all earlier writes, and local reads from the
+/// state of the node that is asked. Compares linearizable reads with etcd if it is installed.
 #[derive(Debug, Args)]
 pub(crate) struct Read {
-    /// Nodes
+    /// Number of nodes
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]
     nodes: usize,
-    /// Clients at once, spread over the nodes
+    /// Number of concurrent clients, spread over the nodes
     #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
     clients: usize,
-    /// Reads of each kind
+    /// Number of reads of each kind
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "200k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Facts, and keys of etcd's
+    /// Number of facts, and of keys in etcd
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1k",
           value_parser = units::count, hide_env = true)]
     facts: u64,

@@ -17,23 +17,25 @@ const PROGRAM: &str = include_str!("items.pl");
 /// Repetitions of each replay, of which the median is reported.
 const REPETITIONS: usize = 3;
 
-/// Replaying commands of one assertz each into the facts, against reading the file and hashing its
-/// chain alone; and the past of a long log, asked for at random
+/// Measure replaying a log, and querying past states
+///
+/// Replays log entries of one assertz each. The baseline only reads the file and computes its hash chain. Then queries
+/// random past states of a long log.
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
-    /// Commands that are replayed
+    /// Number of log entries to replay
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Commands of the log whose past is asked for; 0 leaves that out
+    /// Number of entries in the log whose past states are queried; 0 skips this part
     #[arg(long, env = "SYNOD_PAST", value_name = "N", default_value = "10M",
           value_parser = units::count, hide_env = true)]
     past: u64,
-    /// Facts that those replace, one after the other
+    /// Number of facts that the entries of that log replace in turn
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "10k",
           value_parser = units::count, hide_env = true)]
     facts: u64,
-    /// How often the past is asked for
+    /// Number of queries of past states
     #[arg(long, env = "SYNOD_ASKED", value_name = "N", default_value = "20",
           value_parser = units::count, hide_env = true)]
     asked: u64,

@@ -18,18 +18,20 @@ const LEAD: f64 = 0.1;
 const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
 const MIB: f64 = (1 << 20) as f64;
 
-/// Many pending schedules: the idle node's processor time and memory, and how late events are
+/// Measure the cost and punctuality of scheduled events
+///
+/// Measures the CPU time and memory of an idle node with many pending schedules, and how late scheduled events arrive.
 #[derive(Debug, Args)]
 pub(crate) struct Schedules {
-    /// Schedules that stay pending
+    /// Number of schedules that stay pending
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Events whose lateness is measured, one after the other
+    /// Number of events whose delay is measured, one at a time
     #[arg(long, env = "SYNOD_EVENTS", value_name = "N", default_value = "500",
           value_parser = units::count, hide_env = true)]
     events: u64,
-    /// How long the idle node is watched, without the schedules and with them
+    /// How long to measure the idle node, both without and with the schedules
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "10s",
           value_parser = units::milliseconds, hide_env = true)]
     time: u64,

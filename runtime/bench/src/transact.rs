@@ -26,20 +26,24 @@ const APPENDS: u64 = 1000;
 /// The part of the events that is handled before the sustained rate is measured.
 const WARM_UP: f64 = 0.1;
 
-/// Transactions of one agent, on each engine. In the best case it adds to a fact; the ordinary handler also
-/// validates, catches an error, sums facts and formats a text
+/// Measure an agent's transactions on each engine
+///
+/// The best-case handler adds to one fact. The ordinary handler also validates its input, catches an error, sums facts
+/// and formats a text.
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
-    /// Events
+    /// Number of events
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "400k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Facts that they are spread over
+    /// Number of facts that the events are spread over
     #[arg(long, env = "SYNOD_FACTS", value_name = "N", default_value = "1k",
           value_parser = units::count, hide_env = true)]
     facts: u64,
-    /// Nodes; with several, each has the agent, which makes a transaction of every event: on keys of
-    /// its own, and a tenth as many on one key that all of them write
+    /// Number of nodes
+    ///
+    /// With several nodes, each runs the agent, which handles every event in a transaction: first on its own keys, and
+    /// then, for a tenth as many events, on one key that all nodes write.
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
     nodes: usize,
     #[command(flatten)]

@@ -21,10 +21,12 @@ const WINDOW: u64 = 50_000;
 const MEMORY_INTERVALS: u64 = 8;
 const MIB: f64 = (1 << 20) as f64;
 
-/// Updates of one fact by one agent: the millionth against the thousandth, and memory meanwhile
+/// Measure repeated updates of one fact
+///
+/// One agent makes all updates. Compares the millionth update with the thousandth, and tracks memory use.
 #[derive(Debug, Args)]
 pub(crate) struct Update {
-    /// Updates
+    /// Number of updates
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "2M",
           value_parser = units::count, hide_env = true)]
     count: u64,

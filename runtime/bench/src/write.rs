@@ -16,26 +16,28 @@ use synod_term::Term;
 /// Single writes and bare appends alternate, so that other load affects both.
 const ROUNDS: u64 = 20;
 
-/// Events from one client: one at a time against a bare fdatasync, many in flight, and as HTTP
-/// requests
+/// Measure writing events from one client
+///
+/// Writes events one at a time (compared with a bare fdatasync), with many in flight, and as HTTP requests.
 #[derive(Debug, Args)]
 pub(crate) struct Write {
-    /// Events written one at a time
+    /// Number of events to write one at a time
     #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",
           value_parser = units::count, hide_env = true)]
     single: u64,
-    /// Events written with many in flight
+    /// Number of events to write with many in flight
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "1M",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// How many in flight
+    /// Number of events in flight at once
     #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 64, hide_env = true)]
     in_flight: usize,
-    /// Instead, so many events a second, whether those before are done or not (an open loop): each
-    /// takes from when it was due
+    /// Write this many events per second instead, without waiting for earlier ones (open loop)
+    ///
+    /// The latency of an event is counted from the time when it was due.
     #[arg(long, env = "SYNOD_RATE", value_name = "N", value_parser = units::count, hide_env = true)]
     rate: Option<u64>,
-    /// Events written by an HTTP request each, as many at once
+    /// Number of events to write with one HTTP request each, --in-flight at a time
     #[arg(long, env = "SYNOD_REQUESTS", value_name = "N", default_value = "50k",
           value_parser = units::count, hide_env = true)]
     requests: u64,

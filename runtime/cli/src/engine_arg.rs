@@ -7,7 +7,9 @@ use synod_api::EngineKind;
 /// `--engine`.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct EngineArg {
-    /// The Prolog for a program without `:- agent(engine(NAME)).`: the built-in Scryer, or the installed SWI-Prolog
+    /// Prolog engine to use: the built-in Scryer, or the installed SWI-Prolog
+    ///
+    /// A program's own `:- agent(engine(NAME)).` takes precedence.
     #[arg(long = "engine", id = "engine", env = "SYNOD_ENGINE", value_name = "NAME",
           value_parser = engine(), hide_env = true)]
     pub asked: Option<EngineKind>,
@@ -16,9 +18,10 @@ pub struct EngineArg {
 /// `--allow-pack`.
 #[derive(Clone, Debug, Args)]
 pub struct PackArgs {
-    /// Let it load a pack of SWI-Prolog: the name of an installed one, or a path with a slash; may be repeated
+    /// Allow loading a SWI-Prolog pack: the name of an installed pack, or a path with a slash; may be repeated
     #[arg(long, env = "SYNOD_ALLOW_PACK", value_name = "NAME|DIR", value_delimiter = ':',
           value_parser = pack, hide_env = true)]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     pub allow_pack: Vec<String>,
 }
 

@@ -10,20 +10,23 @@ use std::path::PathBuf;
 /// The options that every verb takes.
 #[derive(Clone, Debug, Args)]
 pub struct Global {
-    /// The data folder [default: synod in the XDG data folder]
+    /// Data folder of the node [default: $XDG_DATA_HOME/synod or ~/.local/share/synod]
     #[arg(long, global = true, env = "SYNOD_DATA", value_name = "DIR", hide_env = true)]
+    #[arg(help_heading = "Global options")]
     data: Option<PathBuf>,
-    /// Print JSON, one object a line
+    /// Print JSON, one object per line
     #[arg(long, global = true, env = "SYNOD_JSON", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Global options")]
     json: bool,
-    /// Say more on stderr; twice for still more
+    /// Print more detail on stderr; -vv prints even more
     #[arg(short, long, global = true, env = "SYNOD_VERBOSE", hide_env = true,
           action = clap::ArgAction::Count)]
+    #[arg(help_heading = "Global options")]
     verbose: u8,
-    /// Ask the node at this address over the network, where it runs with --web; or the first of several that answers: URL,URL
+    /// Send the command to the node at this URL, which must run with --web; with URL,URL use the first that responds
     #[arg(long = "node", id = "url", env = "SYNOD_URL", value_name = "URL", hide_env = true)]
     url: Option<String>,
-    /// The token for --node; the environment variable is seen by nobody else
+    /// Token for --node; prefer SYNOD_TOKEN, which other users cannot see
     #[arg(
         long,
         env = "SYNOD_TOKEN",
@@ -32,7 +35,7 @@ pub struct Global {
         hide_env_values = true
     )]
     token: Option<String>,
-    /// The certificates that may have signed that of --node, as PEM [default: those that this host trusts]
+    /// CA certificates (PEM) for verifying --node [default: the system's]
     #[arg(long, env = "SYNOD_CA", value_name = "FILE", hide_env = true)]
     ca: Option<PathBuf>,
 }

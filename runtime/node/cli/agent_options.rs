@@ -11,7 +11,9 @@ use synod_cli::{EngineArg, Failure, PackArgs, units};
 pub(super) struct OptionArgs {
     #[command(flatten)]
     engine: EngineArg,
-    /// Receive datagrams of a group: 239.0.0.2:20005%lo, or broadcast: 255.255.255.255:20005; may be repeated
+    /// Receive the datagrams of a multicast group, such as 239.0.0.2:20005%lo; may be repeated
+    ///
+    /// For UDP broadcast, use 255.255.255.255:20005.
     #[arg(
         long,
         env = "SYNOD_MULTICAST",
@@ -19,31 +21,40 @@ pub(super) struct OptionArgs {
         value_delimiter = ',',
         hide_env = true
     )]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     multicast: Vec<String>,
-    /// Time that a handler, or a goal for each of its answers, may take; 0 is no limit [default: 10s]
+    /// Time limit for a handler, or for each answer of a goal; 0 for no limit [default: 10s]
     #[arg(long, env = "SYNOD_MAX_TIME", value_name = "TIME", value_parser = units::milliseconds,
           hide_env = true)]
+    #[arg(help_heading = "Limits and errors")]
     max_time: Option<u64>,
-    /// Memory that its engine may hold; 0 is no limit [default: 1GiB]
+    /// Memory limit for the agent's engine; 0 for no limit [default: 1GiB]
     #[arg(long, env = "SYNOD_MAX_MEMORY", value_name = "SIZE", value_parser = units::bytes,
           hide_env = true)]
+    #[arg(help_heading = "Limits and errors", hide_short_help = true)]
     max_memory: Option<u64>,
-    /// Inferences that a handler or goal may take; 0 is no limit [default: 0]
+    /// Inference limit for a handler or goal; 0 for no limit [default: 0]
     #[arg(long, env = "SYNOD_MAX_INFERENCES", value_name = "N", value_parser = units::count,
           hide_env = true)]
+    #[arg(help_heading = "Limits and errors", hide_short_help = true)]
     max_inferences: Option<u64>,
-    /// Which events become letters (synod agent letters): those that end engines or pass a limit, or
-    /// errors: also those whose handler throws or fails [default: as the program says, else fatal]
+    /// Which events to keep as dead letters [default: the program's setting, or fatal]
+    ///
+    /// fatal: events that crash the engine or exceed a limit. errors: also events whose handler throws or fails. See
+    /// `synod agent letters`.
     #[arg(long, env = "SYNOD_LETTERS", value_name = "WHICH", hide_env = true)]
+    #[arg(help_heading = "Limits and errors", hide_short_help = true)]
     letters: Option<Kept>,
-    /// Pause the agent after so many events in a row whose handlers throw or fail; 0 never does
-    /// [default: 100 with --letters errors, else 0]
+    /// Pause the agent after this many consecutive events whose handlers throw or fail; 0 never pauses [default: 100
+    /// with --letters errors, otherwise 0]
     #[arg(long, env = "SYNOD_PAUSE_AFTER", value_name = "N", value_parser = units::count, hide_env = true)]
+    #[arg(help_heading = "Limits and errors", hide_short_help = true)]
     pause_after: Option<u64>,
-    /// Run everything in the machine, and have every call of a replicated predicate looked up: no native copies
+    /// Disable the fact cache and the fast evaluator (for debugging)
     #[arg(long, env = "SYNOD_NO_COPIES", hide_env = true, value_parser = units::switch())]
+    #[arg(hide_short_help = true)]
     no_copies: bool,
-    /// Let it read files in a folder besides its own; may be repeated
+    /// Allow reading files in this folder, besides the program's own folder; may be repeated
     #[arg(
         long,
         env = "SYNOD_ALLOW_READ",
@@ -51,8 +62,9 @@ pub(super) struct OptionArgs {
         value_delimiter = ':',
         hide_env = true
     )]
+    #[arg(help_heading = "Permissions")]
     allow_read: Vec<PathBuf>,
-    /// Let it read and write files in a folder; may be repeated
+    /// Allow reading and writing files in this folder; may be repeated
     #[arg(
         long,
         env = "SYNOD_ALLOW_WRITE",
@@ -60,10 +72,11 @@ pub(super) struct OptionArgs {
         value_delimiter = ':',
         hide_env = true
     )]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     allow_write: Vec<PathBuf>,
     #[command(flatten)]
     packs: PackArgs,
-    /// Let it make HTTP requests to a host: api.example.com, localhost:8080, '*.example.com'; may be repeated
+    /// Allow HTTP requests to this host: api.example.com, localhost:8080 or '*.example.com'; may be repeated
     #[arg(
         long,
         env = "SYNOD_ALLOW_HTTP",
@@ -71,15 +84,21 @@ pub(super) struct OptionArgs {
         value_delimiter = ',',
         hide_env = true
     )]
+    #[arg(help_heading = "Permissions")]
     allow_http: Vec<String>,
-    /// Let its HTTP headers name secret(NAME), which the node reads from FILE for each request; may be repeated
+    /// Define a secret that the program can use in HTTP headers as secret(NAME); may be repeated
+    ///
+    /// The node reads FILE for each request.
     #[arg(long, env = "SYNOD_SECRET", value_name = "NAME=@FILE", hide_env = true)]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     secret: Vec<String>,
-    /// Let it open sockets, and make HTTP requests to any host
+    /// Allow opening sockets, and HTTP requests to any host
     #[arg(long, env = "SYNOD_ALLOW_NET", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     allow_net: bool,
-    /// Let it do whatever this user may
+    /// Disable the sandbox: the program can do anything that the node's user can
     #[arg(long, env = "SYNOD_NO_SANDBOX", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Permissions", hide_short_help = true)]
     no_sandbox: bool,
 }
 

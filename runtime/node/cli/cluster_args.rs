@@ -10,15 +10,19 @@ use synod_core::order::MAX_VOTERS;
 
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct ClusterArgs {
-    /// Form the space of this name with replicas that are started alike, or join it
+    /// Form or join a cluster that replicates this space
+    ///
+    /// Start all replicas with the same --cluster flags. Needs --cluster-peer, --cluster-secret and --listen.
     #[arg(long, env = "SYNOD_CLUSTER", value_name = "SPACE", hide_env = true,
           requires_all = ["cluster_peer", "cluster_secret", "listen"])]
+    #[arg(help_heading = "Cluster", hide_short_help = true)]
     pub(super) cluster: Option<String>,
-    /// All replicas that the cluster begins with, this one too; may be repeated
+    /// Addresses of all initial replicas, including this one; may be repeated
     #[arg(long, env = "SYNOD_CLUSTER_PEER", value_name = "HOST:PORT", hide_env = true,
           value_delimiter = ',', value_parser = replica, requires = "cluster")]
+    #[arg(help_heading = "Cluster", hide_short_help = true)]
     cluster_peer: Vec<Multiaddr>,
-    /// The file with the secret by which replicas admit each other
+    /// File with the shared secret that admits a replica to the cluster
     #[arg(
         long,
         env = "SYNOD_CLUSTER_SECRET",
@@ -26,10 +30,12 @@ pub(super) struct ClusterArgs {
         hide_env = true,
         requires = "cluster"
     )]
+    #[arg(help_heading = "Cluster", hide_short_help = true)]
     cluster_secret: Option<PathBuf>,
-    /// How many replicas vote [default: 3]
+    /// Number of replicas that vote, from 1 to 7 [default: 3]
     #[arg(long, env = "SYNOD_CLUSTER_VOTERS", value_name = "N", hide_env = true, requires = "cluster",
           value_parser = clap::value_parser!(u8).range(1..=MAX_VOTERS as i64))]
+    #[arg(help_heading = "Cluster", hide_short_help = true)]
     cluster_voters: Option<u8>,
 }
 

@@ -16,22 +16,22 @@ use tokio::time::{Instant, sleep};
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(5);
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Check a program, store it in the space, and switch its agent and all standbys to it
+/// Deploy a program to the members of a space
+///
+/// Checks the program, stores it in the space, and switches the agent and all its standbys to the new version.
+///
+/// The program runs on this node, on the replicas of a --cluster, and on members that were started with --accept
+/// members. A deployment sets no limits or permissions: the owner of each node sets them there with `synod run`.
 #[derive(Debug, Args)]
-#[command(
-    args_conflicts_with_subcommands = true,
-    subcommand_negates_reqs = true,
-    after_help = "It runs on this node, on the replicas of a --cluster, and on members that were started with --accept members. \
-Limits and permissions are for each node's owner to give, by `synod run` there."
-)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub(super) struct Deploy {
-    /// The program. The files that it loads from its folder go with it
+    /// Prolog program; the files that it loads from its folder are deployed with it
     #[arg(required = true)]
     file: Option<PathBuf>,
-    /// The agent's name [default: that of the file]
+    /// Name of the agent [default: the file name without .pl]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
-    /// A further text file that it reads, which lies in the program's folder or below; may be repeated
+    /// Also deploy this text file, which must be in or below the program's folder; may be repeated
     #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
     with: Vec<PathBuf>,
     #[command(flatten)]
@@ -46,21 +46,23 @@ pub(super) struct Deploy {
 enum Other {
     /// List the versions of a deployed agent
     History(Named),
-    /// Deploy an earlier version again. The facts stay as they are
+    /// Deploy an earlier version again; the facts do not change
     Rollback {
         #[command(flatten)]
         of: Named,
-        /// Its number [default: the one before]
+        /// Number of the version [default: the previous version]
         #[arg(id = "number", value_name = "VERSION")]
         version: Option<u64>,
     },
-    /// Stop a deployed agent, except where `synod run` has started it, and forget its versions. The facts stay
+    /// Stop a deployed agent and delete its versions
+    ///
+    /// The agent keeps running on nodes where `synod run` started it. The facts are kept.
     Remove(Named),
 }
 
 #[derive(Debug, Args)]
 struct Named {
-    /// The agent
+    /// Name of the agent
     name: String,
     #[command(flatten)]
     space: SpaceArg,

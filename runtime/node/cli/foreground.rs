@@ -28,38 +28,51 @@ const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 /// The options of a node.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct NodeArgs {
-    /// Take flags from this TOML file, unless they are given here or by variables
+    /// Read flags from this TOML file; the command line and environment variables take precedence
     #[arg(long, env = super::config_file::VARIABLE, value_name = "FILE", hide_env = true)]
+    #[arg(help_heading = "Node")]
     config: Option<PathBuf>,
-    /// Write the node's log as JSON, one object a line
+    /// Write the node's log messages as JSON, one object per line
     #[arg(long, env = "SYNOD_LOG_JSON", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     pub(super) log_json: bool,
-    /// As root: run as this user, who has to own the data folder (--data DIR)
+    /// When started as root, run as this user, who must own the data folder (--data DIR)
     #[arg(long, env = "SYNOD_USER", value_name = "NAME", hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     user: Option<String>,
-    /// The node's name [default: the host's; with four digits, unless in a --cluster]
+    /// Name of the node [default: the host name, plus four digits unless in a --cluster]
     #[arg(long, env = "SYNOD_NODE", value_name = "NAME", hide_env = true)]
+    #[arg(help_heading = "Node")]
     node: Option<String>,
-    /// Refuse writes while the disk has less free than this
+    /// Refuse writes while the free disk space is below this size
     #[arg(long, env = "SYNOD_MIN_FREE", value_name = "SIZE", default_value = "256MiB",
           value_parser = units::bytes, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     min_free: u64,
-    /// While writes follow each other closely, poll so long for the next step of one before a thread sleeps; 0 never
-    /// polls
+    /// How long a thread polls before it sleeps, up to 100ms; 0 disables polling
+    ///
+    /// Polling lowers the latency of writes, and happens only while writes follow each other closely.
     #[arg(long, env = "SYNOD_BUSY_POLL", value_name = "TIME", default_value = "1ms",
           value_parser = units::busy_poll, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     busy_poll: Duration,
-    /// Elect another leader after once to twice this time without a message; 400ms to 5s
+    /// Election timeout, from 400ms to 5s
+    ///
+    /// A new leader is elected after one to two times this period without a message from the leader.
     #[arg(long, env = "SYNOD_ELECTION_TIMEOUT", value_name = "TIME", default_value = "600ms",
           value_parser = election_timeout, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     election_timeout: Duration,
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
     /// Set by `synod run`.
     #[arg(skip)]
     pub(super) awaits_agent: bool,
-    /// Listen for other nodes here: 0.0.0.0:4001, /ip4/0.0.0.0/tcp/4001, or for browsers: `ws://0.0.0.0:4002`; may be
-    /// repeated; remembered for when the node needs the network [default: any free port, and the same again]
+    /// Listen for other nodes on this address, such as 0.0.0.0:4001; may be repeated
+    ///
+    /// Also accepts a multiaddress such as /ip4/0.0.0.0/tcp/4001, or `ws://0.0.0.0:4002` for browsers. The node
+    /// remembers the addresses, and uses them whenever it needs the network. By default, it picks a free port and
+    /// reuses that port at later starts.
     #[arg(
         long,
         env = "SYNOD_LISTEN",
@@ -68,8 +81,9 @@ pub(crate) struct NodeArgs {
         value_delimiter = ',',
         hide_env = true
     )]
+    #[arg(help_heading = "Network")]
     listen: Vec<String>,
-    /// The certificates for a --listen that ends in /wss or /tls/ws, as PEM, its own first
+    /// Certificate chain (PEM, the node's certificate first) for a --listen address that ends in /wss or /tls/ws
     #[arg(
         long,
         env = "SYNOD_LISTEN_CERT",
@@ -77,8 +91,9 @@ pub(crate) struct NodeArgs {
         hide_env = true,
         requires = "listen_key"
     )]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     listen_cert: Option<PathBuf>,
-    /// The private key of that certificate as PEM
+    /// Private key (PEM) for --listen-cert
     #[arg(
         long,
         env = "SYNOD_LISTEN_KEY",
@@ -86,11 +101,13 @@ pub(crate) struct NodeArgs {
         hide_env = true,
         requires = "listen_cert"
     )]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     listen_key: Option<PathBuf>,
-    /// Be a relay for browsers, too, through which they find and reach each other
+    /// Also act as a relay through which browsers find and reach each other
     #[arg(long, env = "SYNOD_RELAY", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     relay: bool,
-    /// Connect with the node at this address, at HOST:PORT or at `ws://HOST:PORT`; may be repeated
+    /// Connect to the node at this multiaddress, HOST:PORT or `ws://HOST:PORT`; may be repeated
     #[arg(
         long,
         env = "SYNOD_PEER",
@@ -99,11 +116,18 @@ pub(crate) struct NodeArgs {
         value_delimiter = ',',
         hide_env = true
     )]
+    #[arg(help_heading = "Network")]
     peer: Vec<String>,
-    /// Connect only with nodes that have the key in this file (synod peer key); not over QUIC; remembered
+    /// Connect only to nodes that have the key in this file
+    ///
+    /// Create the file with `synod peer key`. QUIC cannot be used with a key. The setting persists until a start with
+    /// --open.
     #[arg(long, env = "SYNOD_PRIVATE", value_name = "KEYFILE", hide_env = true)]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     private: Option<PathBuf>,
-    /// Accept only the peer of this id; may be repeated; remembered
+    /// Accept only the peer with this id; may be repeated
+    ///
+    /// The setting persists until a start with --open.
     #[arg(
         long,
         env = "SYNOD_ALLOW",
@@ -111,24 +135,36 @@ pub(crate) struct NodeArgs {
         value_delimiter = ',',
         hide_env = true
     )]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     allow: Vec<String>,
-    /// Forget the --private and --allow of earlier starts: unless they are given anew, anybody may connect
+    /// Clear the --private and --allow settings of earlier starts
+    ///
+    /// Any peer can then connect, unless you pass those flags again.
     #[arg(long, env = "SYNOD_OPEN", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     open: bool,
-    /// Whose programs this node starts as agents when they ask for it (synod deploy, synod run --on): members of
-    /// their space, or none. With deploys, theirs may also replace one that has permissions [default: that for its --cluster]
+    /// Whether other members may start agents on this node [default: deploys for the --cluster space, otherwise none]
+    ///
+    /// Applies to `synod deploy` and `synod run --on`. members: members of a space may start agents in that space.
+    /// deploys: members may also replace agents that have permissions. none: no other node may start agents here.
     #[arg(long, env = "SYNOD_ACCEPT", value_name = "WHO", hide_env = true,
           value_parser = ["members", "deploys", "none"])]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     accept: Option<String>,
-    /// The data folder is a copy of another node's: give this one an identity of its own
+    /// Give this node a new identity, because its data folder is a copy of another node's
     #[arg(long, env = "SYNOD_RESTORED", hide_env = true, value_parser = units::switch(),
           conflicts_with = "original")]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     restored: bool,
-    /// The data folder was copied, and this is the original node: no copy runs, or has more than it
+    /// Confirm that this node is the original, although its data folder was copied
+    ///
+    /// Use this flag only if no copy is running, and no copy has newer data.
     #[arg(long, env = "SYNOD_ORIGINAL", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Node", hide_short_help = true)]
     original: bool,
-    /// Do not look for nodes on the local network
+    /// Do not discover nodes on the local network (mDNS)
     #[arg(long, env = "SYNOD_NO_MDNS", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Network", hide_short_help = true)]
     no_mdns: bool,
     #[command(flatten)]
     capabilities: CapabilityFlags,

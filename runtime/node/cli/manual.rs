@@ -10,17 +10,17 @@ use synod_cli::{Failure, Verdict};
 
 const LANGUAGE: &str = include_str!("../../../docs/reference/language.md");
 
-/// Print a shell's completion script
+/// Print a completion script for a shell
 #[derive(Debug, Args)]
 pub(crate) struct Completions {
-    /// The shell
+    /// Shell to print the script for
     shell: Shell,
 }
 
-/// Print this program's manual page, or write those of all verbs to a folder
+/// Print the manual page, or write all manual pages to a folder
 #[derive(Debug, Args)]
 pub(crate) struct Man {
-    /// The folder; it is made if it is not there
+    /// Folder to write one page per command to; created if it does not exist
     dir: Option<PathBuf>,
 }
 

@@ -18,10 +18,10 @@ use synod_udp_shim::privileges;
 /// Lower ports need `CAP_NET_BIND_SERVICE`.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
-/// The process that holds the privileges of a node, which starts it
+/// Hold a node's privileges (internal: started by the node)
 #[derive(Debug, Args)]
 pub(crate) struct Monitor {
-    /// Where changes to the kernel's network configuration are recorded
+    /// Folder in which changes to the kernel's network configuration are recorded
     #[arg(long, hide = true)]
     folder: PathBuf,
 }

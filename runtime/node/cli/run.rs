@@ -31,22 +31,25 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node that answers no more may take to end.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Run a program as an agent. If a node runs on the data folder, it gets the program and this
-/// command shows its output; else this command is the node. Ctrl-C stops the agent.
+/// Run a Prolog program as an agent
+///
+/// If a node is running on the data folder, the agent runs on that node and this command shows its output. Otherwise
+/// this command also acts as the node. Press Ctrl-C to stop the agent.
 #[derive(Debug, Args)]
 pub(crate) struct Run {
-    /// The Prolog program
+    /// Prolog program to run
     file: PathBuf,
-    /// The agent's name [default: the file's, without .pl]
+    /// Name of the agent [default: the file name without .pl]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]
     pub(super) space: SpaceArg,
-    /// Create the space (--space NAME) first, unless it exists
+    /// Create the space named by --space first, if it does not exist
     #[arg(long, env = "SYNOD_CREATE", hide_env = true, value_parser = units::switch(),
           requires = "space", conflicts_with_all = ["join", "cluster"])]
+    #[arg(hide_short_help = true)]
     pub(super) create: bool,
-    /// Join the space of this ticket first, unless this node has
+    /// Join the space of this ticket first, if this node has not joined it yet
     #[arg(
         long,
         env = "SYNOD_JOIN",
@@ -54,25 +57,31 @@ pub(crate) struct Run {
         hide_env = true,
         conflicts_with = "cluster"
     )]
+    #[arg(hide_short_help = true)]
     pub(super) join: Option<String>,
-    /// Refused: an agent writes, and an observer cannot
+    /// Always refused, because an agent writes and an observer cannot
     #[arg(long, env = "SYNOD_OBSERVE", hide = true, value_parser = units::switch())]
     observe: bool,
-    /// Have a new agent begin with the events of the past: from the beginning, an index or a time
+    /// Start a new agent with past events: from `beginning`, a log index or a time
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true, conflicts_with = "on")]
+    #[arg(hide_short_help = true)]
     from: Option<String>,
-    /// Leave it with a node in the background, which starts it again whenever it starts
+    /// Run the agent in the background, and start it again whenever the node starts
     #[arg(long, env = "SYNOD_DETACH", hide_env = true, value_parser = units::switch())]
     detach: bool,
-    /// Reload the program when it, or a file that it loads from its folder, is saved (synod agent reload)
+    /// Reload the program whenever you save it or a file that it loads from its folder
+    ///
+    /// See `synod agent reload` for what a reload keeps.
     #[arg(long, env = "SYNOD_WATCH", hide_env = true, value_parser = units::switch(),
           conflicts_with = "detach")]
     watch: bool,
-    /// Run it on another member of the space, which has to accept it (synod up --accept); any is the first
-    /// that does. It goes on when this node is down
+    /// Run the agent on another member of the space, or on the first that accepts it with `any`
+    ///
+    /// That member must accept programs (`synod up --accept`). The agent keeps running when this node is down.
     #[arg(long, env = "SYNOD_ON", value_name = "NODE", hide_env = true, conflicts_with = "watch")]
+    #[arg(hide_short_help = true)]
     on: Option<String>,
-    /// Have it stand by on so many further members, for failover
+    /// Number of other members on which to start standbys, for failover
     #[arg(
         long,
         env = "SYNOD_STANDBY",
@@ -81,6 +90,7 @@ pub(crate) struct Run {
         default_value_t = 0,
         conflicts_with = "watch"
     )]
+    #[arg(hide_short_help = true)]
     standby: u64,
     #[command(flatten)]
     options: OptionArgs,

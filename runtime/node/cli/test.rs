@@ -21,29 +21,43 @@ use synod_verbs::{down, lines};
 /// The name of the agent whose program is tested.
 const AGENT: &str = "test";
 
-/// Run the tests of a program: the clauses test(Name) in it, or in NAME_test.pl beside it
+/// Run the tests of a program
+///
+/// Tests are clauses of test(Name), in the program or in NAME_test.pl beside it. Each test starts without facts, and
+/// its writes are rolled back. Exits with 1 if a test fails.
+///
+/// No other agent runs during a test: define the predicates that the program imports from other agents in NAME_test.pl.
+/// use_module(net(NAME)) loads NAME.pl from the program's folder.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-test(deposits_add_up) :-
-    given(account(alice, 10)), event(deposit(alice, 5)), expect(account(alice, 15)).
+A test:
+  test(deposits_add_up) :-
+      given(account(alice, 10)),
+      event(deposit(alice, 5)),
+      expect(account(alice, 15)).
 
-given adds facts, event has the program handle an event, and trigger anything else that on/1 takes, as in \
-trigger(timer(clear)) or trigger(message(news, beta, hello)). expect(Goal) says so if Goal fails. Each test begins \
-without facts, and what it writes is rolled back. Messages and timers of handlers are recorded and not \
-performed: expect(effect(after(5, clear))). elapse(Seconds) moves a virtual clock, and has the scheduled events and \
-timers on its way handled; result(Key, ok(Value)) ends an activity; pending(What) is what is still to come. \
-use_module(net(NAME)) takes NAME.pl beside the program. No other \
-agent runs: clauses in NAME_test.pl stand in for what is imported from one. Exits 1 if one fails.")]
+Predicates for tests:
+  given(Fact)             Add a fact
+  event(Event)            Have the program handle an event
+  trigger(Trigger)        Call on/1 with any other trigger, such as
+                          timer(clear) or message(news, beta, hello)
+  expect(Goal)            Fail the test with a message if Goal fails
+  expect(effect(Effect))  Check for a message or timer, such as after(5, clear);
+                          tests record these effects instead of performing them
+  elapse(Seconds)         Advance a virtual clock, and handle the scheduled
+                          events and timers that become due
+  result(Key, ok(Value))  Complete an activity
+  pending(What)           Find what is still pending")]
 pub(crate) struct Test {
-    /// The program
+    /// Prolog program to test
     file: PathBuf,
-    /// Only tests whose names contain this
+    /// Run only the tests whose names contain this text
     name: Option<String>,
     #[command(flatten)]
     engine: EngineArg,
     #[command(flatten)]
     packs: PackArgs,
-    /// Let it read files in a folder besides its own; may be repeated
+    /// Allow reading files in this folder, besides the program's own folder; may be repeated
     #[arg(
         long,
         env = "SYNOD_ALLOW_READ",
@@ -51,6 +65,7 @@ pub(crate) struct Test {
         value_delimiter = ':',
         hide_env = true
     )]
+    #[arg(help_heading = "Permissions")]
     allow_read: Vec<PathBuf>,
 }
 

@@ -10,10 +10,12 @@ use synod_api::SOCKET_NAME;
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, client, units};
 use tracing::level_filters::LevelFilter;
 
-/// Start the node of a data folder, with the agents that it keeps
+/// Start a node and its agents
+///
+/// Starts the node of the data folder, with the agents that were left on it by `synod run --detach` or `synod deploy`.
 #[derive(Debug, Args)]
 pub(crate) struct Up {
-    /// Leave it in the background, once it is ready; its log is DATA/node.log
+    /// Run the node in the background, and return once it is ready; it logs to DATA/node.log
     #[arg(long, env = "SYNOD_DETACH", hide_env = true, value_parser = units::switch())]
     detach: bool,
     #[command(flatten)]

@@ -12,35 +12,38 @@ use synod_cli::{
     until_stopped,
 };
 
-/// List, stop, restart or reload agents; their logs and letters
+/// List, stop, reload and inspect agents
 #[derive(Debug, Subcommand)]
 pub(crate) enum Agent {
-    /// List the agents of the node
+    /// List the agents on this node
     List,
-    /// Stop an agent here, until it is run again; if it stands by elsewhere, it goes on there
+    /// Stop an agent on this node until you run it again; a standby on another node takes over
     Stop(Named),
-    /// Start an agent anew with its program as it is now
+    /// Restart an agent with the current version of its program
     ///
-    /// A new engine takes over, in a new epoch: on(start) runs again, and there are no timers, watches
-    /// and subscriptions at first. A running handler is aborted, and the new program handles its event.
-    /// If the new program does not load, the old one goes on.
+    /// A new engine takes over, in a new epoch: on(start) runs again, and timers, watches and subscriptions are
+    /// cleared. A running handler is aborted, and the new program handles its event. If the new program fails to load,
+    /// the old version keeps running.
     Restart(Named),
-    /// Load an agent's changed program, which takes over between two events
+    /// Reload an agent's program between two events
     ///
-    /// A new engine loads the program while the old one runs, and takes over when no handler runs: no
-    /// event is lost or handled twice. Timers, watches, subscriptions and waiting messages are kept, and
-    /// on(start) does not run again; on(engine) does, as in every engine. If the program's own text has
-    /// changed, or it declares other predicates or keys, that is a new epoch of the agent. A program that
-    /// does not load is refused with file, line and column, and the old one goes on.
+    /// A new engine loads the program while the old engine runs, and takes over when no handler is running. No event is
+    /// lost or handled twice. Timers, watches, subscriptions and queued messages are kept. on(start) does not run
+    /// again, but on(engine) does, as in every new engine.
+    ///
+    /// The agent starts a new epoch if the program's own text has changed, or if it declares different predicates or
+    /// keys. If the program fails to load, the error names the file, line and column, and the old version keeps
+    /// running.
     Reload(Named),
-    /// Hand an agent over to another member of its space, which has to accept it (synod up --accept)
+    /// Move an agent to another member of its space
     ///
-    /// The program goes there with its files, and the agent with its facts and its place in the log. It
-    /// leaves this node between two events: none is lost or handled twice.
+    /// The other member must accept programs (`synod up --accept`). It receives the program with its files, and the
+    /// agent keeps its facts and its position in the log. The move happens between two events, so no event is lost or
+    /// handled twice.
     Move(Move),
-    /// List what others may call: the predicates that an agent's program exports
+    /// List the predicates that an agent exports for others to call
     Exports(Named),
-    /// Print an agent's log
+    /// Print an agent's log messages
     Logs(Logs),
     Letters(Letters),
     Trace(Trace),
@@ -50,7 +53,7 @@ pub(crate) enum Agent {
 /// An agent's name.
 #[derive(Debug, Args)]
 pub(crate) struct Named {
-    /// The agent
+    /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
 }
@@ -58,23 +61,23 @@ pub(crate) struct Named {
 /// The arguments of `move`.
 #[derive(Debug, Args)]
 pub(crate) struct Move {
-    /// The agent
+    /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
-    /// The node on which it is to run
+    /// Node to move the agent to
     node: String,
 }
 
 /// The arguments of `logs`.
 #[derive(Debug, Args)]
 pub(crate) struct Logs {
-    /// The agent
+    /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
-    /// Print further lines as they come
+    /// Keep printing new lines as they arrive
     #[arg(short, long, env = "SYNOD_FOLLOW", hide_env = true, value_parser = units::switch())]
     follow: bool,
-    /// The number of earlier lines to print
+    /// Number of past lines to print
     #[arg(
         short = 'n',
         long,

@@ -23,10 +23,12 @@ use synod_core::similar::similar;
 use synod_term::text::{self, Dialect};
 use waiting::WaitArgs;
 
-/// Put an event in a space's order: every agent of the space handles it, in the same order
+/// Send an event to all agents of a space
+///
+/// The event is appended to the space's log. All agents of the space handle the events in the same order.
 #[derive(Debug, Args)]
 pub(crate) struct Broadcast {
-    /// The event, a Prolog term; with `-`, each line of stdin is one
+    /// Event to send, as a Prolog term; `-` reads one event per line from stdin
     #[arg(required = true, conflicts_with = "lines")]
     term: Option<String>,
     #[command(flatten)]

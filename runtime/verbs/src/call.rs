@@ -8,21 +8,22 @@ use clap::Args;
 use synod_api::GoalRequest;
 use synod_cli::{Failure, Global, Verdict};
 
-/// Print the answers of a goal, solved by an agent on the node where it runs, whichever that is
+/// Call an agent on any node, and print the answers
+///
+/// The agent solves the goal on the node where it runs. Answers are printed as they arrive, and Ctrl-C also cancels the
+/// goal on that node. This node must be a member of the agent's space.
+///
+/// Exits with 1 if the goal has no answer, or if the agent does not exist.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Answers come one by one; Ctrl-C ends the goal there. Only agents of spaces that \
-                        this node is a member of answer. Exit 1 if there is no answer, or no such agent."
-)]
 pub(crate) struct Call {
-    /// The agent; NAME@NODE for that of one node
+    /// Name of the agent, or NAME@NODE for the agent on a specific node
     agent: String,
-    /// The goal, as at Prolog's toplevel
+    /// Prolog goal, as you would type it at the toplevel
     goal: String,
-    /// The space that the agent is in
+    /// Space that the agent runs in
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
-    /// The maximum number of answers
+    /// Maximum number of answers to print
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
           value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,

@@ -20,25 +20,22 @@ const TICKET_SECONDS: u64 = 300;
 
 /// The arguments of `create`.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-With --from, the space has the facts, the log and the agents' positions of the backup, and an id and members of its \
-own: it never meets the one that was backed up, and its agents have to be run here.")]
 pub(crate) struct Create {
-    /// The space's name
+    /// Name of the new space
     name: String,
-    /// Fill it from a backup: a file that `synod backup` has written, or a folder with such files
+    /// Restore the space from a file written by `synod backup`, or from a folder of such files
     #[arg(long, env = "SYNOD_FROM_BACKUP", value_name = "BACKUP", hide_env = true)]
     from: Option<PathBuf>,
-    /// The space in the backup [default: that of the same name, else the only one besides local]
+    /// Space to restore from the backup [default: the space of the same name, or the only one besides local]
     #[arg(long, env = "SYNOD_FROM_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
-    /// Leave out what the log has before its newest snapshot: faster if it is long
+    /// Skip the backup's log entries before its newest snapshot; faster for long logs
     #[arg(long, env = "SYNOD_RECENT", hide_env = true, value_parser = units::switch())]
     recent: bool,
-    /// Have the node of this data folder join it, too; may be repeated. One that does not run is started
+    /// Also join the node of this data folder to the space, and start that node if needed; may be repeated
     #[arg(long, env = "SYNOD_WITH", value_name = "DIR", hide_env = true, value_delimiter = ',')]
     with: Vec<PathBuf>,
-    /// Create it even if a peer has a space of that name
+    /// Create the space even if a peer has a space of the same name
     #[arg(long, env = "SYNOD_SEPARATE", hide_env = true, value_parser = units::switch())]
     separate: bool,
 }

@@ -17,14 +17,17 @@ const CHUNK: usize = 64 << 10;
 /// The flags for CSV.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct CsvArgs {
-    /// Print a table as CSV, which synod import reads
+    /// Print the results as CSV, which `synod import` can read
     #[arg(long, env = "SYNOD_CSV", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "CSV output")]
     csv: bool,
-    /// In CSV, write 1,5 for 1.5, and semicolons between cells
+    /// Write 1,5 for 1.5, and separate cells with semicolons
     #[arg(long, env = "SYNOD_DECIMAL_COMMA", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "CSV output")]
     decimal_comma: bool,
-    /// Begin CSV with a byte-order mark, by which Excel recognises UTF-8
+    /// Start with a byte-order mark, so that Excel recognises UTF-8
     #[arg(long, env = "SYNOD_BOM", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "CSV output")]
     bom: bool,
 }
 

@@ -7,20 +7,22 @@ use synod_api::FactDiff;
 use synod_cli::{Events, Failure, Global, Out, Verdict, encode};
 use synod_store::past::{At, diff, filter};
 
-/// Print what changed in the facts of a space between two moments
+/// Show how the facts changed between two points in time
+///
+/// A point in time is a log index, or a time in UTC: 2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago, yesterday or now.
+/// Prints one fact per line, marked with - if it existed only at TIME1, and with + if it existed only at TIME2. Exits
+/// with 1 if nothing changed.
+///
+/// To see what caused a change, run `synod log show --fact PATTERN`. Works whether or not the node is running.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-A time is an index of the log, or as in 2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago, yesterday or now \
-(UTC). Each line is a fact: with - it was there at the first moment only, with + at the second. Exits 1 if \
-nothing changed. How it came about: synod log show --fact PATTERN. Works with a node and without one.")]
 pub(crate) struct Diff {
-    /// The first moment
+    /// Log index or time to compare from
     #[arg(value_name = "TIME1", value_parser = moment)]
     from: String,
-    /// The second one
+    /// Log index or time to compare to
     #[arg(value_name = "TIME2", value_parser = moment)]
     to: String,
-    /// Only facts like this one: 'account(alice, _)', or NAME/ARITY
+    /// Show only facts that match this pattern, such as 'account(alice, _)' or NAME/ARITY
     #[arg(value_parser = |text: &str| filter::fact(text).map(|_| text.to_owned()))]
     pattern: Option<String>,
     #[command(flatten)]

@@ -7,23 +7,23 @@ use clap::Args;
 use synod_api::{Code, Facts as Found, FactsRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units};
 
-/// Print the facts of a space that match a pattern: no agent is asked, and no program needed
+/// Print the facts that match a pattern
+///
+/// Reads the space directly, so no agent or program is needed. Prints one fact per line, as a clause. Exits with 1 if
+/// no fact matches.
+///
+/// The read is linearizable: it sees every write that was acknowledged earlier on any node, unless you pass --local.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Prints a fact a line, as a clause, and exits 0; exits 1 if none matches. What was \
-                        acknowledged anywhere before is among what it reads, unless --local says \
-                        that this node's own facts will do."
-)]
 pub(crate) struct Facts {
-    /// A call of a replicated predicate, or NAME/ARITY for all of its facts
+    /// Pattern such as 'account(alice, _)', or NAME/ARITY for all facts of a replicated predicate
     pattern: String,
     #[command(flatten)]
     space: SpaceArg,
-    /// The maximum number of facts
+    /// Maximum number of facts to print
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
           value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Read what this node has, also where it reaches no quorum
+    /// Read this node's copy, which may be stale; works without a quorum
     #[arg(long, env = "SYNOD_LOCAL", hide_env = true, value_parser = units::switch())]
     local: bool,
     #[command(flatten)]

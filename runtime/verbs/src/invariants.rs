@@ -5,13 +5,13 @@ use clap::Args;
 use synod_api::{DropInvariants, InvariantInfo};
 use synod_cli::{Client, Failure, Global, Table, Verdict, say};
 
-/// List the invariants of a space, or drop those of an agent that is gone
+/// List the invariants of a space, or drop those of a retired agent
 ///
-/// An invariant binds all writers, also while its agent is stopped. To drop one of an agent that runs,
-/// take it out of the program and reload that.
+/// An invariant applies to all writers, even while its agent is stopped. To drop an invariant of a running agent,
+/// remove it from the program and reload the agent.
 #[derive(Debug, Args)]
 pub(crate) struct Invariants {
-    /// Drop all invariants of this agent, which must run nowhere
+    /// Drop all invariants of this agent, which must not be running on any node
     #[arg(long, env = "SYNOD_DROP_INVARIANTS", value_name = "AGENT", hide_env = true)]
     drop: Option<String>,
     #[command(flatten)]

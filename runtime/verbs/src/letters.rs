@@ -4,24 +4,27 @@ use clap::Args;
 use synod_api::{LetterInfo, LettersRequest, RetriedLetter};
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
 
-/// Print an agent's dead letters: events that it could not handle, and why; retry or drop them
+/// List, retry or drop an agent's dead letters
 ///
-/// An event that ends three engines is put aside as a dead letter. Correct the program, reload it (synod
-/// agent reload) and retry: the handler is called again with the event. The letter is deleted by the
-/// transaction that commits the handler's writes, so it is handled once. If the handler fails, throws or
-/// ends its engine again, the letter stays. Exit 1 if any stays.
+/// A dead letter is an event that the agent could not handle, such as one that crashed three engines. The list shows
+/// the reason for each. Fix the program, reload it with `synod agent reload`, and then use --retry to call the handler
+/// again.
+///
+/// The transaction that commits the handler's writes also deletes the letter, so the event takes effect once. If the
+/// handler fails, throws or crashes its engine again, the letter stays queued. Exits with 1 if any retried letter
+/// stays.
 #[derive(Debug, Args)]
 pub(crate) struct Letters {
-    /// The agent
+    /// Name of the agent
     name: String,
-    /// Have the handler called again for these letters: positions as they are printed, or --all
+    /// Retry the letters at these positions, as shown in the list, or all letters with --all
     #[arg(long, env = "SYNOD_RETRY", value_name = "POSITION", num_args = 0.., hide_env = true,
           conflicts_with = "drop")]
     retry: Option<Vec<String>>,
-    /// Drop these letters: positions as they are printed, or --all
+    /// Drop the letters at these positions, as shown in the list, or all letters with --all
     #[arg(long, env = "SYNOD_DROP", value_name = "POSITION", num_args = 0.., hide_env = true)]
     drop: Option<Vec<String>>,
-    /// All letters that there are
+    /// Apply --retry or --drop to all letters
     #[arg(long, env = "SYNOD_ALL", hide_env = true, value_parser = units::switch())]
     all: bool,
 }

@@ -19,16 +19,16 @@ const CONTEXT: usize = 3;
 /// Digits of a hash that are shown.
 const SHOWN_DIGITS: usize = 12;
 
-/// Publish, list, compare or get a space's modules
+/// Share Prolog modules between the agents of a space
 #[derive(Debug, Subcommand)]
 pub(crate) enum Module {
-    /// Publish a file as a module of the space, for use_module(net(NAME))
+    /// Publish a module, which programs load with use_module(net(NAME))
     Publish(Publish),
-    /// List the space's modules
+    /// List the modules of a space
     List(SpaceArg),
-    /// Print a module's text
+    /// Print the source text of a module
     Get(Get),
-    /// List the versions of a module: use_module(net(NAME@VERSION)) loads one for good
+    /// List the versions of a module; use_module(net(NAME@VERSION)) pins a version
     History(Get),
     /// Compare two versions of a module
     Diff(Diff),
@@ -39,12 +39,10 @@ pub(crate) enum Module {
 /// The arguments of `publish`.
 #[derive(Debug, Args)]
 pub(crate) struct Publish {
-    /// The module's name
+    /// Name of the module
     #[arg(value_parser = units::module)]
     name: String,
-    /// The file with its Prolog text; or a folder with NAME.pl and the files that it loads, which are
-    /// published together
-    #[arg(verbatim_doc_comment)]
+    /// Prolog file, or a folder with NAME.pl and the files that it loads
     file: PathBuf,
     #[command(flatten)]
     engine: EngineArg,
@@ -55,7 +53,7 @@ pub(crate) struct Publish {
 /// The arguments of `get` and `history`.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    /// The module's name; NAME@VERSION or NAME@HASH is one of its versions
+    /// Name of the module, or NAME@VERSION or NAME@HASH for a specific version
     #[arg(value_parser = units::module)]
     name: String,
     #[command(flatten)]
@@ -65,12 +63,12 @@ pub(crate) struct Get {
 /// The arguments of `diff`.
 #[derive(Debug, Args)]
 pub(crate) struct Diff {
-    /// The module's name
+    /// Name of the module
     #[arg(value_parser = units::module)]
     name: String,
-    /// A version: its number, or the beginning of its hash [default: the one before the last]
+    /// Version to compare from: a number or a hash prefix [default: the previous version]
     from: Option<String>,
-    /// The version that it is compared with [default: the present one]
+    /// Version to compare to [default: the current version]
     to: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
@@ -79,10 +77,10 @@ pub(crate) struct Diff {
 /// The arguments of `revert`.
 #[derive(Debug, Args)]
 pub(crate) struct Revert {
-    /// The module's name
+    /// Name of the module
     #[arg(value_parser = units::module)]
     name: String,
-    /// The version: its number, or the beginning of its hash [default: the one before the present one]
+    /// Version to publish again: a number or a hash prefix [default: the previous version]
     version: Option<String>,
     #[command(flatten)]
     engine: EngineArg,

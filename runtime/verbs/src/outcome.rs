@@ -5,14 +5,13 @@ use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_cli::{CallError, Failure, Global, Verdict, encode, units};
 
-/// Ask how a transaction ended whose outcome was unknown
+/// Check whether a write with an unknown outcome was committed
+///
+/// Exits with 0 if the transaction was committed, with 1 if it was refused or is still unknown, and with 2 if no leader
+/// is reachable. An unknown transaction can still commit later, if a network or a disk is delaying it.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Exits 0 if it was committed, 1 if it was refused or is not known, and 2 if no leader can be asked. \
-One that is not known can still be committed, as long as a network or a disk holds it up."
-)]
 pub(crate) struct Outcome {
-    /// Its id, as the command that proposed it printed it
+    /// Id of the transaction, as printed by the command that proposed it
     #[arg(value_parser = units::id)]
     id: String,
     #[command(flatten)]

@@ -14,34 +14,34 @@ use synod_cli::{
     table::{bytes, seconds},
 };
 
-/// Show and change the connections and the address book of this node
+/// Manage this node's connections and address book
 #[derive(Debug, Subcommand)]
 pub(crate) enum Peer {
-    /// Print this node's id in the network, whether the node runs or not
+    /// Print this node's peer id; works whether or not the node is running
     Id,
-    /// Print this node's addresses, ready for --peer, and those at which peers say that they see it
+    /// Print this node's addresses for use with --peer, and the addresses at which peers see it
     Own,
     Listen(peer_listen::Listen),
-    /// List the listeners: what was asked for, by whom, and their addresses
+    /// List the listeners: the requested address, who requested it, and the actual addresses
     Servers,
     Log(peer_log::Log),
     /// List the address book: peers, their addresses, and how often dialing succeeded
     Known,
     /// List the open connections
     Connections,
-    /// List the known nodes with their agents
+    /// List the known nodes and their agents
     Nodes,
     /// Connect to the peer at an address
     Connect(Address),
-    /// Close the connections with a peer; it is not dialed again for a minute
+    /// Disconnect from a peer, and do not dial it again for a minute
     Disconnect(PeerArg),
-    /// Keep a connection to the peer at an address
+    /// Add the peer at an address, and stay connected to it
     Add(Address),
-    /// Forget a peer, or one address
+    /// Remove a peer or one address from the address book
     Rm(PeerArg),
-    /// Print counters: messages, gossip, refusals
+    /// Print counters for messages, gossip and refusals
     Stats,
-    /// Create the key file of a private network, for synod up --private
+    /// Create a shared key file for `synod up --private`
     Key(Key),
     Files(super::peer_files::Files),
 }
@@ -49,22 +49,22 @@ pub(crate) enum Peer {
 /// An address.
 #[derive(Debug, Args)]
 pub(crate) struct Address {
-    /// Like `alpha:4001`, `ws://alpha:4002`, `wss://alpha` or /ip4/192.0.2.1/tcp/4001, with /p2p/ID behind it if the id
-    /// is known
+    /// Address such as `alpha:4001`, `ws://alpha:4002`, `wss://alpha` or /ip4/192.0.2.1/tcp/4001; append /p2p/ID if you
+    /// know the peer's id
     address: String,
 }
 
 /// A peer.
 #[derive(Debug, Args)]
 pub(crate) struct PeerArg {
-    /// The peer's id or its node's name; for rm, or an address
+    /// Peer id or node name; `synod peer rm` also accepts an address
     peer: String,
 }
 
 /// The arguments of `key`.
 #[derive(Debug, Args)]
 pub(crate) struct Key {
-    /// The file to create; an existing one is not replaced
+    /// File to create; an existing file is not overwritten
     file: PathBuf,
 }
 

@@ -13,13 +13,13 @@ use synod_store::folder::write_bare_json;
 const IDENTITY: &str = ".identity.json";
 const PEERS: &str = ".peers.json";
 
-/// Write .identity.json and .peers.json, with which a page or js-libp2p joins the network
+/// Write .identity.json and .peers.json, which a web page or js-libp2p uses to join the network
 #[derive(Debug, Args)]
 pub(crate) struct Files {
-    /// The folder for both; an identity that is there is kept
+    /// Folder to write both files to; an existing identity is kept
     #[arg(long, env = "SYNOD_OUT", value_name = "DIR", hide_env = true)]
     out: PathBuf,
-    /// The name or address by which browsers reach this node; then no other node is listed [default: its own
+    /// Host name or address at which browsers reach this node; no other nodes are then listed [default: the node's own
     /// addresses]
     #[arg(long, env = "SYNOD_HOST", value_name = "NAME", hide_env = true, value_parser = host_of)]
     host: Option<Protocol<'static>>,

@@ -5,13 +5,14 @@ use serde_json::Value;
 use synod_api::{AddressRequest, ListenerInfo, ListenerOrigin, OwnAddress};
 use synod_cli::{Client, Failure, Global, Table, Verdict, say, units};
 
-/// Listen on a further address, now and at each start, and print where the node is reached by it
+/// Listen on an additional address, now and at every start, and print the resulting addresses
 #[derive(Debug, Args)]
 pub(crate) struct Listen {
-    /// Like 0.0.0.0:4001, `ws://0.0.0.0:4002` or /ip4/0.0.0.0/tcp/4001; port 0 takes a free one and keeps it. So does ws,
-    /// wss, tcp or quic alone, on all interfaces
+    /// Address such as 0.0.0.0:4001, `ws://0.0.0.0:4002` or /ip4/0.0.0.0/tcp/4001
+    ///
+    /// Port 0 picks a free port and keeps it. The word ws, wss, tcp or quic alone does the same on all interfaces.
     address: String,
-    /// End the listener that was added at this address
+    /// Remove the listener that was added at this address
     #[arg(long, env = "SYNOD_STOP", hide_env = true, value_parser = units::switch())]
     stop: bool,
 }

@@ -4,10 +4,10 @@ use clap::Args;
 use synod_api::{PeerEvent, PeerLogEntry};
 use synod_cli::{Client, Events, Failure, Global, Out, Signals, Verdict, say, units};
 
-/// Print each connection, disconnection, failed dial and refusal: the recent ones, then as they happen
+/// Print recent connections, disconnections, failed dials and refusals, and then follow new ones
 #[derive(Debug, Args)]
 pub(crate) struct Log {
-    /// End after the recent ones
+    /// Exit after printing the recent entries
     #[arg(long, env = "SYNOD_NO_FOLLOW", hide_env = true, value_parser = units::switch())]
     no_follow: bool,
 }

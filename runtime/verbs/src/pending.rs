@@ -6,27 +6,27 @@ use synod_api::{PendingEntry, PendingKind, PendingRequest};
 use synod_cli::{Failure, Global, Verdict, say, units};
 use synod_term::text::{Dialect, read_named_as_written};
 
-/// Print the activities and scheduled events that are pending in a space; cancel them
+/// List or cancel pending activities and scheduled events
 ///
-/// Activities come first, with their failed attempts and the last error. The agent of one that is cancelled
-/// gets on(activity(Key, error(cancelled))). Exit 1 if nothing matches a pattern.
+/// Activities are listed first, with their failed attempts and last error. When an activity is cancelled, its agent
+/// receives on(activity(Key, error(cancelled))). Exits with 1 if nothing matches the pattern.
 #[derive(Debug, Args)]
 pub(crate) struct Pending {
-    /// Only those whose event or key unifies with this term, such as 'charge(_)'
+    /// Select only items whose event or key unifies with this term, such as 'charge(_)'
     pattern: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
-    /// Only those of this kind
+    /// Select only items of this kind
     #[arg(long, env = "SYNOD_KIND", hide_env = true, value_parser = ["activity", "schedule"])]
     kind: Option<String>,
-    /// Only the activities of this agent
+    /// Select only the activities of this agent
     #[arg(long, env = "SYNOD_OF", value_name = "AGENT", hide_env = true)]
     of: Option<String>,
-    /// Cancel all that match
+    /// Cancel all items that match the pattern
     #[arg(long, env = "SYNOD_CANCEL", hide_env = true, requires = "pattern", conflicts_with = "limit",
           value_parser = units::switch())]
     cancel: bool,
-    /// Print so many at most, in the place of 1000
+    /// Maximum number of items to print [default: 1000]
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<u64>,
 }

@@ -9,23 +9,27 @@ use synod_cli::{
     until_stopped, upload,
 };
 
-/// Gossip a term to the subscribers of a topic, on all nodes: at most once, in no order
+/// Publish a message to the subscribers of a topic
+///
+/// The message is gossiped to subscribers on all nodes. Delivery is unordered and at most once.
 #[derive(Debug, Args)]
 pub(crate) struct Publish {
-    /// The topic
+    /// Topic to publish to
     topic: String,
-    /// The term; with `-`, each line of stdin is one
+    /// Message, as a Prolog term; `-` reads one message per line from stdin
     term: String,
     #[command(flatten)]
     label: LabelArg,
 }
 
-/// Print the messages of a topic as they come, until Ctrl-C
+/// Print the messages of a topic as they arrive
+///
+/// Runs until you press Ctrl-C, or until --count messages have arrived.
 #[derive(Debug, Args)]
 pub(crate) struct Subscribe {
-    /// The topic
+    /// Topic to subscribe to
     topic: String,
-    /// End after this number of messages
+    /// Exit after this many messages
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", hide_env = true,
           value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,

@@ -11,31 +11,36 @@ use synod_api::{GoalRequest, LiveRequest};
 use synod_cli::{Failure, Global, Verdict, units};
 use synod_store::past::At;
 
-/// Print the answers of a goal, solved in an agent's program on the facts of its space
+/// Solve a goal in an agent's program, and print the answers
+///
+/// The goal sees the facts of the agent's space. Each answer is printed like `X = 1.`, or as `true.` if it binds no
+/// variable. If there is no answer, the command prints `false.` and exits with 1.
+///
+/// The goal's writes to replicated predicates are committed one by one. Use `synod transact` to commit them atomically.
 #[derive(Debug, Args)]
-#[command(after_help = "Prints X = 1. for each answer, true. if nothing is bound, and exits 0; \
-                        prints false. and exits 1 if there is none. With --as-of, a time means the \
-                        last command not after it; before the first there are no facts. What a goal writes to replicated predicates is kept, \
-                        each write for itself: synod transact makes them one. With --live, a goal may write nothing.")]
 pub(crate) struct Query {
-    /// The goal, as at Prolog's toplevel
+    /// Prolog goal, as you would type it at the toplevel
     goal: String,
-    /// The agent in whose program it is solved [default: the only one]
+    /// Agent whose program solves the goal [default: the only agent]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
-    /// The maximum number of answers
+    /// Maximum number of answers to print
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
           value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// On the facts as of this index, or this time: 2025-01-31T09:30:00Z, 09:30, 2h ago
+    /// Query the facts as of this log index or time, such as 2025-01-31T09:30:00Z, 09:30 or 2h ago
+    ///
+    /// A time selects the last log entry at or before that time. Before the first entry there are no facts.
     #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
     as_of: Option<At>,
-    /// Let the goal neither write facts nor send anything
+    /// Forbid the goal to write facts or send anything
     #[arg(long, env = "SYNOD_READ_ONLY", hide_env = true, value_parser = units::switch())]
     read_only: bool,
-    /// Go on: print + and an answer that has come since, - and one that has gone, until it is interrupted
+    /// Keep running, and print each new answer with + and each removed answer with -
+    ///
+    /// Runs until you press Ctrl-C. The goal must not write.
     #[arg(long, env = "SYNOD_LIVE", hide_env = true, value_parser = units::switch(),
           conflicts_with_all = ["limit", "as_of", "csv"])]
     live: bool,

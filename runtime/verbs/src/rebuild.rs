@@ -13,29 +13,36 @@ use tokio::time::sleep;
 /// How often the progress is shown.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// Run a changed program over an agent's history, beside the agent and on facts of its own; then
-/// compare the facts, and have program and facts take the agent's place in one step
+/// Recompute an agent's facts with a changed program
 ///
-/// What the new program would send, publish or broadcast meanwhile is never sent, and named in its log
-/// (synod agent logs NAME.rebuild). Its facts can be queried: synod query GOAL --agent NAME.rebuild
+/// Runs the changed program over the agent's past events. The rebuild writes to separate facts while the agent keeps
+/// running. Review the result with `synod rebuild diff`, and then swap in the program and its facts atomically with
+/// `synod rebuild accept`.
+///
+/// Whatever the new program sends, publishes or broadcasts during the rebuild is suppressed, and listed in
+/// `synod agent logs NAME.rebuild`. To query the rebuilt facts, run `synod query GOAL --agent NAME.rebuild`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Rebuild {
     #[command(subcommand)]
     then: Option<Then>,
-    /// The agent
+    /// Name of the agent
     #[arg(value_name = "AGENT", required = true)]
     name: Option<String>,
-    /// The changed program
+    /// Changed Prolog program
     #[arg(required = true)]
     file: Option<PathBuf>,
-    /// Begin with the events from an index or a time on, or from the log's `beginning` [default: where the agent began, if the log is whole]
+    /// Start at this log index or time, or at the log's `beginning` [default: where the agent started, if the log is
+    /// complete]
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true)]
     from: Option<String>,
-    /// Take the agent's place as soon as it has caught up, unless handlers have failed, facts or terms would be lost, or the facts may differ for another reason than the program
+    /// Accept the rebuild as soon as it has caught up, if that is safe
+    ///
+    /// The swap is refused if handlers have failed, if facts or terms would be lost, or if the differences may have
+    /// another cause than the changed program.
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
-    /// With --swap: take its place in spite of these, with warnings
+    /// With --swap, swap even if that is unsafe, and print warnings instead
     #[arg(long, env = "SYNOD_SWAP_FORCE", hide_env = true, requires = "swap", value_parser = units::switch())]
     force: bool,
 }
@@ -43,24 +50,24 @@ pub(crate) struct Rebuild {
 /// What becomes of a rebuild.
 #[derive(Debug, Subcommand)]
 enum Then {
-    /// Show how far it is, and how its facts differ from the agent's
+    /// Show the rebuild's progress, and how its facts differ from the agent's
     Diff {
-        /// The agent
+        /// Name of the agent
         name: String,
     },
-    /// Have the new program and its facts take the agent's place; those from before are kept
+    /// Swap in the new program and its facts; the old ones are kept for `synod rebuild back`
     Accept {
-        /// The agent
+        /// Name of the agent
         name: String,
     },
-    /// Go back to the program and the facts from before, which first handle what has come since
+    /// Restore the old program and facts, after they have caught up with the events since the swap
     Back {
-        /// The agent
+        /// Name of the agent
         name: String,
     },
-    /// Give it up, with its facts or those from before
+    /// Delete the rebuild and its facts, or the old facts after a swap
     Drop {
-        /// The agent
+        /// Name of the agent
         name: String,
     },
 }

@@ -8,9 +8,9 @@ use synod_cli::{Client, Failure, Global, Verdict, encode, say};
 /// The arguments of `recover`.
 #[derive(Debug, Args)]
 pub(crate) struct Recover {
-    /// The space
+    /// Name of the space
     name: String,
-    /// Confirm what is lost, with the words that this verb asks for on a terminal
+    /// Confirm the data loss without a prompt, by giving the words that the prompt asks for
     #[arg(long, env = "SYNOD_UNDERSTOOD", value_name = "WORDS", hide_env = true)]
     understood: Option<String>,
 }

@@ -8,7 +8,7 @@ use synod_store::past::At;
 /// The flag `--space`.
 #[derive(Clone, Debug, Args)]
 pub struct SpaceArg {
-    /// The space [default: see synod space default]
+    /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     pub space: Option<String>,
 }

@@ -19,61 +19,76 @@ use synod_store::folder::LOCAL;
 const OF_A_LEADER: &str = "while this node leads, this also decides what members get that are behind: a snapshot in place of \
     deleted commands, and their agents on(gap(From, To)), whatever they or other members keep";
 
-/// Create, join and leave spaces of several nodes; show and change their members
+/// Create, join and manage spaces that several nodes share
 #[derive(Debug, Subcommand)]
 pub(crate) enum Space {
-    /// Create a space; this node is its first voter
+    /// Create a space, with this node as its first voter
+    ///
+    /// With --from, the space gets the facts, the log and the agents' positions from a backup. It has its own id and
+    /// members, so it never connects to the original space. Start its agents on this node yourself.
     Create(Create),
-    /// Print a ticket, with which other nodes join the space
+    /// Print a ticket that lets other nodes join a space
     Ticket(Ticket),
-    /// Join the space of a ticket
+    /// Join a space with a ticket
     Join(Join),
-    /// Leave a space: this node neither votes nor follows any longer, and puts its data of the space aside
+    /// Leave a space: this node stops voting and replicating, and sets its copy of the data aside
     Leave(Leave),
-    /// List the spaces of the node
+    /// List this node's spaces
     List,
-    /// Show or set the space of commands and requests that name none
+    /// Show or set the default space, for commands and requests that name no space
     Default {
-        /// The space that is to be the default
+        /// Space to make the default
         name: Option<String>,
     },
-    /// Show a space's voters, learners and observers, its leader, term and index, and their lag
+    /// Show a space's voters, learners and observers with their lag, and its leader, term and index
     Members(MembersOf),
-    /// Make a learner a voter
+    /// Promote a learner to a voter
     Promote(Member),
-    /// Remove a member for good
+    /// Remove a member permanently
     Remove(Member),
     /// Transfer the leadership to a voter
     Transfer(Member),
-    /// Set how many members vote
+    /// Set the number of voters
+    ///
+    /// While this node is the leader, it promotes learners until this many members vote (3 by default). If more members
+    /// vote, this node takes over the leadership and demotes voters to learners, starting with those that are offline.
+    ///
+    /// With 1 voter, a write needs no other member. But nothing can be written while this node is down, and only its
+    /// disk is certain to have all acknowledged writes.
     Voters(Voters),
     /// Set how much of a space's log this node keeps
+    ///
+    /// Older entries are deleted permanently, and `synod log` and `:as_of` can no longer reach them. An agent that has
+    /// not handled them receives on(gap(From, To)) instead. The facts are kept, and so are the entries that the two
+    /// newest snapshots need.
     Retain(Retain),
-    /// Set the time of a space's log to the present, after a clock was wrong
+    /// Reset the time of a space's log to the present, after a clock was wrong
     CorrectTime {
-        /// The space
+        /// Name of the space
         name: String,
     },
-    /// Go on with a space alone, when most of its voters are lost for good
+    /// Make this node the only member of a space that has permanently lost most of its voters
+    ///
+    /// Writes that only the lost voters had are gone. The command asks you to confirm this loss.
     Recover(Recover),
 }
 
 /// The arguments of `ticket`.
 #[derive(Debug, Args)]
 pub(crate) struct Ticket {
-    /// The space [default: see synod space default]
+    /// Name of the space [default: see `synod space default`]
     name: Option<String>,
-    /// How many nodes it admits [default: 100]
+    /// Number of nodes that may join with the ticket [default: 100]
     #[arg(long, env = "SYNOD_USES", value_name = "N", hide_env = true)]
     uses: Option<u32>,
-    /// For how long, with its unit: 30m, 12h, 7d [default: 24h]
+    /// Lifetime of the ticket, with a unit, such as 30m, 12h or 7d [default: 24h]
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", value_parser = units::milliseconds_with_unit,
           hide_env = true)]
     valid: Option<u64>,
-    /// The nodes that it admits read and write, but never vote, and may not change the membership
+    /// Admit nodes that can read and write, but never vote or change the membership
     #[arg(long, env = "SYNOD_RESTRICTED", hide_env = true, value_parser = units::switch())]
     restricted: bool,
-    /// Revoke all valid tickets, and print none
+    /// Revoke all valid tickets instead of printing a new one
     #[arg(long, env = "SYNOD_REVOKE", hide_env = true, value_parser = units::switch(),
           conflicts_with_all = ["uses", "valid", "restricted"])]
     revoke: bool,
@@ -82,12 +97,12 @@ pub(crate) struct Ticket {
 /// The arguments of `join`.
 #[derive(Debug, Args)]
 pub(crate) struct Join {
-    /// The ticket, as `synod space ticket` prints it on a member
+    /// Ticket, as printed by `synod space ticket` on a member
     ticket: String,
-    /// Only observe it: have its facts and its log, but neither write nor vote
+    /// Join as an observer, which replicates the facts and the log but cannot write or vote
     #[arg(long, env = "SYNOD_OBSERVE", hide_env = true, value_parser = units::switch())]
     observe: bool,
-    /// The space's name on this node [default: that on the member]
+    /// Name for the space on this node [default: its name on the member]
     #[arg(long = "as", env = "SYNOD_AS", value_name = "NAME", hide_env = true)]
     name: Option<String>,
 }
@@ -95,39 +110,32 @@ pub(crate) struct Join {
 /// The arguments of `leave`.
 #[derive(Debug, Args)]
 pub(crate) struct Leave {
-    /// The space
+    /// Name of the space
     name: String,
 }
 
 /// The arguments of `voters`.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-While this node leads, it promotes learners up to this number; without the setting, up to 3. If more members vote, it \
-takes the lead and makes learners of them, first of those that are away. With 1, no other member has to be there for a \
-write, but nothing can be written without this node, and only its disk is sure to have what was acknowledged.")]
 pub(crate) struct Voters {
-    /// The space
+    /// Name of the space
     name: String,
-    /// From 1 to 7
+    /// Number of voters, from 1 to 7
     voters: usize,
 }
 
 /// The arguments of `retain`.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-What is older is deleted for good: `log` and `:as_of` reach back no further, and an agent that has not handled it \
-gets on(gap(From, To)) in its place. The facts stay, and so does the log that the newest two snapshots need.")]
 pub(crate) struct Retain {
-    /// The space
+    /// Name of the space
     name: String,
-    /// `everything`, the newest commands by size (64MiB), or by age (30d)
+    /// How much to keep: `everything`, a size such as 64MiB, or an age such as 30d
     retain: Retention,
 }
 
 /// The arguments of `members`.
 #[derive(Debug, Args)]
 pub(crate) struct MembersOf {
-    /// The space [default: see synod space default]
+    /// Name of the space [default: see `synod space default`]
     name: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
@@ -136,7 +144,7 @@ pub(crate) struct MembersOf {
 /// A member of a space.
 #[derive(Debug, Args)]
 pub(crate) struct Member {
-    /// The member's id, or its node's name
+    /// Id or node name of the member
     member: String,
     #[command(flatten)]
     space: SpaceArg,

@@ -13,18 +13,22 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Moves the cursor to the top and clears the terminal (ECMA-48: CUP and ED).
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
-/// Show the node, its spaces and agents: what they do now, and which limits are near
+/// Show the state of the node, its spaces and its agents
+///
+/// Shows what each is doing now, and which limits are nearly reached.
 #[derive(Debug, Args)]
 pub(crate) struct Status {
-    /// Show it every second, until Ctrl-C
+    /// Refresh every second, until Ctrl-C
     #[arg(short, long, env = "SYNOD_WATCH", hide_env = true, value_parser = units::switch())]
     watch: bool,
-    /// Show only whether the node is ready: exit 0 if each space has a leader, this node has caught up with it, and the
-    /// agents that it keeps run, else 1
+    /// Only check whether the node is ready: exit with 0 if it is, and with 1 if not
+    ///
+    /// A node is ready if each space has a leader, the node has caught up with each leader, and the agents that start
+    /// with the node are running.
     #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
           conflicts_with = "watch")]
     ready: bool,
-    /// With --ready: no if an agent has passed over events since it was started, or data were lost, too
+    /// With --ready, also fail if data was lost, or if an agent has skipped events since it started
     #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch(), requires = "ready")]
     strict: bool,
 }

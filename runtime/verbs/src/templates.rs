@@ -83,19 +83,21 @@ const WEB: [(&str, &str); 7] = [
     ("web/app.css", include_str!("new_web/app.css")),
 ];
 
-/// List the examples, or write one to this folder
+/// List the examples, or write one to the current folder
 #[derive(Debug, Args)]
 pub(crate) struct Example {
-    /// The example
+    /// Example to write; omit it to list the examples
     name: Option<String>,
 }
 
-/// Write a small program to this folder, with a test, and say what to try
+/// Create a starter program with a test
+///
+/// Writes the files to the current folder, and prints commands to try.
 #[derive(Debug, Args)]
 pub(crate) struct New {
-    /// The program's name; also its agent's
+    /// Name of the program and of its agent
     name: String,
-    /// Write a web application into a new folder: a list of which each user sees only their own, live
+    /// Create a web application in a new folder instead: a live list in which users see only their own items
     #[arg(long, env = "SYNOD_NEW_WEB", hide_env = true, value_parser = units::switch())]
     web: bool,
 }

@@ -7,7 +7,7 @@ use synod_api::Binding;
 /// The flag `--arg`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TextArgs {
-    /// Put this text in the place of a variable, whatever it contains: --arg Name="$name"; may be repeated
+    /// Bind a variable to a text, which is not parsed as Prolog: --arg Name="$name"; may be repeated
     #[arg(long = "arg", env = "SYNOD_ARG", value_name = "NAME=TEXT", value_parser = argument, hide_env = true)]
     args: Vec<(String, String)>,
 }

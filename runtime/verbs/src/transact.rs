@@ -14,7 +14,7 @@ pub(crate) const FIRST_SEQ: u64 = 1;
 /// The flag `--as`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct LabelArg {
-    /// The sender that its events name
+    /// Name to send as, which handlers see as the sender
     #[arg(
         long = "as",
         env = "SYNOD_AS",
@@ -46,14 +46,15 @@ pub(crate) async fn open_session(
     Ok(Once { session, seq: FIRST_SEQ, acked: 0, proof })
 }
 
-/// Run a goal once, as one transaction: all that it writes, or nothing
+/// Run a goal once, as an atomic transaction
+///
+/// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails, nothing is
+/// written and the command exits with 1.
 #[derive(Debug, Args)]
-#[command(after_help = "Prints the goal's answer, as query does. If it fails, it has written \
-                        nothing and the exit status is 1.")]
 pub(crate) struct Transact {
-    /// The goal, as at Prolog's toplevel
+    /// Prolog goal, as you would type it at the toplevel
     goal: String,
-    /// The agent whose program it is a goal of [default: the only one]
+    /// Agent whose program solves the goal [default: the only agent]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]

@@ -17,13 +17,13 @@ const PROTOCOL: &[u8] = b"/x/bench";
 const MESSAGE_BYTES: usize = 64 << 10;
 const ROUND_TRIPS: usize = 2000;
 
-/// Bytes between two pages of a gateway, and many pages that are held
+/// Measure the gateway's throughput between two pages, and the cost of many open pages
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
-    /// How many pages are held, each with a stream to the one before it
+    /// Number of open pages, each with a stream to the previous page
     #[arg(long, env = "SYNOD_PAGES", value_name = "N", default_value_t = 500, hide_env = true)]
     pages: usize,
-    /// How long bytes are sent
+    /// How long to send data
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s", hide_env = true,
           value_parser = units::milliseconds_with_unit)]
     time: u64,

@@ -17,10 +17,10 @@ const SEARCHES: usize = 500;
 const JOINS: usize = 50;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A search among many members of a group, and the time until a joiner is seen on another node
+/// Measure a search in a large group, and the time until another node sees a new member
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
-    /// The members that are simulated
+    /// Number of simulated members, from 1 to 250
     #[arg(long, env = "SYNOD_MEMBERS", value_name = "N", default_value_t = 200, hide_env = true,
           value_parser = clap::value_parser!(u16).range(1..=250))]
     members: u16,

@@ -13,11 +13,14 @@ use synod_introducer::load::{self, AT_ONCE, MAX_REGISTRATIONS};
 const DISCOVERIES: usize = 200;
 const MIB: f64 = (1 << 20) as f64;
 
-/// An introducer: registrations a second, checked and on disk, without the network, since one host
-/// may not have so many; then a node with them: its start after kill -9, and discoveries by TCP
+/// Measure an introducer's registrations, restart and discoveries
+///
+/// Measures registrations per second, verified and written to disk. These bypass the network, because one host may not
+/// register so many peers. Then measures how fast a node with these registrations starts after kill -9, and discoveries
+/// over TCP.
 #[derive(Debug, Args)]
 pub(crate) struct Introducer {
-    /// How many peers register
+    /// Number of peers that register
     #[arg(long, env = "SYNOD_REGISTRATIONS", value_name = "N", default_value = "100000", hide_env = true,
           value_parser = clap::value_parser!(u32).range(1..=MAX_REGISTRATIONS))]
     registrations: u32,

@@ -22,12 +22,13 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The addresses of the rival's ends.
 const RIVALS: [Ipv4Addr; 2] = [Ipv4Addr::new(10, 99, 0, 1), Ipv4Addr::new(10, 99, 0, 2)];
 
-/// A private network between hosts that are network namespaces: TCP, its processor time, and round
-/// trips, directly and by a relay, beside wireguard-go if that is installed. Needs root to create
-/// the namespaces, and removes them afterwards
+/// Measure a private network (needs root)
+///
+/// Measures TCP throughput, its CPU time, and round trips, both directly and through a relay. Compares with
+/// wireguard-go if it is installed. The hosts are network namespaces, which the benchmark creates and then removes.
 #[derive(Debug, Args)]
 pub(crate) struct Net {
-    /// How long each stream is sent
+    /// How long to send each stream
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "3s",
           value_parser = units::milliseconds, hide_env = true)]
     time: u64,

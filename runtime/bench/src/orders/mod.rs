@@ -20,35 +20,36 @@ use synod_cli::{EngineArg, Failure, units};
 /// How many discrepancies an error lists.
 const MAX_SHOWN: usize = 10;
 
-/// The order service of the examples against an unreliable HTTPS provider, and DBOS beside it; fails
-/// unless stock and money are exact
+/// Measure the example order service, and compare it with DBOS
+///
+/// The service calls an unreliable HTTPS provider. The benchmark fails unless stock and money add up exactly.
 #[derive(Debug, Args)]
 pub(crate) struct Orders {
-    /// Orders
+    /// Number of orders
     #[arg(long, env = "SYNOD_ORDERS", value_name = "N", default_value = "10k",
           value_parser = units::count, hide_env = true)]
     orders: u64,
-    /// Orders that are open at a time; with --kill at most a fifth of all
+    /// Number of orders open at once; with --kill, at most a fifth of all orders
     #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value = "1k",
           value_parser = units::count, hide_env = true)]
     in_flight: u64,
-    /// The time after which an unpaid order is cancelled
+    /// Time after which an unpaid order is cancelled
     #[arg(long, env = "SYNOD_DEADLINE", value_name = "TIME", default_value = "60s",
           value_parser = units::milliseconds, hide_env = true)]
     deadline: u64,
-    /// Nodes; one runs the agent, and the others stand by
+    /// Number of nodes; one runs the agent, and the others are standbys
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 1, hide_env = true)]
     nodes: usize,
     #[command(flatten)]
     engine: EngineArg,
-    /// Kill the leader and then the agent's node in mid-run, and start them again; without DBOS
+    /// Kill and restart the leader and then the agent's node during the run; skips DBOS
     #[arg(long, env = "SYNOD_KILL", value_parser = units::switch(), hide_env = true)]
     kill: bool,
-    /// Orders for DBOS; 0 leaves it out [default: as --orders]
+    /// Number of orders for DBOS; 0 skips DBOS [default: same as --orders]
     #[arg(long, env = "SYNOD_RIVAL_ORDERS", value_name = "N", value_parser = units::count,
           hide_env = true, conflicts_with = "kill")]
     rival_orders: Option<u64>,
-    /// The Python that has DBOS
+    /// Python interpreter that has DBOS installed
     #[arg(
         long,
         env = "SYNOD_PYTHON",

@@ -15,42 +15,44 @@ use synod_cli::{Failure, units};
 /// The program whose facts clients follow.
 const ACCOUNTS: &str = include_str!("accounts.pl");
 
-/// The API over the network: how soon live answers change, alone and among many; what open pages cost;
-/// and transfers between accounts, beside PostgreSQL and SQLite behind an HTTP server if these are
-/// installed
+/// Measure the web API
+///
+/// Measures how soon the answers of live goals change, alone and among many goals; the cost of open pages; and
+/// transfers between accounts. Compares the transfers with PostgreSQL and SQLite behind an HTTP server if they are
+/// installed.
 #[derive(Debug, Args)]
 pub(crate) struct Web {
-    /// Only this part; may be repeated
+    /// Run only this part; may be repeated
     #[arg(long, env = "SYNOD_ONLY", value_enum, value_name = "PART", hide_env = true)]
     only: Vec<Part>,
-    /// Writes one at a time, of each kind
+    /// Number of writes of each kind to make one at a time
     #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "2k",
           value_parser = units::count, hide_env = true)]
     single: u64,
-    /// Live goals at once
+    /// Number of concurrent live goals
     #[arg(long, env = "SYNOD_GOALS", value_name = "N", default_value = "1k",
           value_parser = units::count, hide_env = true)]
     goals: u64,
-    /// Events at full speed, with live goals and as many without
+    /// Number of events to send at full speed, both with and without live goals
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "300k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Events a second while the changes of live answers are measured
+    /// Events per second while changes of live answers are measured
     #[arg(long, env = "SYNOD_RATE", value_name = "N", default_value = "10k",
           value_parser = units::count, hide_env = true)]
     rate: u64,
-    /// Open pages
+    /// Number of open pages
     #[arg(long, env = "SYNOD_PAGES", value_name = "N", default_value = "1k",
           value_parser = units::count, hide_env = true)]
     pages: u64,
-    /// Clients that make transfers, each one at a time
+    /// Number of clients, each of which makes one transfer at a time
     #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 64, hide_env = true)]
     clients: usize,
-    /// Accounts
+    /// Number of accounts
     #[arg(long, env = "SYNOD_ACCOUNTS", value_name = "N", default_value = "100k",
           value_parser = units::count, hide_env = true)]
     accounts: u64,
-    /// How long events are written at the rate, pages are open, and each kind of transfer is made
+    /// Duration of each timed phase: events at --rate, open pages, and each kind of transfer
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "10s",
           value_parser = units::milliseconds, hide_env = true)]
     time: u64,
@@ -58,11 +60,11 @@ pub(crate) struct Web {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// A write until a live answer changes
+    /// Time from a write until a live answer changes
     Change,
-    /// Many live goals among many writes
+    /// Many live goals during many writes
     Goals,
-    /// Open pages of the console
+    /// Cost of open console pages
     Pages,
     /// Transfers between accounts
     Transfers,

@@ -19,12 +19,12 @@ use synod_store::json;
 /// Which agents of a backup start with the restored node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Which {
-    /// Those that were detached and can reach nothing outside of the node: no sockets, no multicast groups, no files to write
+    /// Detached agents with no access outside the node: no sockets, multicast groups or writable files
     #[default]
     Inside,
-    /// All
+    /// All agents
     All,
-    /// None
+    /// No agents
     None,
 }
 

@@ -8,11 +8,13 @@ use synod_bridge::raw::Key;
 use synod_bridge::{Multiaddr, PeerId, parse_address, parse_listen_address};
 use synod_cli::{Failure, Global, units};
 
-/// Give each page a libp2p host, by the protocol of libp2p-websocket; it needs no node. Options may have one dash, as in
-/// -port 8888
+/// Run a gateway that connects web pages to libp2p
+///
+/// The gateway gives each page its own libp2p host, using the protocol of libp2p-websocket. It does not need a node.
+/// Options may also be written with one dash, as in -port 8888.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// Serve pages at this address; one that others reach takes the token of the printed link
+    /// Address to serve pages on; if other hosts can reach it, pages need the token in the printed link
     #[arg(
         long,
         env = "SYNOD_GATEWAY_ADDR",
@@ -21,7 +23,7 @@ pub(crate) struct Options {
         hide_env = true
     )]
     pub(crate) addr: String,
-    /// Serve pages at this port; 0 for any
+    /// Port to serve pages on; 0 picks a free port
     #[arg(
         long,
         env = "SYNOD_GATEWAY_PORT",
@@ -30,29 +32,33 @@ pub(crate) struct Options {
         hide_env = true
     )]
     pub(crate) port: u16,
-    /// Serve the files of a folder at /; may be repeated
+    /// Serve the files in this folder at /; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_FILES", value_name = "DIR", hide_env = true)]
     pub(crate) files: Vec<String>,
-    /// Open this page in a browser: a path among the files, chat.html for the built-in chat, or a URL
+    /// Open this page in a browser: a path among --files, chat.html for the built-in chat, or a URL
     #[arg(long, env = "SYNOD_GATEWAY_BROWSE", value_name = "PAGE", hide_env = true)]
     pub(crate) browse: Option<String>,
-    /// Only print the link
+    /// Print the link without opening a browser
     #[arg(long, env = "SYNOD_GATEWAY_NOBROWSE", hide_env = true, value_parser = units::switch())]
     pub(crate) nobrowse: bool,
-    /// Pages from here may connect, too: `https://app.example.org`; may be repeated
+    /// Also accept pages from this origin, such as `https://app.example.org`; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_ORIGIN", value_name = "URL", hide_env = true)]
     pub(crate) origin: Vec<String>,
-    /// The hosts of pages listen here; a port that is taken is replaced by a free one; may be repeated [default: any
-    /// free port, TCP and QUIC]
+    /// Address for the pages' hosts to listen on; may be repeated [default: any free port, TCP and QUIC]
+    ///
+    /// If the port is in use, a free port is used instead.
     #[arg(long, env = "SYNOD_GATEWAY_LISTEN", value_name = "MULTIADDR", hide_env = true, value_parser = parse_listen_address)]
+    #[arg(help_heading = "Peer-to-peer network")]
     listen: Vec<Multiaddr>,
-    /// A peer, with /p2p/ID, that the hosts connect with and use as a relay; may be repeated
+    /// Connect the hosts to this peer and use it as a relay; must include /p2p/ID; may be repeated
     #[arg(long, env = "SYNOD_GATEWAY_PEER", value_name = "MULTIADDR", hide_env = true, value_parser = peer)]
+    #[arg(help_heading = "Peer-to-peer network")]
     peer: Vec<(PeerId, Multiaddr)>,
-    /// Connect with no -peer
+    /// Do not connect to any --peer
     #[arg(long, env = "SYNOD_GATEWAY_NOPEERS", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Peer-to-peer network")]
     nopeers: bool,
-    /// The private key for a page that brings none, in base64
+    /// Private key, in base64, for a page that does not supply one
     #[arg(
         long,
         env = "SYNOD_GATEWAY_KEY",
@@ -60,9 +66,11 @@ pub(crate) struct Options {
         hide_env = true,
         hide_env_values = true
     )]
+    #[arg(help_heading = "Peer-to-peer network")]
     key: Option<String>,
-    /// Peers cannot dial the hosts, which listen through relays only
+    /// Act as if behind NAT: the hosts listen only through relays, so peers cannot dial them directly
     #[arg(long, env = "SYNOD_GATEWAY_FAKENATPRIVATE", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Peer-to-peer network")]
     fakenatprivate: bool,
     // The original's way to say what is the default here.
     #[arg(long, hide = true, conflicts_with = "fakenatprivate")]

@@ -22,13 +22,13 @@ use std::collections::BTreeMap;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// Facts, the log, and how the node is.
+    /// Read facts, the log and the status.
     Read,
-    /// Goals that change nothing, by what programs export.
+    /// Also run read-only goals, limited to what programs export.
     Ask,
-    /// Events, transactions, messages and letters.
+    /// Also send events, transactions and messages, and retry dead letters.
     Write,
-    /// Everything, as the node's own user.
+    /// Do everything that the node's own user can.
     Admin,
 }
 

@@ -27,14 +27,16 @@ const MAX_SYNC_TIME: Duration = Duration::from_secs(5);
 const MAX_PEERS: usize = 16;
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Show what is wrong with this node's setup, and how to correct it
+/// Check this node's setup, and suggest fixes
 ///
-/// Checks the data folder, its disk, the clock, the network and the limits of the system, and prints a
-/// line for each: ok, warn or bad. Exit 1 if anything is bad. The node may run or not; while it runs, its
-/// peers' clocks are compared with this one's, and each known peer is dialed.
+/// Checks the data folder, its disk, the clock, the network and the system's limits, and prints ok, warn or bad for
+/// each. Exits with 1 if any check is bad.
+///
+/// The node may be running or stopped. If it is running, the command also dials each known peer, and compares the
+/// peers' clocks with this host's.
 #[derive(Debug, Args)]
 pub(crate) struct Doctor {
-    /// Only remove what a killed node has left in the kernel: routes, rules, tracked flows
+    /// Only remove the routes, rules and tracked flows that a killed node left in the kernel
     #[arg(long, env = "SYNOD_FIX_NETWORK", hide_env = true,
           value_parser = units::switch())]
     fix_network: bool,

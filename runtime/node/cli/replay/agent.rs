@@ -32,9 +32,9 @@ const MAX_SHOWN: usize = 8;
 /// The pace of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Pace {
-    /// With the original pauses
+    /// Keep the original pauses between events
     Original,
-    /// As fast as possible
+    /// Run as fast as possible
     Instant,
 }
 

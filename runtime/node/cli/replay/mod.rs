@@ -11,43 +11,50 @@ use synod_core::kb::Kb;
 use synod_core::subject::{Declared, Subjects};
 use synod_verbs::SpaceArg;
 
-/// The facts as they were at any index or time, and a goal's answers on them
+/// Query past facts, or test a program against past events
+///
+/// Prints all facts as of --until, one per line, in Prolog syntax. Works on an exported log, or on a space whether or
+/// not its node is running.
+///
+/// A time selects the last log entry at or before that time. Before the first entry there are no facts, and after the
+/// last entry you get the current facts. An index that the log has not reached is an error.
+///
+/// With --query, prints the answers of a goal instead. The goal can call the facts, as predicates of the same name and
+/// arity, and library(lists). It cannot write.
+///
+/// With --agent, another program handles the triggers that the agent handled, each on the facts that the agent saw. The
+/// program's writes and messages are compared with the agent's, and the command exits with 1 if they differ.
+/// Yesterday's `synod log export` is thus a regression test for today's program. The replay uses the agent's engine,
+/// unless the program or --engine names another.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Without --query all facts are printed, one a line, as Prolog reads them back. A time means the last command \
-not after it: before the first one there are no facts, after the last one they are what they are now. An \
-index that has not come is an error. A goal sees the facts as predicates of the same names and arities, and \
-library(lists); it cannot write. Works on an export, or on a space with a node and without one.
-
-With --agent another program handles the triggers that the agent handled, each at the version at which it was \
-handled, and what it would have written and sent is compared with what the agent did. Exits 1 if they \
-differ: what `synod log export` wrote yesterday is a test of today's program. The engine is the one that the agent had, unless \
-the program or --engine names one.")]
 pub(crate) struct Replay {
-    /// An export [default: the space's own log]
+    /// Log file written by `synod log export` [default: the space's own log]
     file: Option<PathBuf>,
     #[command(flatten)]
     space: SpaceArg,
-    /// As of this index, or this time: 2025-01-31T09:30:00Z, 09:30, 2h ago [default: now]
+    /// Stop at this log index or time, such as 2025-01-31T09:30:00Z, 09:30 or 2h ago [default: now]
     #[arg(long, env = "SYNOD_UNTIL", value_name = "INDEX|TIME", hide_env = true)]
     until: Option<At>,
-    /// Print the answers of this goal
+    /// Print the answers of this goal instead of all facts
     #[arg(short, long, env = "SYNOD_QUERY", value_name = "GOAL", hide_env = true)]
     query: Option<String>,
-    /// The maximum number of answers or facts
+    /// Maximum number of answers or facts to print
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<u64>,
-    /// Have this program handle what an agent has handled, and show the differences
+    /// Run this program on the triggers that an agent handled, and show the differences
     #[arg(long, value_name = "PROGRAM", env = "SYNOD_REPLAY_AGENT", hide_env = true,
           conflicts_with_all = ["query", "limit"])]
+    #[arg(help_heading = "Testing a program")]
     agent: Option<PathBuf>,
-    /// The agent in the log whose program it is [default: the program's file name, or the only agent]
+    /// Agent in the log to compare with [default: the program's file name, or the only agent]
     #[arg(long, value_name = "NAME", env = "SYNOD_REPLAY_AS", hide_env = true, requires = "agent")]
+    #[arg(help_heading = "Testing a program")]
     name: Option<String>,
-    /// From this index on
+    /// Start at this log index
     #[arg(long, value_name = "INDEX", env = "SYNOD_FROM", hide_env = true, requires = "agent")]
+    #[arg(help_heading = "Testing a program")]
     from: Option<u64>,
-    /// As fast as possible, or with the original pauses
+    /// Speed of the replay
     #[arg(
         long,
         value_enum,
@@ -56,12 +63,14 @@ pub(crate) struct Replay {
         hide_env = true,
         requires = "agent"
     )]
+    #[arg(help_heading = "Testing a program")]
     pace: agent::Pace,
-    /// Show all runs, not only those that differ
+    /// Show all handler runs, not only those that differ
     #[arg(long, requires = "agent", env = "SYNOD_ALL", hide_env = true,
           value_parser = units::switch())]
+    #[arg(help_heading = "Testing a program")]
     all: bool,
-    /// How long the goal, or a handler, may take [default: no limit]
+    /// Time limit for the goal, or for each handler [default: no limit]
     #[arg(long, env = "SYNOD_MAX_TIME", value_name = "TIME", value_parser = units::milliseconds,
           hide_env = true)]
     max_time: Option<u64>,

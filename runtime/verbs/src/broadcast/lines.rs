@@ -27,14 +27,16 @@ const MAX_NAMED: usize = 10;
 /// Flags that read events from a file.
 #[derive(Debug, Args)]
 pub(super) struct LineArgs {
-    /// Send the events of a file, a line each; `-` is stdin, where a pipe is sent as it arrives
+    /// Send one event per line of this file; `-` reads stdin, and sends piped lines as they arrive
     #[arg(long, env = "SYNOD_LINES", hide_env = true, value_name = "FILE")]
+    #[arg(help_heading = "Events from a file")]
     pub(super) lines: Option<PathBuf>,
-    /// What a line is, by columns: 'deposit(Name, Amount)'
+    /// Template that turns a line's columns into an event, such as 'deposit(Name, Amount)'
     #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "TEMPLATE",
           value_parser = Template::parse, requires = "lines")]
+    #[arg(help_heading = "Events from a file")]
     template: Option<Template>,
-    /// The file's format [default: by its content]
+    /// Format of the file [default: detected from the content]
     #[arg(
         long,
         env = "SYNOD_FORMAT",
@@ -44,13 +46,16 @@ pub(super) struct LineArgs {
         value_name = "jsonl|csv",
         requires = "lines"
     )]
+    #[arg(help_heading = "Events from a file")]
     format: Option<Format>,
-    /// Print the events, and send none
+    /// Print the events without sending them
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, requires = "lines",
           value_parser = units::switch())]
+    #[arg(help_heading = "Events from a file")]
     dry_run: bool,
-    /// Go on where the same command ended early
+    /// Resume an interrupted run of the same command, from the mark that it printed
     #[arg(long, env = "SYNOD_RESUME", hide_env = true, value_name = "MARK", requires = "lines")]
+    #[arg(help_heading = "Events from a file")]
     resume: Option<Mark>,
 }
 

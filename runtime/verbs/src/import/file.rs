@@ -32,13 +32,13 @@ enum Format {
 /// A file, and how it is read.
 #[derive(Debug, Args)]
 pub(super) struct FileArgs {
-    /// Prolog facts, CSV or JSON lines; `-` is stdin
+    /// File of Prolog facts, CSV or JSON Lines; `-` reads stdin
     file: PathBuf,
-    /// What a row is: item for all columns in their order, or by their names: 'item(Id, Name:string)'
+    /// How a row becomes a fact: `item` takes all columns in order, and 'item(Id, Name:string)' takes them by name
     #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "NAME|TEMPLATE",
           value_parser = Shape::parse)]
     shape: Option<Shape>,
-    /// The file's format [default: by its name, or its content]
+    /// Format of the file [default: detected from the name or content]
     #[arg(
         long,
         env = "SYNOD_FORMAT",
@@ -48,18 +48,21 @@ pub(super) struct FileArgs {
         value_name = "pl|csv|jsonl"
     )]
     format: Option<Format>,
-    /// The file's encoding, such as windows-1252 [default: UTF-8 or UTF-16]
+    /// Encoding of the file, such as windows-1252 [default: UTF-8 or UTF-16]
     #[arg(long, env = "SYNOD_ENCODING", hide_env = true, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
-    /// Numbers in CSV are written as 1.234,5
+    /// Read numbers that are written as 1.234,5
     #[arg(long, env = "SYNOD_DECIMAL_COMMA", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "CSV input")]
     decimal_comma: bool,
-    /// Numbers in CSV are written as 1,234.5
+    /// Read numbers that are written as 1,234.5
     #[arg(long, env = "SYNOD_DECIMAL_POINT", hide_env = true, value_parser = units::switch(),
           conflicts_with = "decimal_comma")]
+    #[arg(help_heading = "CSV input")]
     decimal_point: bool,
-    /// The first row of CSV is data; columns are taken in their order
+    /// Treat the first row as data, and take the columns in order
     #[arg(long, env = "SYNOD_NO_HEADER", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "CSV input")]
     no_header: bool,
 }
 

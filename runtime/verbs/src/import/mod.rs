@@ -17,22 +17,22 @@ use synod_cli::client::parse_json;
 use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, encode, say, units, upload};
 use synod_term::Term;
 
-/// Add the facts of a file to a space: Prolog, CSV or JSON lines; no handler is needed
+/// Import facts from a Prolog, CSV or JSON Lines file
+///
+/// Adds the facts directly to the space, so no handler is needed. The whole file is checked first. If the import is
+/// interrupted, run it again: it adds the remaining facts, without duplicates.
+///
+/// To send events from a file, use `synod broadcast --lines`. To import an exported log, use `synod log import`.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "The whole file is checked first. If the command ends early, run it again: it adds the \
-                        rest, and no fact twice. For events see synod broadcast --lines, and for an exported \
-                        log synod log import."
-)]
 pub(crate) struct Import {
     #[command(flatten)]
     file: FileArgs,
     #[command(flatten)]
     space: SpaceArg,
-    /// Add the facts although they were imported before
+    /// Add the facts even if they were imported before
     #[arg(long, env = "SYNOD_AGAIN", hide_env = true, value_parser = units::switch())]
     again: bool,
-    /// Print the facts, and add none; no node is needed
+    /// Print the facts without adding them; needs no node
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
     dry_run: bool,
 }

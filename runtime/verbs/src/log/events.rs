@@ -15,10 +15,11 @@ use synod_store::past::{Filter, Span};
 /// Flags that make an export a table.
 #[derive(Clone, Debug, Args)]
 pub(super) struct EventArgs {
-    /// Write the events only, a line each
+    /// Export only the events, one per line
     #[arg(long, env = "SYNOD_EVENTS", hide_env = true, value_parser = units::switch())]
+    #[arg(help_heading = "Events as a table")]
     events: bool,
-    /// Their format [default: csv for FILE.csv, else jsonl]
+    /// Format of the table [default: csv if FILE ends in .csv, otherwise jsonl]
     #[arg(
         long,
         env = "SYNOD_FORMAT",
@@ -28,12 +29,14 @@ pub(super) struct EventArgs {
         value_name = "jsonl|csv",
         requires = "events"
     )]
+    #[arg(help_heading = "Events as a table")]
     format: Option<Format>,
-    /// Only such events, in columns: 'deposit(Name, Amount)'
+    /// Export only events that match this template, one column per variable: 'deposit(Name, Amount)'
     #[arg(long, env = "SYNOD_TERM", hide_env = true, value_name = "TEMPLATE",
           value_parser = Template::parse, requires = "events")]
+    #[arg(help_heading = "Events as a table")]
     term: Option<Template>,
-    /// Add those of this space, by time; may be repeated
+    /// Also export the events of this space, merged by time; may be repeated
     #[arg(
         long = "with",
         env = "SYNOD_WITH",
@@ -41,6 +44,7 @@ pub(super) struct EventArgs {
         value_name = "SPACE",
         requires = "events"
     )]
+    #[arg(help_heading = "Events as a table")]
     others: Vec<String>,
 }
 

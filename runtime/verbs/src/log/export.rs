@@ -14,15 +14,16 @@ use synod_core::export::{End, Item, MEDIA_TYPE, Parser};
 use synod_store::past::export::{Exporter, PIECE};
 use synod_store::past::{Filter, Span};
 
-/// Write a space's log, or a part of it, to a file that other programs read
+/// Export all or part of a space's log to a file
+///
+/// The file is a CBOR sequence (RFC 8742): a header, one envelope per log entry, and an end marker.
+/// docs/reference/formats.md describes the format. Check an export with `synod log verify FILE`. With --events, the
+/// file is a table that `synod broadcast --lines` can read.
+///
+/// An existing file is replaced only once the export is complete. Works whether or not the node is running.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-The file is a CBOR sequence (RFC 8742) of a header, an envelope a command, and an end; see the log \
-format in docs. Check one with: synod log verify FILE. A file that is there is replaced once the new one \
-is whole. With --events the file is a table, which `synod broadcast --lines` reads again. Works with a node \
-and without one.")]
 pub(crate) struct Export {
-    /// The file; `-` is stdout
+    /// File to write; `-` writes to stdout
     file: PathBuf,
     #[command(flatten)]
     space: SpaceArg,

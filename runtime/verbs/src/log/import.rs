@@ -12,14 +12,16 @@ use synod_store::files::SUBJECT_KEYS;
 use synod_store::folder::LOCAL;
 use synod_store::past::import::import;
 
-/// Import an export into an empty space
+/// Import an exported log into an empty space
+///
+/// The space must be empty, as in a new data folder. Log entries keep their indexes and times. Because a log's hash
+/// chain starts from the id of its space, the space becomes the exported space, with the same chain and digest. It
+/// keeps its local name.
+///
+/// Works whether or not the node is running.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Commands keep their indexes and times. The chain of a log starts from its space's id, so the space becomes \
-the one that was exported, under the name that it has here: its chain and digest are the same. The space \
-must be empty: one of a fresh data folder. Works with a node and without one.")]
 pub(crate) struct Import {
-    /// The export; `-` is stdin
+    /// File written by `synod log export`; `-` reads stdin
     file: PathBuf,
     #[command(flatten)]
     space: SpaceArg,

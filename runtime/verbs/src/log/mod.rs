@@ -16,7 +16,7 @@ use clap::Subcommand;
 pub use source::{Source, chunks, past, path};
 use synod_cli::{Failure, Global, Verdict};
 
-/// Show, follow, export, import, verify and repair a space's log
+/// Show, export, import, verify or repair the log of a space
 #[derive(Debug, Subcommand)]
 pub(crate) enum Log {
     Show(show::Show),

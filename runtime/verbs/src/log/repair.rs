@@ -7,15 +7,17 @@ use synod_cli::{Failure, Global, Verdict};
 use synod_net::repair::{Repaired, repair};
 use synod_store::folder::Folder;
 
-/// Repair the damaged records of a space's log from the log of another member
+/// Repair damaged log records from another member's log
+///
+/// Use this command if too few voters have an intact log for this node to rejoin the space. Stop this node first.
+///
+/// The other log may be behind or damaged too, as long as it is intact until after the damaged records. This node loses
+/// nothing that it has acknowledged, and keeps its vote.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-For a space in which too few voters have a whole log for one to join anew. Stop this node first. The other log may be \
-behind or damaged: it only has to be whole until past the damage. Nothing that this node has acknowledged is lost, and it keeps its vote.")]
 pub(crate) struct Repair {
-    /// The space
+    /// Name of the space
     name: String,
-    /// A copy of the space's folder on another member, DATA/spaces/NAME there
+    /// Copy of the space's folder (DATA/spaces/NAME) from another member
     other: PathBuf,
 }
 

@@ -9,27 +9,27 @@ use synod_api::LogEntry;
 use synod_cli::{Failure, Global, Out, Progress, Verdict};
 use synod_store::past::{Filter, filter};
 
-/// Print the commands of a space's log, one a line
+/// Print the entries of a space's log, one per line
+///
+/// Each line shows the time, the index, the writer and the changes: +fact was asserted, -fact was retracted, and !event
+/// was emitted. Exits with 1 if no entry matches. Works whether or not the node is running.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Each line has the time, the index, who, and what was done: +fact was asserted, -fact retracted, !event \
-emitted. Exits 1 if no command is as wanted. Works with a node and without one.")]
 pub(crate) struct Show {
     #[command(flatten)]
     space: SpaceArg,
     #[command(flatten)]
     filter: FilterArgs,
-    /// Changes of facts like this only: 'account(alice, _)'
+    /// Show only changes to facts that match this pattern, such as 'account(alice, _)'
     #[arg(long, env = "SYNOD_FACT", value_name = "PATTERN", hide_env = true,
           value_parser = |text: &str| filter::fact(text).map(|_| text.to_owned()))]
     fact: Option<String>,
     #[command(flatten)]
     span: SpanArgs,
-    /// Only the last N of them
+    /// Show only the last N matching entries
     #[arg(short = 'n', long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true,
           value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
-    /// Print nothing: the exit status says whether there is one
+    /// Print nothing; the exit status tells whether an entry matches
     #[arg(short, long, env = "SYNOD_QUIET", hide_env = true)]
     quiet: bool,
 }

@@ -144,19 +144,23 @@ pub(super) fn spaces(data: &Path) -> Result<Vec<PathBuf>, Failure> {
 /// Flags that select a range of the log.
 #[derive(Clone, Debug, Args)]
 pub(super) struct SpanArgs {
-    /// From this index on
+    /// Start at this log index
     #[arg(long, env = "SYNOD_FROM", value_name = "INDEX", hide_env = true)]
+    #[arg(help_heading = "Range")]
     from: Option<u64>,
-    /// Up to this index, included
+    /// End at this log index, inclusive
     #[arg(long, env = "SYNOD_TO", value_name = "INDEX", hide_env = true)]
+    #[arg(help_heading = "Range")]
     to: Option<u64>,
-    /// Not before this time: 2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago, yesterday (UTC)
+    /// Start at this time (UTC), such as 2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago or yesterday
     #[arg(long, env = "SYNOD_SINCE", value_name = "TIME", value_parser = filter::time,
           hide_env = true)]
+    #[arg(help_heading = "Range")]
     since: Option<u64>,
-    /// Not after this time; a date means 00:00 of that day
+    /// End at this time, inclusive; a date means 00:00 on that day
     #[arg(long, env = "SYNOD_UNTIL", value_name = "TIME", value_parser = filter::time,
           hide_env = true)]
+    #[arg(help_heading = "Range")]
     until: Option<u64>,
 }
 
@@ -177,10 +181,10 @@ impl SpanArgs {
 /// Flags that select commands.
 #[derive(Clone, Debug, Args)]
 pub(super) struct FilterArgs {
-    /// Commands of this agent only
+    /// Show only entries written by this agent
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
-    /// Commands with facts or events of this functor only
+    /// Show only entries with facts or events of this name and arity
     #[arg(long, env = "SYNOD_FUNCTOR", value_name = "NAME/ARITY", value_parser = filter::functor,
           hide_env = true)]
     functor: Option<String>,

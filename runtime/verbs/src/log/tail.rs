@@ -8,16 +8,16 @@ use synod_api::LogEntry;
 use synod_cli::{Events, Failure, Global, Signals, Verdict, say};
 use synod_store::past::Span;
 
-/// Print commands as they come, until Ctrl-C
+/// Print new log entries as they arrive, until Ctrl-C
+///
+/// To resume after index I without missing an entry, use --from I+1.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-To go on after index I without missing a command, use --from I+1.")]
 pub(crate) struct Tail {
     #[command(flatten)]
     space: SpaceArg,
     #[command(flatten)]
     filter: FilterArgs,
-    /// Begin with this index [default: what comes next]
+    /// Start at this log index [default: the next entry]
     #[arg(long, env = "SYNOD_FROM", value_name = "INDEX", hide_env = true)]
     from: Option<u64>,
 }

@@ -7,14 +7,17 @@ use std::path::{Path, PathBuf};
 use synod_cli::{Failure, Global, Out, Progress, Verdict, say};
 use synod_net::verify::{SignedBy, Verified, VerifiedExport, verify, verify_export};
 
-/// Check that the logs on disk, or an export, are what was written; needs no node
+/// Check the integrity of the logs on disk, or of an export
+///
+/// Needs no node. Exits with 0 if everything is intact. Otherwise prints the index and location of the damage, and
+/// exits with 1.
+///
+/// An export is intact if nothing in it was changed, reordered, removed or truncated. The command also shows which
+/// voters have signed the export, and up to which index. Without signatures, the writer of an export could have forged
+/// it.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Exits 0 if all is whole, 1 if something is damaged, which it names by its index and its place. An export \
-is whole if nothing in it was changed, moved, left out or cut off; how far voters have signed it, and who, \
-is shown too: without signatures, its writer could have invented it.")]
 pub(crate) struct Verify {
-    /// A space's name or folder, or an export [default: all spaces of the data folder]
+    /// Name or folder of a space, or an exported log [default: all spaces in the data folder]
     path: Option<PathBuf>,
 }
 

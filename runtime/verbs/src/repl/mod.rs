@@ -39,18 +39,20 @@ const CONTINUATION_PROMPT: &str = "|  ";
 /// Older names of predicates are fetched again before a line is read.
 const MAX_NAMES_AGE: Duration = Duration::from_secs(30);
 
-/// A Prolog toplevel on an agent's program and the facts of its space
+/// Start an interactive Prolog toplevel
+///
+/// Goals run in an agent's program, on the facts of its space. Type `:help` for the toplevel's own commands. As in
+/// `synod query`, each write is a separate transaction.
+///
+/// Without a terminal, or without line editing (TERM=dumb), the toplevel reads goals and prints one answer per line. A
+/// line with only `;` asks for the next answer. It then exits with 2 if any goal raised an error, or else with 1 if any
+/// goal failed.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-`:help` in it says what else it takes. What a goal writes is a transaction of its own for each
-write, as in a query. Without a terminal, or if lines cannot be edited there (TERM=dumb), it reads
-goals, prints one answer a line, and takes `;` on a line of its own for the next answer; it exits 2 if
-a goal was an error, else 1 if one failed.")]
 pub(crate) struct Repl {
-    /// Programs to consult in a toplevel of its own, whatever agents run
+    /// Programs to consult in a separate toplevel, independent of any running agents
     #[arg(value_name = "FILE", conflicts_with = "agent")]
     files: Vec<String>,
-    /// The agent in whose program goals are solved [default: the only one]
+    /// Agent whose program solves the goals [default: the only agent]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]

@@ -41,7 +41,7 @@ const TERM: &str = "term";
 /// A format of tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// A JSON object a line
+    /// One JSON object per line
     Jsonl,
     /// Comma-separated values with a header (RFC 4180)
     Csv,

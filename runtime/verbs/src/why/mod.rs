@@ -11,16 +11,16 @@ use synod_api::{Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceReques
 use synod_cli::{CallError, Client, Failure, Global, Verdict, encode, units};
 use synod_store::past::At;
 
-/// Print why a goal holds or fails: its rules, and who wrote each fact when
+/// Explain why a goal succeeds or fails
+///
+/// If the goal succeeds, prints the proof of its first answer: the rules, and who wrote each fact when. If the goal
+/// fails, prints how far each clause got, and exits with 1. Exits with 2 if the goal throws. The goal's writes are
+/// discarded.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Prints the proof of the first answer and exits 0, or how far each clause got and exits 1. \
-                        Exits 2 if the goal throws. What the goal writes is discarded."
-)]
 pub(crate) struct Why {
-    /// The goal, as at Prolog's toplevel
+    /// Prolog goal, as you would type it at the toplevel
     goal: String,
-    /// The agent in whose program it is solved [default: the only one]
+    /// Agent whose program solves the goal [default: the only agent]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
     #[command(flatten)]
@@ -31,17 +31,17 @@ pub(crate) struct Why {
     args: TextArgs,
 }
 
-/// Run a past event or a dead letter again, and print its calls and writes
+/// Trace a past event or a dead letter, and print its handler's calls and writes
 ///
-/// The agent's present program runs on the facts that the handler saw. It changes nothing and calls
-/// nobody. Exits 0 if the handler succeeds, 1 if it fails, throws or refuses, and 2 if it cannot be
-/// run to its end.
+/// Runs the agent's current program on the facts that the handler saw. The trace changes nothing and makes no outside
+/// calls. Exits with 0 if the handler succeeds, with 1 if it fails, throws or refuses the event, and with 2 if it
+/// cannot be run to the end.
 #[derive(Debug, Args)]
 pub(crate) struct Trace {
-    /// The agent
+    /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
-    /// The position of the event or the letter, as in 12.0 or 12-0; or its index, 12
+    /// Position of the event or letter, such as 12.0 or 12-0, or its log index, such as 12
     position: String,
     #[command(flatten)]
     options: Options,
@@ -49,10 +49,10 @@ pub(crate) struct Trace {
 
 #[derive(Debug, Args)]
 struct Options {
-    /// On the facts as of this index, or this time: 2025-01-31T09:30:00Z, 2h ago, now
+    /// Use the facts as of this log index or time, such as 2025-01-31T09:30:00Z, 2h ago or now
     #[arg(long, env = "SYNOD_AS_OF", value_name = "INDEX|TIME", hide_env = true)]
     as_of: Option<At>,
-    /// The maximum number of steps, up to 10000 [default: 500]
+    /// Maximum number of steps, up to 10000 [default: 500]
     #[arg(long, env = "SYNOD_MAX_STEPS", value_name = "N", hide_env = true)]
     max_steps: Option<u32>,
 }

@@ -18,11 +18,14 @@ const SLOW_RATE: u64 = 100_000_000;
 /// The largest file that slow peers send: one takes 11 s for it.
 const MAX_SLOW_BYTES: u64 = 128 << 20;
 
-/// A file from one peer, beside scp and curl if they are installed; from three peers with 100 Mbit/s
-/// each; after an interruption; and the memory of the nodes. Needs four times the size on the disk
+/// Measure file transfers
+///
+/// Fetches a file from one peer, from three peers with 100 Mbit/s each, and after an interruption, and reports the
+/// memory use of the nodes. Compares with scp and curl if they are installed. Needs free disk space of four times
+/// --size.
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
-    /// The size of the file
+    /// Size of the file
     #[arg(long, env = "SYNOD_SIZE", value_name = "SIZE", default_value = "1GiB",
           value_parser = units::bytes, hide_env = true)]
     size: u64,

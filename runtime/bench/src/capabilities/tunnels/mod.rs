@@ -29,12 +29,14 @@ const BURST: u64 = 2000;
 /// How long the nodes may take to connect.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Datagrams through a tunnel between hosts that are network namespaces: the highest rate without
-/// loss, compared with a relay by socat; the added latency; a burst; library(paxos) of stock
-/// SWI-Prologs; the rate and the latency between two LANs. Needs root to create the namespaces, and removes them afterwards
+/// Measure a tunnel (needs root)
+///
+/// Measures the highest datagram rate without loss, compared with a socat relay; the added latency; a burst;
+/// library(paxos) on unmodified SWI-Prolog; and the rate and latency between two LANs. The hosts are network
+/// namespaces, which the benchmark creates and then removes.
 #[derive(Debug, Args)]
 pub(crate) struct Tunnel {
-    /// How long each rate is kept up
+    /// How long to sustain each rate
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "2s",
           value_parser = synod_cli::units::milliseconds, hide_env = true)]
     time: u64,

@@ -23,18 +23,19 @@ use synod_cli::{
 /// The bytes that are copied between two looks at the signals.
 const STEP_BYTES: u64 = 32 << 20;
 
-/// Fetch a file or a folder from the nodes that have it
+/// Download a file or folder from the nodes that have it
 ///
-/// Each piece is checked as it comes. After a break, the same command goes on where it was. This node keeps a copy and
-/// serves it to the same audience, until `synod file rm`.
+/// Each piece is verified as it arrives. To resume an interrupted download, repeat the command. This node keeps a copy
+/// and shares it with the same audience until you run `synod file rm`.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
+    /// Name or hash of the file or folder
     #[arg(value_name = "NAME|HASH", value_parser = super::name_or_hash)]
     pub(crate) file: String,
-    /// Where to write it; with a `/` at the end, the folder to put it in; `-` for stdout [default: NAME or HASH]
+    /// Path to write to; end it with `/` to write into a folder, or use `-` for stdout [default: NAME or HASH]
     #[arg(long, env = "SYNOD_FILE_OUT", value_name = "PATH", hide_env = true)]
     pub(crate) out: Option<PathBuf>,
-    /// Replace files that exist
+    /// Overwrite existing files
     #[arg(long, env = "SYNOD_FILE_FORCE", hide_env = true, value_parser = units::switch())]
     pub(crate) force: bool,
 }

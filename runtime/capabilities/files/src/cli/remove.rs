@@ -6,13 +6,15 @@ use clap::Args;
 use synod_cli::table::bytes;
 use synod_cli::{CallError, Client, Failure, Out, Verdict, say, units};
 
-/// Remove a file from this node, for all its audiences or for one. Nodes that have fetched it keep it
+/// Remove a file from this node, or stop sharing it with one audience
+///
+/// Nodes that have already downloaded the file keep it.
 #[derive(Debug, Args)]
 pub(super) struct Remove {
-    /// The file; a hash stands for all names that it has
+    /// Name or hash of the file; a hash removes the file under all its names
     #[arg(value_name = "NAME|HASH", value_parser = name_or_hash)]
     file: String,
-    /// Only for the members of this space
+    /// Only stop sharing with the members of this space
     #[arg(
         long,
         env = "SYNOD_FILE_SPACE",
@@ -21,7 +23,7 @@ pub(super) struct Remove {
         group = "audience"
     )]
     space: Option<String>,
-    /// Only for the members of this group
+    /// Only stop sharing with the members of this group
     #[arg(
         long,
         env = "SYNOD_FILE_GROUP",
@@ -30,10 +32,10 @@ pub(super) struct Remove {
         group = "audience"
     )]
     group: Option<String>,
-    /// Only what is shared with anyone on the network
+    /// Only stop sharing with everyone on the network
     #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
     open: bool,
-    /// Also if a fact has its hash, or that of a file in it
+    /// Remove the file even if a fact contains its hash, or the hash of a file inside it
     #[arg(long, env = "SYNOD_FILE_RM_FORCE", hide_env = true, value_parser = units::switch())]
     force: bool,
 }

@@ -16,16 +16,17 @@ use synod_cli::{Client, Failure, Progress, encode, is_data_folder, say, units, u
 
 const SECRET: &str = "it is the data folder of a node, with its secret keys and its logs";
 
-/// Share a file or a folder, and print its hash
+/// Share a file or folder, and print its hash
 ///
-/// The node takes a copy, so later changes of the original are not shared. Without --space, --group or --open it is for
-/// the members of the node's shared space, if it has exactly one. Left out of a folder are symbolic links, names that
-/// other nodes would refuse, and the data folders of nodes.
+/// The node makes a copy, so later changes to the original are not shared. Without --space, --group or --open, the file
+/// is shared with the members of the node's shared space, if the node has exactly one.
+///
+/// In a folder, symbolic links, names that other nodes would refuse, and the data folders of nodes are skipped.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Share {
-    /// The file or the folder
+    /// File or folder to share
     pub(crate) path: PathBuf,
-    /// For the members of this space
+    /// Share with the members of this space
     #[arg(
         long,
         env = "SYNOD_FILE_SPACE",
@@ -34,7 +35,7 @@ pub(crate) struct Share {
         group = "audience"
     )]
     pub(crate) space: Option<String>,
-    /// For the members of this group, which any node may join
+    /// Share with the members of this group, which any node may join
     #[arg(
         long,
         env = "SYNOD_FILE_GROUP",
@@ -43,10 +44,10 @@ pub(crate) struct Share {
         group = "audience"
     )]
     pub(crate) group: Option<String>,
-    /// For anyone on the network
+    /// Share with everyone on the network
     #[arg(long, env = "SYNOD_FILE_OPEN", hide_env = true, group = "audience", value_parser = units::switch())]
     pub(crate) open: bool,
-    /// The name by which others find it [default: the last part of the path]
+    /// Name under which other nodes find the file [default: the last part of the path]
     #[arg(long, env = "SYNOD_FILE_NAME", value_name = "NAME", hide_env = true)]
     pub(crate) name: Option<String>,
 }
