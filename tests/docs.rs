@@ -126,7 +126,10 @@ fn the_command_reference_is_what_the_help_says() {
     for command in &commands {
         let words: Vec<&str> = ["help"].into_iter().chain(command.split(' ').skip(1)).collect();
         let level = if words.len() > 2 { "###" } else { "##" };
-        let help = without_global_options(&output(&words));
+        let help = output(&words);
+        // The overview, `synod help`, is where the page describes the global options.
+        let help = if words.len() > 1 { without_global_options(&help) } else { help };
+        let help = help.trim_end();
         page.push_str(&format!("\n{level} {command}\n\n```text\n{help}\n```\n"));
     }
     check("docs/reference/commands.md", &page);
@@ -134,20 +137,25 @@ fn the_command_reference_is_what_the_help_says() {
 
 /// Returns a command's help without the options that all commands have.
 fn without_global_options(help: &str) -> String {
-    const GLOBAL: [&str; 4] = ["      --data ", "      --json", "  -v, --verbose", "  -h, --help"];
     let mut is_global = false;
     let mut kept = String::new();
-    for line in help.lines() {
-        let continues =
-            line.starts_with("          ") || (line.is_empty() && kept.ends_with("\n\n"));
-        is_global = GLOBAL.iter().any(|it| line.starts_with(it)) || (is_global && continues);
+    for line in help.lines().map(str::trim_end) {
+        if line.is_empty() {
+            if !kept.ends_with("\n\n") {
+                kept.push('\n');
+            }
+            continue;
+        }
+        // `--help` is the last flag under its heading.
+        is_global = line == "Global options:"
+            || line.starts_with("  -h, --help")
+            || (is_global && line.starts_with(' '));
         if !is_global {
-            kept.push_str(line.trim_end());
+            kept.push_str(line);
             kept.push('\n');
         }
     }
-    let kept = kept.replace("Options:\n\n  ", "Options:\n  ") + "\n";
-    kept.replace("Options:\n\n", "").trim_end().to_owned()
+    kept.replace("\nOptions:\n\n", "\n")
 }
 
 #[test]

@@ -98,10 +98,11 @@ pub const BENCH: Verb = Verb {
         #[cfg(feature = "gateway")]
         ("bench gateway", &["synod bench gateway"]),
     ],
-    summary: "",
 };
 
-/// Measure what Synod does on this machine, with a node of its own; --data chooses the disk
+/// Measure Synod's performance on this machine
+///
+/// Each benchmark starts its own nodes. Use --data to choose the disk that they write to.
 #[derive(Debug, Subcommand)]
 enum Bench {
     Write(write::Write),

@@ -15,6 +15,10 @@ pub struct Flag {
     pub missing: Option<&'static str>,
     /// Its help.
     pub about: &'static str,
+    /// The heading under which the help lists it, such as `Network`.
+    pub heading: &'static str,
+    /// Whether `-h` shows it. `--help` shows all flags.
+    pub is_common: bool,
 }
 
 /// The values of the flags that were given, by their names. A switch has an empty one.

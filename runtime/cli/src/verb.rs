@@ -8,14 +8,12 @@ use clap::{ArgMatches, Command, FromArgMatches};
 pub struct Verb {
     /// Its name, after that of the verb above it.
     pub path: &'static [&'static str],
-    /// Returns its parser.
+    /// Returns its parser, whose `about` is its line in `synod help`.
     pub command: fn() -> Command,
     /// Runs it with the parsed arguments.
     pub run: fn(&ArgMatches, &Global) -> Result<Verdict, Failure>,
     /// Examples of it, or of each verb below it.
     pub examples: Examples,
-    /// Its line in `synod help`; empty for a verb below another.
-    pub summary: &'static str,
 }
 
 /// Verbs, each with examples of its use.

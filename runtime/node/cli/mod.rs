@@ -11,6 +11,7 @@ mod doctor;
 mod elsewhere;
 mod examples;
 mod foreground;
+mod help;
 mod logging;
 mod manual;
 mod monitor;
@@ -32,36 +33,9 @@ use synod_bench::BENCH;
 use synod_cli::client::block_on;
 use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 
-/// The text of `synod help`, which fits on a screen.
-const HELP: &str = "\
-Usage: synod VERB ...   Prolog programs as distributed agents that agree
-Run     run, up, down, repl run a program; start a node; stop it; ask it
-        new, test, deploy  write a first program; test it; run it on all members
-        status, agent, why show it; list, stop, logs, letters; why a goal holds
-Ask     query, call, facts answers of a goal, here or elsewhere; facts alone
-Tell    broadcast, transact put an event in order; run a goal as a transaction
-        outcome, pending   how a write has ended; schedules and activities
-        publish, subscribe gossip under a topic, on all nodes
-Share   space, peer, module tickets and members; the network; shared code
-{capabilities}\
-Keep    import, log, diff  facts from a file; what was done; what changed
-        replay, rebuild    facts as of then; a changed program over the past
-Tools   example, bench, man programs to read; measure; manual pages
-        doctor, completions what is wrong here; for a shell
-  -v  --json  --data DIR   say more; JSON; data folder. As variable: SYNOD_DATA
-  --node URL --token TOKEN --ca FILE   before VERB: ask a node by the network
-synod help VERB, synod help language say more. Exit: 0 yes, 1 no, 2 error.
-";
-
 /// Prolog programs as distributed agents that agree
 #[derive(Debug, Parser)]
-#[command(
-    name = "synod",
-    version,
-    subcommand_required = true,
-    arg_required_else_help = true,
-    override_help = help()
-)]
+#[command(name = "synod", version, subcommand_required = true, arg_required_else_help = true)]
 struct Cli {
     #[command(flatten)]
     global: Global,
@@ -79,7 +53,7 @@ enum Verb {
     Doctor(doctor::Doctor),
     Completions(manual::Completions),
     Man(manual::Man),
-    /// An agent's engine; the node starts it
+    /// Run an agent's engine (internal: started by the node)
     #[command(hide = true)]
     Engine,
     #[command(hide = true)]
@@ -94,20 +68,14 @@ fn registered() -> impl Iterator<Item = &'static Registered> {
     std::iter::once(&BENCH).chain(CAPABILITIES.iter().flat_map(|capability| capability.verbs))
 }
 
-fn help() -> String {
-    let summaries = registered().filter(|verb| !verb.summary.is_empty());
-    let lines: String = summaries.map(|verb| format!("        {}\n", verb.summary)).collect();
-    HELP.replace("{capabilities}", &lines)
-}
-
-/// Returns the parser of the command line, with examples for each verb.
+/// Returns the parser of the command line, with its help and examples for each verb.
 pub(crate) fn command() -> clap::Command {
     let command = synod_verbs::with_verbs(Cli::command());
     let command = registered().fold(command, |command, verb| match verb.path {
         [above, _] => command.mut_subcommand(above, |above| above.subcommand((verb.command)())),
         _ => command.subcommand((verb.command)()),
     });
-    examples::with_examples(command)
+    help::with_help(examples::with_examples(command))
 }
 
 /// Returns the registered verb that was called, and its own arguments.
@@ -258,29 +226,6 @@ mod tests {
     #[test]
     fn the_arguments_are_consistent() {
         command().debug_assert();
-    }
-
-    #[test]
-    fn help_fits_a_screen_and_names_every_verb_and_flag() {
-        let help = help();
-        assert!(help.lines().count() <= 24, "{help}");
-        assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
-        let command = command();
-        for verb in command.get_subcommands().filter(|verb| !verb.is_hide_set()) {
-            let is_named = help.lines().any(|line| {
-                let column = line.get(8..27).unwrap_or_default();
-                column.split([' ', ',']).any(|word| word == verb.get_name())
-            });
-            assert!(is_named, "{}", verb.get_name());
-        }
-        for flag in command.get_arguments() {
-            let is_named = match (flag.get_short(), flag.get_long()) {
-                (Some(short), _) => help.contains(&format!("\n  -{short} ")),
-                (_, Some(long)) => help.contains(&format!(" --{long} ")),
-                (None, None) => false,
-            };
-            assert!(is_named, "{}", flag.get_id());
-        }
     }
 
     #[test]

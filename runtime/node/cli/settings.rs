@@ -41,6 +41,7 @@ fn absolute(path: &str) -> String {
 
 fn arg(flag: &'static Flag) -> Arg {
     let arg = Arg::new(flag.name).long(flag.name).env(flag.env).hide_env(true).help(flag.about);
+    let arg = arg.help_heading(flag.heading).hide_short_help(!flag.is_common);
     match flag.value {
         None => arg.action(ArgAction::SetTrue).value_parser(units::switch()),
         Some(value) => {

@@ -36,7 +36,6 @@ pub(super) const BACKUP: Verb = Verb {
         ("backup list", &["synod backup list /mnt/backups/alpha"]),
         ("backup verify", &["synod backup verify /mnt/backups/alpha"]),
     ],
-    summary: "backup, restore    save a node or a space as it runs; a new node from it",
 };
 
 pub(super) const RESTORE: Verb = Verb {
@@ -44,24 +43,26 @@ pub(super) const RESTORE: Verb = Verb {
     command: || Restore::augment_args(clap::Command::new("restore")),
     run: |given, global| block_on(Verb::parse::<Restore>(given)?.run(global)),
     examples: &[("restore", &["synod restore bank.synod --data /tmp/drill"])],
-    summary: "",
 };
 
-/// Back up a node, or one of its spaces, whether it runs or not
+/// Back up a node or one of its spaces
 ///
-/// A folder gets a new file each time, with what is new since the last one. A file is replaced once the new backup is
-/// whole and has all spaces of the old one, at least as far. The backup has the facts and the logs of all spaces, and the
-/// agents that start with the node, with their programs. It has neither stopped agents' programs nor the node's private key.
+/// The node may be running or stopped. A backup contains the facts and logs of all spaces, and the agents that start
+/// with the node, with their programs. It does not contain the programs of stopped agents or the node's private key.
+///
+/// Backups to a folder are incremental: each adds a file with the changes since the previous backup. An existing backup
+/// file is replaced only once the new backup is complete, and only if the new backup has all spaces of the old one,
+/// each at least as recent.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Backup {
-    /// A file; or a folder, if it exists or ends with `/`
+    /// File or folder to write to; a folder must exist or end with `/`
     #[arg(required = true)]
     to: Option<PathBuf>,
-    /// Only this space
+    /// Back up only this space
     #[arg(long, env = "SYNOD_BACKUP_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
-    /// Copy everything into the folder's next file, so that it needs none of the earlier ones
+    /// Write a full backup to the folder, which does not depend on earlier files
     #[arg(long, env = "SYNOD_FULL", hide_env = true, value_parser = units::switch())]
     full: bool,
     #[command(subcommand)]
@@ -70,30 +71,30 @@ struct Backup {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// List the backups in a folder, or what a file has
+    /// List the backups in a folder, or the contents of a backup file
     List(Written),
-    /// Check that all of a backup is as it was written, with the earlier ones that it needs
+    /// Check the integrity of a backup and of the earlier backups that it depends on
     Verify(Written),
 }
 
 #[derive(Debug, Args)]
 struct Written {
-    /// The file or the folder
+    /// Backup file or folder
     path: PathBuf,
 }
 
-/// Make a new node from a backup
+/// Create a new node from a backup
 ///
-/// The node gets a name, an identity and spaces of its own, so it can run beside the one that was backed up. Its data
-/// folder (--data) must be new or empty.
+/// The new node has its own name, identity and spaces, so it can run beside the original. Its data folder (--data) must
+/// be new or empty.
 #[derive(Debug, Args)]
 struct Restore {
-    /// A file that `synod backup` has written, or a folder with such files, of which the newest is taken
+    /// File written by `synod backup`, or a folder of such files, of which the newest is used
     from: PathBuf,
-    /// The new node's name [default: the old one with four digits]
+    /// Name of the new node [default: the old name plus four digits]
     #[arg(long, env = "SYNOD_NODE", value_name = "NAME", hide_env = true)]
     node: Option<String>,
-    /// The agents that start with the node
+    /// Which agents start with the new node
     #[arg(
         long,
         env = "SYNOD_AGENTS",
@@ -103,7 +104,7 @@ struct Restore {
         default_value_t
     )]
     agents: Which,
-    /// Leave out what the logs have before their newest snapshots: faster if they are long
+    /// Skip the log entries before the newest snapshots; faster for long logs
     #[arg(long, env = "SYNOD_RECENT", hide_env = true, value_parser = units::switch())]
     recent: bool,
 }

@@ -10,19 +10,20 @@ pub(super) const FORGET: Verb = Verb {
     command: || Forget::augment_args(clap::Command::new("forget")),
     run: |given, global| block_on(Verb::parse::<Forget>(given)?.run(global)),
     examples: &[("forget", &["synod forget 'person(erika)'"])],
-    summary: "forget SUBJECT     destroy the key of all that a space says of a person",
 };
 
-/// Forget a subject, such as a person: its facts, and all that is sealed of it in the log, snapshots and exports
+/// Erase the data of a subject, such as a person, for good
 ///
-/// Programs say which arguments name subjects: `:- replicated(person/3+subject(1))`. What the space stores about each is
-/// sealed by a key of its own. This destroys the key on all nodes, and cannot be undone. It says where the subject still
-/// stands in clear text, as in events that are not declared.
+/// Erases the subject's facts, and its encrypted data in the log, snapshots and exports. This cannot be undone.
+///
+/// Programs declare which arguments name subjects: `:- replicated(person/3+subject(1))`. The space encrypts the data of
+/// each subject with a separate key, and this command destroys that key on all nodes. It also reports where the subject
+/// still appears in clear text, for example in undeclared events.
 #[derive(Debug, Args)]
 struct Forget {
-    /// The subject, as in `erika` or `person(erika)`
+    /// Subject to erase, such as `erika` or `person(erika)`
     subject: String,
-    /// The space [default: see synod space default]
+    /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
 }

@@ -23,7 +23,10 @@ pub const CAPABILITY: Capability = Capability {
         env: "SYNOD_GATEWAY",
         value: None,
         missing: None,
-        about: "Give each page with a write token a libp2p host, at /libp2p of --web (see synod help gateway)",
+        about: "Give each page that has a write token its own libp2p host, at /libp2p of --web (see `synod help \
+                gateway`)",
+        heading: "Web API",
+        is_common: false,
     }],
     verbs: &[server::GATEWAY],
     checks: Checks::NONE,

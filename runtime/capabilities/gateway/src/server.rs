@@ -48,7 +48,6 @@ pub(crate) const GATEWAY: Verb = Verb {
             "synod gateway -port 8080 -listen /ip4/0.0.0.0/tcp/4005",
         ],
     )],
-    summary: "gateway            give pages a libp2p host, as libp2p-websocket does",
 };
 
 /// Where the first clients of the original look for the socket.

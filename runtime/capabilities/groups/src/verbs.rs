@@ -8,10 +8,7 @@ use synod_cli::{Client, Failure, Global, Out, Signals, Table, Verb, Verdict, enc
 
 pub(crate) const GROUP: Verb = Verb {
     path: &["group"],
-    command: || {
-        Group::augment_subcommands(Verb::with_subcommands("group").visible_alias("subnet"))
-            .about(ABOUT)
-    },
+    command: || Group::augment_subcommands(Verb::with_subcommands("group").visible_alias("subnet")),
     run: |given, global| block_on(run(Verb::parse(given)?, global)),
     examples: &[
         ("group join", &["synod group join chat --address tcp://10.1.2.3:4000"]),
@@ -20,35 +17,35 @@ pub(crate) const GROUP: Verb = Verb {
         ("group search", &["synod group search chat"]),
         ("group watch", &["synod group watch chat"]),
     ],
-    summary: "group ...          join, part, search, watch: find nodes by a name",
 };
 
-const ABOUT: &str = "Groups of nodes by name, whether they share a space or not";
-
+/// Join named groups, and find their members
+///
+/// A group lets nodes find each other by name, whether or not they share a space.
 #[derive(Debug, Subcommand)]
 enum Group {
-    /// Make this node a member of a group, through restarts, or change its address there
+    /// Join a group, or change this node's address in it; the membership survives restarts
     Join {
         #[command(flatten)]
         name: Name,
-        /// Where others reach the program that the group is for; any text
+        /// Address at which other members reach your program; any text
         #[arg(long, env = "SYNOD_ADDRESS", value_name = "TEXT", hide_env = true)]
         address: Option<String>,
     },
-    /// End this node's membership
+    /// Leave a group
     #[command(alias = "leave")]
     Part(Name),
-    /// List the groups on this network, and which of them this node is in
+    /// List the groups on the network, and show which ones this node has joined
     List,
-    /// List the members of a group, the nearest first
+    /// List the members of a group, nearest first
     Search(Name),
-    /// Print the members of a group, and then who comes and goes
+    /// Print the members of a group, and then each join and departure
     Watch(Name),
 }
 
 #[derive(Debug, Args)]
 struct Name {
-    /// The group's name
+    /// Name of the group
     group: String,
 }
 

@@ -28,17 +28,16 @@ pub(crate) const REGISTERED: Verb = Verb {
         "peer registered",
         &["synod peer registered", "synod peer registered --namespace synod --limit 1000"],
     )],
-    summary: "",
 };
 
-/// List who has registered with this node, which runs with --introducer; the newest first
+/// List the peers registered with this node (--introducer), newest first
 #[derive(Debug, Args, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Asked {
-    /// Only those of this namespace; nodes use synod
+    /// List only this namespace; Synod nodes use the namespace synod
     #[arg(long, env = "SYNOD_NAMESPACE", value_name = "NAME", hide_env = true)]
     namespace: Option<String>,
-    /// At most so many, up to 10000 [default: 100]
+    /// Maximum number of peers to list, up to 10000 [default: 100]
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<usize>,
 }

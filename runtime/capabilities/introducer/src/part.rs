@@ -17,7 +17,9 @@ const FLAG: Flag = Flag {
     env: "SYNOD_INTRODUCER",
     value: None,
     missing: None,
-    about: "Let nodes that have this one as --peer register, and find each other",
+    about: "Act as an introducer: nodes that name this node with --peer register here and find each other",
+    heading: "Network",
+    is_common: false,
 };
 
 /// The introducer, for the node's list of capabilities.

@@ -18,10 +18,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) const NET: Verb = Verb {
     path: &["net"],
-    command: || {
-        let about = "A private network between the members of a space";
-        Net::augment_subcommands(Verb::with_subcommands("net").about(about))
-    },
+    command: || Net::augment_subcommands(Verb::with_subcommands("net")),
     run: |given, global| block_on(Verb::parse::<Net>(given)?.run(global)),
     examples: &[
         (
@@ -47,136 +44,140 @@ pub(super) const NET: Verb = Verb {
         ),
         ("net rm", &["synod net rm office"]),
     ],
-    summary: "net ...            add, show, ping, rm: a private network of a space",
 };
 
-/// A private network between the members of a space
+/// Run a private network (VPN) between the members of a space
 #[derive(Debug, Subcommand)]
 enum Net {
-    /// Take part in a network, or begin one
+    /// Join a private network, or create it
     ///
-    /// This host gets a network device with an address by which the other members reach it, and all programs can use it.
-    /// Packets are encrypted, and go straight from host to host. The network remains until it is removed.
+    /// This host gets a network device and an address at which the other members reach it. Any program can use the
+    /// network. Packets are encrypted and travel directly from host to host. The network persists until you run
+    /// `synod net rm`.
     Add(Add),
-    /// List the networks of this node
+    /// List this node's private networks
     List,
-    /// Show a network's members, with their addresses, paths, latency and traffic, its guests, and what was dropped
+    /// Show a network's members and guests, with addresses, paths, latency, traffic and dropped packets
     Show(Show),
-    /// Measure how long a packet to a member takes, there and back
+    /// Measure the round-trip time to a member
     Ping(Ping),
-    /// Change this host's address, device or port, its ranges, or which paths it uses
+    /// Change this host's address, device, port, routes or paths in a network
     Set(Set),
-    /// Show the key that all members share, or have another one made
+    /// Show or rotate the key that all members share
     ///
-    /// It changes by itself: at half of its time the next one is made, and used when all members that are there have it.
+    /// The key also rotates automatically. The next key is created halfway through the current key's lifetime, and is
+    /// used once all members that are online have it.
     Key(KeyArgs),
-    /// Print a configuration for a phone, or any device with a stock client of WireGuard
+    /// Print a WireGuard configuration for a phone or another guest device
     ///
-    /// The device takes part by this node. Its secret key is printed once, and stored nowhere.
+    /// The device needs only a standard WireGuard client, and joins the network through this node. Its private key is
+    /// printed once and is not stored.
     Export(Export),
-    /// Leave a network, and remove its device
+    /// Leave a network, and remove its network device
     Rm(Name),
 }
 
 #[derive(Debug, Args)]
 struct Add {
-    /// The network's name, which is the same on all members
+    /// Name of the network; use the same name on all members
     name: String,
-    /// The space whose members take part [default: see synod space default]
+    /// Space whose members may join [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
-    /// This host's address; the first member may say the range, too: 10.10.10.1/24 [default: the lowest free one]
+    /// This host's address; the first member may also set the range, as in 10.10.10.1/24 [default: the lowest free
+    /// address]
     #[arg(long, env = "SYNOD_IP", value_name = "A", hide_env = true)]
     ip: Option<String>,
-    /// Let the others reach a range behind this host, such as 192.168.5.0/24; may be repeated
+    /// Give other members access to a subnet behind this host, such as 192.168.5.0/24; may be repeated
     #[arg(long, env = "SYNOD_ROUTE", value_name = "RANGE", hide_env = true)]
     route: Vec<String>,
-    /// Use the ranges behind the others
+    /// Use the routes that other members offer with --route
     #[arg(long, env = "SYNOD_ACCEPT_ROUTES", hide_env = true, value_parser = units::switch())]
     accept: bool,
-    /// The name of the network device [default: syn- and the network's name]
+    /// Name of the network device [default: syn- plus the network's name]
     #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
     dev: Option<String>,
-    /// The port of UDP, or a range of which a free one is taken [default: that of the node's other networks, or any]
+    /// UDP port, or a range from which to pick a free port [default: the port of the node's other networks, or any]
     #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
     port: Option<String>,
-    /// Try and accept no direct path: packets travel in the connections between the nodes
+    /// Never use direct paths: send all packets through the connections between the nodes
     #[arg(long, env = "SYNOD_RELAY_ONLY", hide_env = true, value_parser = units::switch())]
     relay_only: bool,
 }
 
 #[derive(Debug, Args)]
 struct Show {
-    /// The network's name
+    /// Name of the network
     name: String,
-    /// Only say whether this member answers, by the exit status: an address, or a node's name
+    /// Only check whether this member (an address or node name) responds; the exit status is the result
     #[arg(long, env = "SYNOD_CHECK", value_name = "IP", hide_env = true)]
     check: Option<String>,
 }
 
 #[derive(Debug, Args)]
 struct Ping {
-    /// A node's name, or its address in a network
+    /// Node name, or the member's address in a network
     to: String,
-    /// How often, once a second
+    /// Number of pings to send, one per second
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", hide_env = true, default_value_t = 4)]
     count: u64,
 }
 
 #[derive(Debug, Args)]
 struct Set {
-    /// The network's name
+    /// Name of the network
     name: String,
-    /// The new address
+    /// New address of this host
     #[arg(long, env = "SYNOD_IP", value_name = "A", hide_env = true)]
     ip: Option<String>,
-    /// The ranges behind this host that the others may reach from now on, or none; may be repeated
+    /// Replace the subnets behind this host that other members may reach, or `none`; may be repeated
     #[arg(long, env = "SYNOD_ROUTE", value_name = "RANGE", hide_env = true)]
     route: Vec<String>,
-    /// Whether to use the ranges behind the others: yes or no
+    /// Whether to use the routes that other members offer
     #[arg(long, env = "SYNOD_ACCEPT_ROUTES", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
     accept: Option<String>,
-    /// The new name of the network device
+    /// New name of the network device
     #[arg(long, env = "SYNOD_DEV", value_name = "NAME", hide_env = true)]
     dev: Option<String>,
-    /// The new port of UDP, or a range of which a free one is taken
+    /// New UDP port, or a range from which to pick a free port
     #[arg(long, env = "SYNOD_NET_PORT", value_name = "P[-Q]", hide_env = true)]
     port: Option<String>,
-    /// Whether to try and accept no direct path: yes or no
+    /// Whether to avoid direct paths and send all packets through the connections between the nodes
     #[arg(long, env = "SYNOD_RELAY_ONLY", value_name = "YES", hide_env = true, value_parser = ["yes", "no"])]
     relay_only: Option<String>,
 }
 
 #[derive(Debug, Args)]
 struct KeyArgs {
-    /// The network's name
+    /// Name of the network
     name: String,
-    /// How long each key is used from now on, as in 7d
+    /// Lifetime of each key from now on, such as 7d
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, value_parser = units::milliseconds_with_unit)]
     valid: Option<u64>,
-    /// Make another key now
+    /// Rotate the key now
     #[arg(long, env = "SYNOD_NOW", hide_env = true, value_parser = units::switch())]
     now: bool,
 }
 
 #[derive(Debug, Args)]
 struct Export {
-    /// The network's name
+    /// Name of the network
     name: String,
-    /// The device's name, such as phone
+    /// Name of the guest device, such as phone
     guest: String,
-    /// Where the device reaches this host: an address or a name, with a port if a router changes that [default: the first
-    /// address on which the node listens]
+    /// Address or host name at which the device reaches this host [default: the node's first listen address]
+    ///
+    /// Add a port if a router forwards a different one.
     #[arg(long, env = "SYNOD_AT", value_name = "HOST", hide_env = true)]
     at: Option<String>,
-    /// Remove the device from the network
+    /// Remove the guest device from the network
     #[arg(long, env = "SYNOD_REMOVE", hide_env = true, value_parser = units::switch())]
     remove: bool,
 }
 
 #[derive(Debug, Args)]
 struct Name {
-    /// The network's name
+    /// Name of the network
     name: String,
 }
 

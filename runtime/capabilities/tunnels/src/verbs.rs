@@ -16,10 +16,7 @@ use synod_udp_shim::tunnel::{GroupsError, groups_of};
 
 pub(super) const TUNNEL: Verb = Verb {
     path: &["tunnel"],
-    command: || {
-        let about = "Carry multicast groups between nodes";
-        Tunnel::augment_subcommands(Verb::with_subcommands("tunnel").about(about))
-    },
+    command: || Tunnel::augment_subcommands(Verb::with_subcommands("tunnel")),
     run: |given, global| block_on(Verb::parse::<Tunnel>(given)?.run(global)),
     examples: &[
         (
@@ -35,22 +32,22 @@ pub(super) const TUNNEL: Verb = Verb {
         ("tunnel list", &["synod tunnel list"]),
         ("tunnel rm", &["synod tunnel rm paxos"]),
     ],
-    summary: "tunnel ...         add, scan, list, rm: multicast, carried between nodes",
 };
 
-/// Carry multicast groups between nodes
+/// Carry UDP multicast and broadcast between networks
 #[derive(Debug, Subcommand)]
 enum Tunnel {
-    /// Carry groups and ports to all nodes that have a tunnel of the same name
+    /// Add a tunnel to all nodes that have a tunnel of the same name
     ///
-    /// Applications need no changes. What one sends to a group on this host is received on the other nodes' hosts, as
-    /// if all were on one network segment. If the hosts do not reach each other, each source has a stand-in there,
-    /// which takes replies by unicast. With --lan, this holds for every device on a LAN of this host. The tunnel
-    /// remains until it is removed.
+    /// Applications need no changes. A datagram sent to one of the groups on this host is received on the other nodes'
+    /// hosts, as if all were on one network segment. With --lan, the same holds for every device on a LAN of this host.
+    ///
+    /// If the hosts cannot reach each other directly, each remote sender is represented by a stand-in: a local socket
+    /// that forwards unicast replies. The tunnel persists until you run `synod tunnel rm`.
     Add(Box<Add>),
-    /// Listen on a LAN, and print its groups, ports and senders, with the command that carries them
+    /// Discover the groups, ports and senders on a LAN, and print the command that tunnels them
     Scan(ScanArgs),
-    /// List the tunnels: peers, traffic, what was dropped and why
+    /// List the tunnels, with their peers, traffic, and dropped datagrams by cause
     List,
     /// Remove a tunnel, and undo its changes to this host
     Rm(Rm),
@@ -58,9 +55,9 @@ enum Tunnel {
 
 #[derive(Debug, Args)]
 pub(crate) struct Add {
-    /// The tunnel's name, which is the same on all nodes
+    /// Name of the tunnel; use the same name on all nodes
     name: String,
-    /// A multicast group, or a range of them (230.5.5.0/24); may be repeated
+    /// Multicast group to carry, or a range such as 230.5.5.0/24; may be repeated
     #[arg(
         long,
         required_unless_present_any = ["broadcast", "preset"],
@@ -71,7 +68,7 @@ pub(crate) struct Add {
         value_parser = range
     )]
     group: Vec<Range>,
-    /// A port of each group, several (5004-5007), or any; may be repeated
+    /// Port to carry for each group, a range such as 5004-5007, or `any`; may be repeated
     #[arg(
         long,
         required_unless_present = "preset",
@@ -81,11 +78,14 @@ pub(crate) struct Add {
         value_delimiter = ','
     )]
     port: Vec<String>,
-    /// The groups and ports of mdns, ssdp, wsd (WS-Discovery), wol (Wake-on-LAN) or swi (SWI-Prolog); may be repeated
+    /// Carry the groups and ports of mdns, ssdp, wsd (WS-Discovery), wol (Wake-on-LAN) or swi (SWI-Prolog); may be
+    /// repeated
     #[arg(long, env = "SYNOD_PRESET", hide_env = true, value_name = "NAME", value_delimiter = ',',
           value_parser = Preset::named)]
     preset: Vec<&'static Preset>,
-    /// Serve all devices on this interface, which need no changes; may be repeated. It needs --space or --peer
+    /// Serve all devices on this interface's LAN; needs --space or --peer; may be repeated
+    ///
+    /// The devices need no changes.
     #[arg(
         long,
         env = "SYNOD_LAN",
@@ -93,12 +93,15 @@ pub(crate) struct Add {
         value_name = "INTERFACE",
         value_delimiter = ','
     )]
+    #[arg(help_heading = "LAN")]
     lan: Vec<String>,
-    /// Free addresses of the LAN for far devices (192.168.1.200-192.168.1.239), one range for each --lan. Sites that
-    /// are routed to each other need none
+    /// Unused LAN addresses at which remote devices appear, such as 192.168.1.200-192.168.1.239
+    ///
+    /// Give one range for each --lan. Sites that have routes to each other need no aliases.
     #[arg(long, env = "SYNOD_ALIAS", hide_env = true, value_name = "RANGE", value_delimiter = ',')]
+    #[arg(help_heading = "LAN", hide_short_help = true)]
     alias: Vec<String>,
-    /// A device of the LAN, or a range, that other sites may reach before it has spoken on the tunnel; may be repeated
+    /// Let other sites reach this LAN device, or range, before it has sent anything through the tunnel; may be repeated
     #[arg(
         long,
         env = "SYNOD_DEVICE",
@@ -106,31 +109,41 @@ pub(crate) struct Add {
         value_name = "ADDRESS",
         value_delimiter = ','
     )]
+    #[arg(help_heading = "LAN", hide_short_help = true)]
     device: Vec<String>,
-    /// Carry only to the members of this space [default: all that have the tunnel]
+    /// Limit the tunnel to the members of this space [default: all nodes that have the tunnel]
     #[arg(long, env = "SYNOD_TUNNEL_SPACE", hide_env = true, value_name = "SPACE")]
+    #[arg(help_heading = "Access")]
     space: Option<String>,
-    /// Carry UDP broadcast at these ports, too
+    /// Also carry UDP broadcasts to the tunnel's ports
     #[arg(long, env = "SYNOD_TUNNEL_BROADCAST", hide_env = true)]
     broadcast: bool,
-    /// Also carry what programs send by the interface lo, which otherwise stays on this host
+    /// Also carry datagrams sent on the loopback interface (lo), which otherwise stay on this host
     #[arg(long, env = "SYNOD_TUNNEL_LO", hide_env = true)]
+    #[arg(hide_short_help = true)]
     lo: bool,
-    /// mirror, redirect (these need CAP_NET_ADMIN and CAP_NET_RAW), or join [default: the first that is possible]
+    /// How to capture datagrams: mirror, redirect or join [default: the first that works]
+    ///
+    /// mirror and redirect need CAP_NET_ADMIN and CAP_NET_RAW.
     #[arg(long, env = "SYNOD_CAPTURE", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = capture)]
+    #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     capture: String,
-    /// How to send: streams (one to each peer), or gossip (peers forward it) [default: gossip to more than 16 peers]
+    /// How to send datagrams: streams (one to each peer) or gossip (peers forward them) [default: gossip if there are
+    /// more than 16 peers]
     #[arg(long, env = "SYNOD_CARRY", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = ["auto", "streams", "gossip"])]
+    #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     carry: String,
-    /// The time-to-live of datagrams delivered here; 0 is that of each sender
+    /// Time-to-live of the datagrams delivered on this host; 0 keeps the sender's value
     #[arg(long, env = "SYNOD_TTL", hide_env = true, value_name = "N", default_value_t = 0)]
+    #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     ttl: u8,
-    /// How long a source may be silent before its stand-ins are closed [default: 1h]
+    /// Close a sender's stand-ins after it has been silent for this long [default: 1h]
     #[arg(long, env = "SYNOD_IDLE", hide_env = true, value_name = "TIME", value_parser = units::milliseconds)]
+    #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     idle: Option<u64>,
-    /// Carry only to this peer, by its id; may be repeated [default: all that have the tunnel]
+    /// Limit the tunnel to the peer with this id; may be repeated [default: all nodes that have the tunnel]
     #[arg(
         long,
         env = "SYNOD_TUNNEL_PEER",
@@ -138,14 +151,19 @@ pub(crate) struct Add {
         value_name = "ID",
         value_delimiter = ','
     )]
+    #[arg(help_heading = "Access")]
     peer: Vec<String>,
-    /// Carry TCP to stand-ins, too, at this port, several (9000-9010), or any; may be repeated. Peers reach programs of
-    /// this host there
+    /// Also carry TCP connections to stand-ins on this port, a range such as 9000-9010, or `any`; may be repeated
+    ///
+    /// Every peer of the tunnel can then reach this host's programs on these ports.
     #[arg(long, env = "SYNOD_TCP", hide_env = true, value_name = "P[-Q]", value_delimiter = ',')]
+    #[arg(hide_short_help = true)]
     tcp: Vec<String>,
-    /// Also make each datagram that this host sends an event of this space: at most once, and in the same order for all
-    /// of its agents
+    /// Also append each datagram that this host sends to this space, as an event
+    ///
+    /// Each datagram is appended at most once, and all agents of the space see the same order.
     #[arg(long, env = "SYNOD_ORDER", hide_env = true, value_name = "SPACE")]
+    #[arg(hide_short_help = true)]
     order: Option<String>,
 }
 
@@ -180,7 +198,7 @@ fn capture(text: &str) -> Result<String, String> {
 
 #[derive(Debug, Args)]
 pub(crate) struct Rm {
-    /// The tunnel's name
+    /// Name of the tunnel
     name: String,
 }
 

@@ -12,7 +12,7 @@ use synod_cli::{Client, Failure, Global, Table, Verb, Verdict, encode, say, unit
 
 pub(crate) const WEB: Verb = Verb {
     path: &["web"],
-    command: || Web::augment_subcommands(Verb::with_subcommands("web").about(ABOUT)),
+    command: || Web::augment_subcommands(Verb::with_subcommands("web")),
     run: |given, global| block_on(run(Verb::parse::<Web>(given)?, global)),
     examples: &[
         ("web token", &["synod web token --role ask", "synod web token --role write --valid 30d"]),
@@ -22,7 +22,6 @@ pub(crate) const WEB: Verb = Verb {
         ("web revoke", &["synod web revoke 1f0a93c2"]),
         ("web url", &["synod web url"]),
     ],
-    summary: "console, web       see it all in a browser; tokens for other programs",
 };
 
 pub(crate) const CONSOLE: Verb = Verb {
@@ -30,61 +29,63 @@ pub(crate) const CONSOLE: Verb = Verb {
     command: || Open::augment_args(clap::Command::new("console")),
     run: |given, global| block_on(run(Web::Open(Verb::parse(given)?), global)),
     examples: &[("console", &["synod console", "synod console --role read"])],
-    summary: "",
 };
 
 /// How long the token of a console is valid.
 const CONSOLE_VALID_MS: u64 = 12 * 3600 * 1000;
-const ABOUT: &str = "Tokens for clients that ask over the network (synod up --web)";
 
+/// Manage tokens for the web API
+///
+/// Clients need a token to reach a node over the network. Start the node with `synod up --web`.
 #[derive(Debug, Subcommand)]
 enum Web {
     Token(MakeToken),
     Jwt(MakeJwt),
-    /// List the tokens that are valid
+    /// List the valid tokens
     List,
     Revoke(Revoke),
     Open(Open),
-    /// Print where the node serves its API over the network
+    /// Print the URL of the node's web API
     Url,
 }
 
-/// Make a token, and print it. It is shown only now
+/// Create a token and print it; it cannot be shown again
 #[derive(Debug, Args)]
 struct MakeToken {
-    /// read: facts and the log; ask: also goals that change nothing; write: also events and transactions;
-    /// admin: everything
+    /// What the token may do; each role includes the previous ones
     #[arg(long, env = "SYNOD_ROLE", value_enum, hide_env = true)]
     role: Role,
-    /// Only for this space, at all its members
+    /// Limit the token to this space; it is then valid on all members of the space
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
-    /// Only for goals in this agent's program
+    /// Limit the token to goals in this agent's program
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
-    /// How long it is valid, as in 30d [default: until it is revoked]
+    /// Lifetime of the token, such as 30d [default: until it is revoked]
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true,
           value_parser = units::milliseconds_with_unit)]
     valid: Option<u64>,
 }
 
-/// Open the console in a browser, and print its link, with a token for half a day
+/// Open the web console in a browser
+///
+/// Also prints the console's link, which contains a token that is valid for 12 hours. The node must run with --web.
 #[derive(Debug, Args)]
 struct Open {
-    /// What the token lets one do there
+    /// Role of the console's token
     #[arg(long, env = "SYNOD_ROLE", value_enum, default_value = "admin", hide_env = true)]
     role: Role,
 }
 
-/// Sign a user's JWT with the node's --jwt-secret, and print it
+/// Sign a JWT for a user with the node's --jwt-secret, and print it
 #[derive(Debug, Args)]
 struct MakeJwt {
-    /// The user's name
+    /// Name of the user
     user: String,
-    /// A further claim, as text; may be repeated
+    /// Add a claim with a text value; may be repeated
     #[arg(long, env = "SYNOD_CLAIM", value_name = "NAME=TEXT", hide_env = true, value_parser = claim)]
     claim: Vec<(String, Value)>,
-    /// How long it is valid
+    /// Lifetime of the JWT, with a unit
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, default_value = "12h", value_parser = units::milliseconds_with_unit)]
     valid: u64,
 }
@@ -95,10 +96,10 @@ fn claim(text: &str) -> Result<(String, Value), &'static str> {
         .ok_or("write it as in role=admin")
 }
 
-/// End a token at once
+/// Revoke a token immediately
 #[derive(Debug, Args)]
 struct Revoke {
-    /// Its id, from `synod web list`
+    /// Id of the token, as shown by `synod web list`
     id: String,
 }
 

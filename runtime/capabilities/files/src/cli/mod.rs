@@ -29,18 +29,19 @@ pub(crate) const FILE: Verb = Verb {
         ("file rm", &["synod file rm report.pdf", "synod file rm report.pdf --open"]),
         ("file serve", &["synod file serve", "synod file serve --rate 100Mbit --disk 50GiB"]),
     ],
-    summary: "file ...           share, search, get: files from several peers",
 };
 
-/// Share files and folders, find them by name or hash, and fetch them from several peers at once
+/// Share, find and download files
+///
+/// Files and folders are found by name or hash, and downloaded from several peers at once.
 #[derive(Debug, Subcommand)]
 enum File {
     Share(Share),
-    /// List the files, folders and blobs that this node has
+    /// List the files, folders and blobs on this node
     List,
-    /// Find files whose names contain a word, on all nodes that offer them to this one
+    /// Search by name for files that other nodes share with this node
     Search {
-        /// Part of a name, in any case; or a hash [default: all files]
+        /// Part of a name (case-insensitive), or a hash [default: all files]
         word: Option<String>,
     },
     Get(Get),
@@ -48,13 +49,13 @@ enum File {
     Serve(Serve),
 }
 
-/// Show or set how fast this node sends files, and how much of the disk they may take
+/// Show or set this node's limits on upload rate and disk use
 #[derive(Debug, Args)]
 struct Serve {
-    /// Bits a second to all peers together, as in 100Mbit or 1Gbit; 0 for no limit
+    /// Upload limit in bits per second for all peers together, such as 100Mbit or 1Gbit; 0 for no limit
     #[arg(long, env = "SYNOD_FILE_RATE", value_name = "RATE", value_parser = rate, hide_env = true)]
     rate: Option<u64>,
-    /// The size of the store, as in 50GiB; 0 for no limit
+    /// Maximum size of the file store, such as 50GiB; 0 for no limit
     #[arg(long, env = "SYNOD_FILE_DISK", value_name = "SIZE", value_parser = units::bytes, hide_env = true)]
     disk: Option<u64>,
 }
