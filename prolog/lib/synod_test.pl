@@ -213,7 +213,7 @@ attempt(Goal) :-
             with_place(Ball, Why0, Why1),
             with_hint(Ball, Why1, Why)
         )
-    ;   Why = "a goal of it failed; expect(Goal) says which"
+    ;   Why = "a goal of the test failed; wrap goals in expect(Goal) to see which one"
     ),
     throw(tested(Why)).
 
@@ -226,15 +226,15 @@ why(Ball, Why) :-
         ( Goal0 = _:Goal1 -> true ; Goal1 = Goal0 ),
         as_written(Goal1, Goal),
         said("expected ", Goal, "", Why)
-    ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is given, and neither replicated nor dynamic", Why)
+    ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is used in given/1, but is neither replicated nor dynamic", Why)
     ;   Ball = failed([said(Text)]) -> Why = Text
     ;   Ball = failed([no_handler(event(_, _, Term))]) ->
-        said("no handler takes the event ", Term, ", or it failed", Why)
+        said("no handler matches the event ", Term, ", or the handler failed", Why)
     ;   Ball = failed([no_handler(Trigger)]) -> said("on(", Trigger, ") failed", Why)
     ;   Ball = failed([threw(Error), handling(event(_, _, Term))]) ->
         said("the handler of ", Term, " threw ", Why0),
         said(Why0, Error, "", Why)
-    ;   said("it threw ", Ball, "", Why)
+    ;   said("the test threw ", Ball, "", Why)
     ).
 
 with_place(Ball, Why0, Why) :-

@@ -5,33 +5,37 @@ use synod_core::similar::similar;
 
 /// The message for a write to a predicate that is not replicated. `names` are those that are.
 pub(crate) fn no_fact(name: &str, arity: u32, names: &[(String, u32)]) -> String {
-    let message = format!("the program declares no {name}/{arity}, and no fact is changed");
-    let otherwise = format!(": `:- replicated({name}/{arity}).` in it makes it one");
+    let message = format!("the program declares no {name}/{arity}, so no fact was changed");
+    let otherwise = format!(": add `:- replicated({name}/{arity}).` to the program");
     suggest(&message, &otherwise, name, arity, names)
 }
 
 /// The message for a program that asserts clauses of a predicate that it does not declare. `names` are the replicated
 /// ones.
 pub(crate) fn undeclared(name: &str, arity: u32, names: &[(String, u32)]) -> String {
-    let message = format!("{name}/{arity} changes in the engine alone, and is lost with it");
-    let otherwise = format!(": `:- replicated({name}/{arity}).` keeps it");
-    suggest(&message, &otherwise, name, arity, names)
+    let advice = match similar(name, arity, names).as_slice() {
+        [] => format!("Add `:- replicated({name}/{arity}).` to keep them"),
+        found => format!("Did you mean {}?", found.join(" or ")),
+    };
+    format!("{name}/{arity} is not replicated, so changes to it are lost at a restart. {advice}")
 }
 
 /// The message for a module that uses facts which only another one declares.
 pub(crate) fn unshared(name: &str, arity: u32) -> String {
     format!(
-        "{name}/{arity} is replicated in another module, and this one does not see its facts: put \
-         `:- use_module(library(synod)).` and `:- replicated({name}/{arity}).` here, too, and no `dynamic`"
+        "{name}/{arity} is replicated in another module, so this module does not see its facts: \
+         add `:- use_module(library(synod)).` and `:- replicated({name}/{arity}).` to this module \
+         too, and do not declare it dynamic"
     )
 }
 
 /// The message for a clause of `on/1` whose argument is no trigger.
 pub(crate) fn no_trigger(name: &str, arity: u32) -> String {
-    let message = format!("this clause of on/1 is never called: no trigger is {name}/{arity}");
+    let message =
+        format!("this clause of on/1 is never called, because {name}/{arity} is not a trigger");
     let triggers: Vec<_> = Trigger::indicators().map(|(name, n)| (name.to_owned(), n)).collect();
     let all = triggers.iter().map(|(name, n)| format!("{name}/{n}")).collect::<Vec<_>>().join(", ");
-    suggest(&message, &format!("; there are {all}"), name, arity, &triggers)
+    suggest(&message, &format!("; the triggers are {all}"), name, arity, &triggers)
 }
 
 /// Appends the names that may have been meant, or `otherwise` if there are none.
@@ -52,7 +56,8 @@ pub(crate) fn no_module(name: &str) -> String {
     let remedy = match name.split_once('@') {
         Some((module, _)) => format!("`synod module history {module}` lists its versions"),
         None => format!(
-            "`synod module publish {name} FILE` stores it, and `synod test` takes {name}.pl beside the program"
+            "publish it with `synod module publish {name} FILE`; `synod test` loads {name}.pl \
+             from the program's folder"
         ),
     };
     format!("the space has no module {name}: {remedy}")

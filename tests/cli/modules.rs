@@ -93,8 +93,8 @@ fn a_module_defines_nothing_for_others() {
         ("user:term_expansion(a, b).", "term_expansion/2 belongs to the module user"),
         ("lists:append(_, _, _).", "append/3 belongs to the module lists"),
         (":- multifile(user:goal_expansion/2).", "goal_expansion/2 belongs to the module user"),
-        (":- initialization(halt).", "calls halt"),
-        (":- halt(1).", "calls halt"),
+        (":- initialization(halt).", "must not call halt"),
+        (":- halt(1).", "must not call halt"),
     ] {
         let text = format!(":- module(rates, [rate/1]).\nrate(1).\n{clause}\n");
         let ran = world.run(["module", "publish", "rates", &world.program("rates.pl", &text)]);

@@ -67,7 +67,7 @@ fn what_was_detached_meanwhile_outlives_ctrl_c() {
         }
         assert_eq!(run.wait(), 0);
     };
-    run("goes on in the background with other");
+    run("continues in the background with other");
     wait_for("the other agent", || {
         world.run_ok(["agent", "list"]).contains("other  local  running")
     });
@@ -155,7 +155,7 @@ fn detached_it_stays_and_comes_back_with_its_node() {
     assert_eq!(message, "agent shop runs in space local\n");
     world.run_ok(["broadcast", "arrived(tea, 2)"]);
     let ran = world.run(["run", &program, "--detach"]);
-    assert!(ran.code == 2 && ran.stderr.contains("runs already"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("is already running"), "{ran:?}");
     world.run_ok(["down"]);
     assert_eq!(world.run(["status"]).code, 2);
     world.run_ok(["up", "--detach"]);
@@ -177,7 +177,7 @@ fn detached_again_while_its_node_is_down_it_runs() {
     world.run_ok(["down"]);
     // Either the command or the node is the first to start it.
     let ran = world.run(["run", &program, "--detach"]);
-    assert!(ran.code == 0 || ran.stderr.contains("runs already"), "{ran:?}");
+    assert!(ran.code == 0 || ran.stderr.contains("is already running"), "{ran:?}");
     world.run_ok(["status"]);
     wait_for("the agent", || state(&world, "shop").as_deref() == Some("running"));
 }
@@ -286,7 +286,7 @@ fn warnings_of_the_program_are_seen_with_their_places() {
     for text in [
         "typo.pl:4:1: singleton variable X",
         "typo.pl:4:9: unknown procedure apend/3; did you mean append/3?",
-        "typo.pl:6:1: clauses of p/1 do not stand together",
+        "typo.pl:6:1: clauses of p/1 are not together",
     ] {
         let message =
             || run.seen.iter().any(|line| line.starts_with("[warning] ") && line.contains(text));

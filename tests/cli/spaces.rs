@@ -41,7 +41,7 @@ fn a_goal_is_of_its_agent_s_space() {
     let program = world.path().join("loc.pl");
     let replayed = world.run_ok(["replay", "--agent", program.to_str().unwrap()]);
     let is_its = replayed.starts_with("loc: ") && !replayed.contains(" 0 triggers");
-    assert!(is_its && replayed.ends_with("; 0 would have been another\n"), "{replayed}");
+    assert!(is_its && replayed.contains(" replayed; 0 of "), "{replayed}");
 
     // Reads of the other space do not wait for an index of this one.
     let none = world.run(["facts", "f(X)"]);

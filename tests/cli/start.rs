@@ -212,10 +212,10 @@ test(plunit, [throws(x)]) :- throw(x).
         "ok      clears",
         "ok      undone",
         "FAILED  wrong: expected stock(a,2)",
-        "FAILED  refused: no handler takes the event add(b,0), or it failed at ",
+        "FAILED  refused: no handler matches the event add(b,0), or the handler failed at ",
         "FAILED  thrown: the handler of add(b,x) threw error(type_error(evaluable,x/0),",
-        "FAILED  failed: a goal of it failed; expect(Goal) says which",
-        "FAILED  misspelt: stok/2 is given, and neither replicated nor dynamic",
+        "FAILED  failed: a goal of the test failed; wrap goals in expect(Goal) to see which one",
+        "FAILED  misspelt: stok/2 is used in given/1, but is neither replicated nor dynamic",
         "FAILED  plunit: there is no plunit: write test(Name) :- Goal",
         "5 passed, 6 failed, in ",
     ];
@@ -228,7 +228,7 @@ test(plunit, [throws(x)]) :- throw(x).
     let one = here(&world, &["test", "shop_test.pl", "clear", "--json"]);
     assert_eq!(one.stdout, "{\"output\":\"\",\"passed\":true,\"test\":\"clears\",\"why\":\"\"}\n");
     let none = here(&world, &["test", &none]);
-    assert!(none.code == 2 && none.stderr.contains("write `test(Name) :- Goal.` into"), "{none:?}");
+    assert!(none.code == 2 && none.stderr.contains("add `test(Name) :- Goal.` to"), "{none:?}");
 
     // Modules of the space are files beside the program, and other agents are clauses beside the tests.
     let program = ":- use_module(library(synod)).\n:- use_module(net(fees)).\n\
@@ -237,7 +237,7 @@ test(plunit, [throws(x)]) :- throw(x).
     let tests = "lend(7).\ntest(fee) :- fee(X), lend(X).\ntest(renews) :- renew(1).\n";
     world.program("loans_test.pl", tests);
     let missing = here(&world, &["test", "loans.pl"]);
-    assert!(missing.stderr.contains("takes fees.pl beside the program"), "{missing:?}");
+    assert!(missing.stderr.contains("loads fees.pl from the program's folder"), "{missing:?}");
     let fees = ":- module(fees, [fee/1]).\n:- use_module(net(rates)).\nfee(X) :- rate(X).\n";
     world.program("fees.pl", fees);
     world.program("rates.pl", ":- module(rates, [rate/1]).\nrate(7).\n");
@@ -290,7 +290,7 @@ test(named) :- expect((book(1, ann), fail)).
     let has_swi = crate::support::has_swi("an_export_that_writes");
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
         let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
-        let failed = "FAILED  unchecked: it threw error(invariant_violated(twice(1))";
+        let failed = "FAILED  unchecked: the test threw error(invariant_violated(twice(1))";
         assert!(ran.stdout.starts_with(failed), "{engine}: {ran:?}");
         let rest = "\nok      caught\nok      undone\nFAILED  named: expected book(1,ann),fail\n";
         assert!(ran.stdout.contains(rest), "{engine}: {ran:?}");
@@ -321,7 +321,8 @@ test(given) :- given([seat(5, ann), seat(5, bob)]), maplist(book(6), [ann]), eve
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
         let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
         for (seat, name) in (1..).zip(["helper", "closure", "before_an_event", "before_given"]) {
-            let line = format!("FAILED  {name}: it threw error(invariant_violated(twice({seat}))");
+            let line =
+                format!("FAILED  {name}: the test threw error(invariant_violated(twice({seat}))");
             assert!(ran.stdout.contains(&line), "{engine}: {ran:?}");
         }
         assert!(ran.stdout.contains("\nok      given\n"), "{engine}: {ran:?}");

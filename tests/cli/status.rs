@@ -164,7 +164,7 @@ fn the_nodes_log_is_prose_and_as_loud_as_was_asked() {
         up.signal(Signal::TERM);
         assert_eq!(up.wait(), 0);
         if is_expected {
-            up.until("agent shop: runs no more: stopped");
+            up.until("agent shop: stopped running: stopped");
         }
         up.rest();
         let is_logged = up.seen.iter().any(|line| line.contains("agent shop: runs in epoch "));

@@ -55,7 +55,7 @@ fn a_save_reloads_and_what_does_not_load_is_told() {
             message.contains("shop.pl changed: ") && message.contains("shop.pl:5:"),
             "{message}"
         );
-        assert!(message.ends_with("the program from before goes on"), "{message}");
+        assert!(message.ends_with("the previous version is still running"), "{message}");
         run.until("shop.pl:7:");
         world.run_ok(["broadcast", "y"]);
         run.until("main(2,r2-y)");

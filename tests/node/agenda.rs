@@ -24,7 +24,7 @@ fn pending(world: &World, pattern: &str) -> Vec<Value> {
 
 fn assert_replays(world: &World, program: &str) {
     let runs = world.run(["replay", "--agent", program]);
-    assert!(runs.stdout.ends_with("; 0 would have been another\n"), "{runs:?}");
+    assert!(runs.stdout.contains(" replayed; 0 of "), "{runs:?}");
 }
 
 #[test]

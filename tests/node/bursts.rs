@@ -47,7 +47,10 @@ fn events_of_a_burst_are_handled_whatever_those_beside_them_write() {
     let letter = node.letters("days").remove(0);
     assert_eq!(letter["event"], "deep(6000)");
     let reason = letter["reason"].as_str().unwrap();
-    assert!(reason.contains("even by itself") && reason.contains("resource_error"), "{reason}");
+    assert!(
+        reason.contains("even in a batch of its own") && reason.contains("resource_error"),
+        "{reason}"
+    );
     // It is a dead letter like any other.
     world.program("days.pl", &DAYS.replace("assertz(seen(T))", "T = f(_), assertz(seen(N))"));
     node.post("/v1/agents/days/reload", &Value::Null);
@@ -178,6 +181,6 @@ on(event(_, _, X)) :- assertz(told(X)).
     node.run_agent(&program, "w", json!({}));
     node.wait_query("w", "told(last)");
     let replayed = world.run(["replay", "--agent", &program]);
-    assert!(replayed.stdout.ends_with("; 0 would have been another\n"), "{replayed:?}");
+    assert!(replayed.stdout.contains(" replayed; 0 of "), "{replayed:?}");
     node.down();
 }

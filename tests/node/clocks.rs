@@ -25,7 +25,7 @@ fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
     ] {
         let ran = world.run(words);
         let said = format!("{}{}", ran.stdout, ran.stderr);
-        assert!(said.contains("s ahead of this clock"), "{words:?}: {ran:?}");
+        assert!(said.contains("s ahead of this node's clock"), "{words:?}: {ran:?}");
     }
     assert!(!world.run(["log", "show"]).stderr.contains("ahead"));
     node.down();
@@ -83,7 +83,7 @@ fn a_clock_that_jumps_ahead_leaves_no_time_in_the_log() {
     let status = world.run_ok(["status"]);
     clocks.set(world.path(), 0);
     assert_eq!(node.space("local")["ahead_s"], Value::Null);
-    assert!(status.contains("is not believed"), "{status}");
+    assert!(status.contains("s, and is ignored"), "{status}");
     node.down();
 }
 

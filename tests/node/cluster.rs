@@ -80,7 +80,7 @@ fn three_terminals_share_a_bank() {
         terminal.wait();
     }
     let mut first = type_in(&places[0], &["--space", "bank", "--create"]);
-    first.until("waits until most voters of its space are there");
+    first.until("waits until a majority of its space's voters is reachable");
     let _second = start(&places[1], &["--join", ticket.trim()]);
     first.until("listening on");
     assert_eq!(query(&places[0], "total(X)"), "X = 100.\n");

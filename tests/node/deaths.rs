@@ -77,7 +77,7 @@ fn an_event_that_kills_three_engines_is_a_letter_and_nobody_else_notices() {
             node.broadcast(&format!("say(\"behind {poison}\")"));
             node.wait_agent("victim", |agent| agent["letters"] == n + 1);
             node.wait_query("victim", &format!("said(\"behind {poison}\")"));
-            reasons.push(format!("three engines died on it; the last one {reason}"));
+            reasons.push(format!("three engines died on this event; the last one {reason}"));
         }
         drop(over);
         steady.join().unwrap()
@@ -129,7 +129,7 @@ on(event(_, _, say(X))) :- assertz(said(X)).
     node.broadcast("say(1)");
     node.wait_query("a", "said(1)");
     let log = node.log("a").join("\n");
-    assert!(log.contains("on(engine) killed three engines and is passed over"), "{log}");
+    assert!(log.contains("on(engine) is skipped, because three engines died on it"), "{log}");
     assert_eq!(node.letters("a")[0]["event"], "start");
     node.down();
 }

@@ -83,7 +83,7 @@ fn the_engine_holds_for_goals_restarts_and_replays_until_the_program_names_anoth
     let file = world.program("halves.pl", HALVES);
     world.run_ok(["run", "--detach", "--engine", "swi", &file]);
     world.run_ok(["agent", "stop", "halves"]);
-    assert!(world.run(["run", "--detach", &file]).stderr.contains("as the agent did before"));
+    assert!(world.run(["run", "--detach", &file]).stderr.contains("because the agent did before"));
     node.down();
     let node = world.up(&[]);
     assert_eq!(node.wait_agent("halves", |it| it["state"] == "running")["engine"], "swi");
@@ -94,7 +94,7 @@ fn the_engine_holds_for_goals_restarts_and_replays_until_the_program_names_anoth
     assert_eq!(node.query("halves", "X is 4 / 2"), ["X = 2"]);
     assert_eq!(world.run_ok(["query", "--as-of", &index, "half(X), X is 4 / 2"]), "X = 2.\n");
     let ran = world.run(["agent", "reload", "halves"]);
-    assert!(ran.stderr.contains("runs on scryer, as it says itself"), "{ran:?}");
+    assert!(ran.stderr.contains("runs on scryer, which it declares"), "{ran:?}");
     assert_eq!(halve(), "2.0\n");
     assert_eq!(node.query("halves", "X is 4 / 2"), ["X = 2.0"]);
     world.program("halves.pl", &format!("{HALVES}:- agent(engine(scryer)).\n{ON_SWI}"));
@@ -102,7 +102,7 @@ fn the_engine_holds_for_goals_restarts_and_replays_until_the_program_names_anoth
 
     let plain = world.program("plain.pl", HALVES);
     world.run_ok(["replay", "--agent", &plain]);
-    refused(&world, &["replay", "--agent", &plain, "--engine", "swi"], "1 would have been another");
+    refused(&world, &["replay", "--agent", &plain, "--engine", "swi"], " replayed; 1 of ");
     let goal = "half(X), X is 4 / 2";
     assert_eq!(world.run_ok(["replay", "--engine", "swi", "--query", goal]), "X = 2.\n");
     world.run_ok(["rebuild", "halves", &plain, "--swap", "--force"]);

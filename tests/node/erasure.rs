@@ -76,7 +76,7 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
         let past = world.run_ok(["query", "person(P, N, _)", "--as-of", &before]);
         assert!(past.contains("Max") && past.contains("Erika") == is_known, "{past}");
         let runs = world.run(["replay", "--agent", &program]);
-        assert!(runs.stdout.ends_with("; 0 would have been another\n"), "{runs:?}");
+        assert!(runs.stdout.contains(" replayed; 0 of "), "{runs:?}");
     };
     replayed(true);
 
@@ -256,7 +256,10 @@ fn sealing_stops_at_a_fact_that_is_too_large_and_the_next_load_goes_on_with_it()
     node.wait_query("a", "paid(cy, _, _)");
     world.program("a.pl", &keeper("paid/3+subject(1)"));
     let refused = world.run(["agent", "reload", "a"]);
-    assert!(refused.code == 2 && refused.stderr.contains("too large to be sealed"), "{refused:?}");
+    assert!(
+        refused.code == 2 && refused.stderr.contains("too large to be encrypted"),
+        "{refused:?}"
+    );
     world.run_ok(["forget", "bob"]);
     world.run_ok(["agent", "reload", "a"]);
     assert_eq!(world.run_ok(["facts", "paid(cy, _, _)"]), "paid(cy,x,3).\n");
@@ -325,7 +328,7 @@ on(event(_, _, registered(_, _, City))) :- assertz(city(City)).\n";
 
     let same = world.program("same.pl", REGISTRY);
     let ran = world.run(["replay", "--agent", &same, "--name", "registry"]);
-    assert!(ran.stderr.contains("1 runs were not compared"), "{ran:?}");
+    assert!(ran.stderr.contains("1 runs and their triggers were not compared"), "{ran:?}");
     node.down();
 }
 
@@ -386,7 +389,10 @@ fn whoever_reads_the_recent_past_learns_nothing_of_a_forgotten_subject() {
     let ran = world.run(["rebuild", "registry", &program, "--swap"]);
     assert!(ran.code == 2 && ran.stderr.contains("citizens/2 differ, perhaps"), "{ran:?}");
     let ran = world.run(["rebuild", "accept", "registry"]);
-    assert!(ran.code == 0 && ran.stderr.contains("facts lack what came of these"), "{ran:?}");
+    assert!(
+        ran.code == 0 && ran.stderr.contains("skips encrypted events about subjects"),
+        "{ran:?}"
+    );
     assert_eq!(node.query("registry", "person(P, _, _)"), ["P = max"]);
     let export = world.path().join("log.cbor").display().to_string();
     world.run_ok(["log", "export", &export]);

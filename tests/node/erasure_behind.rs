@@ -166,7 +166,10 @@ fn a_seat_that_a_forgotten_subject_has_booked_does_not_become_free_unasked() {
     world.run_ok(["forget", "ann"]);
     let back = world.run(["rebuild", "back", "seats"]);
     assert!(
-        back.code == 2 && back.stderr.contains("forgotten since have done to free/1"),
+        back.code == 2
+            && back
+                .stderr
+                .contains("to free/1 by events of a subject that has since been forgotten"),
         "{back:?}"
     );
     world.run_ok(["rebuild", "drop", "seats"]);

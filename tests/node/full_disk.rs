@@ -137,7 +137,7 @@ fn a_voter_that_waits_for_room_counts_as_away() {
             space["role"] == "leader" && space["voters_reachable"] == 2
         });
         let shown = alpha.world.run(["space", "members"]);
-        assert!(shown.stderr.contains("stuck has a connection but does not answer"), "{shown:?}");
+        assert!(shown.stderr.contains("stuck is connected but does not answer"), "{shown:?}");
         let removed = alpha.world.run(["space", "remove", "beta"]);
         assert!(removed.stderr.contains("nothing can be written without stuck"), "{removed:?}");
     });

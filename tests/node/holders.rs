@@ -155,7 +155,7 @@ fn another_program_under_a_held_name_is_refused_and_the_same_one_stands_by() {
     // As an instance, it would claim the agent whoever holds it.
     three.world.program("seen.pl", &format!("{SEEN}\n:- agent(each).\n"));
     let reloaded = three.world.run(["agent", "reload", "seen"]);
-    assert!(reloaded.stderr.contains("another mode"), "{reloaded:?}");
+    assert!(reloaded.stderr.contains("the mode in agent/1 has changed"), "{reloaded:?}");
     let standing = three.node().wait_agent("seen", |agent| agent["state"] == "standby");
     assert_eq!(standing["why"], "runs on node alpha");
     assert_eq!(one.node().agent("seen")["state"], "running");
@@ -174,12 +174,12 @@ fn a_standby_takes_over_with_a_new_program_and_not_with_one_that_was_replaced() 
     let is_waiting = |place: &Place| {
         let why =
             place.node().wait_agent("fee", |agent| agent["state"] == "waiting")["why"].clone();
-        why.as_str().unwrap().contains("has changed its program")
+        why.as_str().unwrap().contains("has changed the program")
     };
     group.places[third].down();
     group.places[holder].world.program("fee.pl", &fee("new"));
     let reloaded = group.places[holder].world.run(["agent", "reload", "fee"]);
-    assert!(reloaded.code == 0 && reloaded.stderr.contains("stands by on"), "{reloaded:?}");
+    assert!(reloaded.code == 0 && reloaded.stderr.contains("has standbys on"), "{reloaded:?}");
     assert!(is_waiting(&group.places[second]));
     // This one was away meanwhile.
     group.places[third].start();

@@ -20,11 +20,11 @@ fn a_program_that_is_no_file_of_text_is_refused_at_once() {
     std::fs::write(&bytes, b":- use_module(library(synod)).\np(\xff).\n").unwrap();
     let marked = world.program("marked.pl", &format!("\u{feff}{COUNT}"));
     for (program, why) in [
-        ("/dev/zero".to_owned(), "it is no file"),
-        (path(&pipe), "it is no file"),
-        (path(world.path()), "it is no file"),
-        (path(&large), "16 MiB at most"),
-        (path(&bytes), "it is not UTF-8: byte 33, in line 2"),
+        ("/dev/zero".to_owned(), "not a regular file"),
+        (path(&pipe), "not a regular file"),
+        (path(world.path()), "not a regular file"),
+        (path(&large), "at most 16 MiB"),
+        (path(&bytes), "invalid UTF-8 at byte 33, in line 2"),
     ] {
         let ran = world.run(["run", &program, "--agent", "x", "--detach"]);
         assert_eq!(ran.code, 2, "{program}: {ran:?}");

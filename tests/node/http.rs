@@ -110,8 +110,8 @@ fn replays_rebuilds_tests_and_readers_call_nobody() {
     }
     wait_for("the shop to be idle", || it.node.agent("shop")["lag"] == 0);
     for (args, said) in [
-        (&["replay", "--agent", &program][..], "calls no other system"),
-        (&["test", &program], "a test calls no other system"),
+        (&["replay", "--agent", &program][..], "cannot call external systems"),
+        (&["test", &program], "a test cannot call external systems"),
         (&["query", "--live", "get(live, _)"], "only"),
     ] {
         let output = format!("{:?}", it.world.run(args));

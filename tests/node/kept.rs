@@ -43,7 +43,7 @@ fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
     let node = world.up(&[]);
     let shown = node.get("/v1/agents");
     assert_eq!(shown.as_array().unwrap().len(), names.len(), "{shown}");
-    assert!(why_not_ready(&node).contains("it is being started"));
+    assert!(why_not_ready(&node).contains("the agent is starting"));
     for count in 1..=names.len() {
         let runs = |name: &&String| node.agent(name)["state"] == "running";
         wait_for("one more to run", || names.iter().filter(runs).count() >= count);

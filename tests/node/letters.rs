@@ -56,7 +56,7 @@ fn a_letter_is_handled_again_exactly_once() {
     mend(&world, &node, &program("X =:= 2"));
     let printed = world.run(["agent", "letters", "a", "--retry", &position]);
     assert_eq!(printed.code, 1, "{printed:?}");
-    assert!(printed.stdout.contains("kept: its handler did not succeed"), "{printed:?}");
+    assert!(printed.stdout.contains("kept: the handler did not succeed"), "{printed:?}");
     // One succeeds.
     let all = world.run(["agent", "letters", "a", "--retry", "--all"]);
     assert_eq!(all.code, 1);
@@ -208,7 +208,7 @@ fn errors_that_are_kept_are_handled_first_after_the_mend() {
     let letters = node.letters("a");
     assert_eq!(letters.len(), 66);
     assert_eq!(letters[0]["event"], "n(3)");
-    assert_eq!(letters[0]["reason"], "its handler did not succeed: wrong(3)");
+    assert_eq!(letters[0]["reason"], "the handler did not succeed: wrong(3)");
     let (rest, wrong): (Vec<u64>, Vec<u64>) = (1..=200).partition(|x| x % 3 != 0);
     assert_eq!(numbers(&node), rest);
     // The mended program handles them in their order, before what comes now.
@@ -346,7 +346,10 @@ fn a_program_that_a_fresh_engine_finds_keeps_all_its_letters() {
         node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
     }
     let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
-    assert!(agent["why"].as_str().unwrap().contains("no room for another letter"), "{agent}");
+    assert!(
+        agent["why"].as_str().unwrap().contains("the limit of dead letters is reached ("),
+        "{agent}"
+    );
     assert!(node.letters("a")[0]["event"].as_str().unwrap().starts_with("n(1,"));
     node.down();
 }
@@ -366,11 +369,14 @@ fn no_letter_is_dropped_for_another_one_unnoticed() {
         node.broadcast(&format!("n({x}, '{}')", "x".repeat(500_000)));
     }
     let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
-    assert!(agent["why"].as_str().unwrap().contains("no room for another letter"), "{agent}");
+    assert!(
+        agent["why"].as_str().unwrap().contains("the limit of dead letters is reached ("),
+        "{agent}"
+    );
     assert_eq!(agent["near"], json!(["size of letters: 95 % of the limit"]));
     let letters = node.letters("a");
     assert_eq!(letters.len(), 8);
-    let dropped = format!("the oldest are dropped: {}", letters[0]["position"].as_str().unwrap());
+    let dropped = format!("the oldest were dropped: {}", letters[0]["position"].as_str().unwrap());
     wait_for("the warning", || node.log("b").iter().any(|line| line.contains(&dropped)));
     world.program("a.pl", &text("fail"));
     node.post("/v1/agents/a/reload", &Value::Null);
@@ -454,7 +460,7 @@ adult(_-18)."
     node.broadcast("check");
     node.wait_agent("a", |agent| agent["letters"] == 3 && agent["failed"].as_u64() >= Some(3));
     let (letters, log) = (node.letters("a"), node.log("a"));
-    assert_eq!(letters[0]["reason"], "its handler did not succeed: failed");
+    assert_eq!(letters[0]["reason"], "the handler did not succeed: failed");
     let places = [
         "adult(erika-17) in on/1 (a.pl:4)",
         "sleep(60) in on/1 (a.pl:5)",

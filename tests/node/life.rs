@@ -176,7 +176,7 @@ fn an_engine_that_has_grown_is_renewed_and_nothing_is_lost() {
     let answers = node.query("a", "findall(K, seen(K, 1), Ks), length(Ks, N)");
     assert!(answers[0].ends_with(&format!("N = {EVENTS}")), "{answers:?}");
     let log = node.log("a").join("\n");
-    assert!(log.contains("the engine is renewed: "), "{log}");
+    assert!(log.contains("replacing the engine, because "), "{log}");
     assert_eq!(node.agent("a")["letters"], 0, "{log}");
     node.down();
 }

@@ -179,7 +179,7 @@ fn a_chain_splits_and_joins_facts_in_one_step() {
         ]
         .concat();
         let late = ":- migration(late, city/2, []).\nlate(_, []) :- \\+ home(_, _).\n";
-        refused(&world, &[&chain, late], "reads home/2, which split changes");
+        refused(&world, &[&chain, late], "reads home/2, which the earlier migration split changes");
         refused(&world, &[&chain.replace("home/2, city", "city")], "replicated(home/2)");
         reload(&world, &[&chain]);
         assert_eq!(
@@ -189,7 +189,7 @@ fn a_chain_splits_and_joins_facts_in_one_step() {
         assert_eq!(facts(&world, "purse(_, _)").len(), 2);
         reload(&world, &[&chain, ":- migration(gone, city/2, []).\ngone(_, []).\n"]);
         assert_eq!(node.query("a", "z, \\+ city(_, _)"), ["true"]);
-        refused(&world, &[&chain.replace("cents", "pence")], "stands before join");
+        refused(&world, &[&chain.replace("cents", "pence")], "comes before join");
     });
 }
 
@@ -357,7 +357,7 @@ fn a_migration_is_neither_renamed_nor_repeated_in_silence() {
         transact(&world, "assertz(account(bob, 1))");
         let program = [BEFORE, engine, CENTS, RULE].concat();
         reload(&world, &[&program]);
-        refused(&world, &[&program.replace("cents", "pence")], "call it cents again");
+        refused(&world, &[&program.replace("cents", "pence")], "rename it back to cents");
         let undo = [CENTS, RULE].concat().replace("cents", "euros").replace('*', "//");
         refused(&world, &[&program, &undo, CENTS], "redefine");
         assert_eq!(facts(&world, "account(_, _)"), ["account(bob,100)."]);

@@ -37,7 +37,7 @@ fn a_module_that_is_published_anew_is_every_handlers_and_every_querys_from_there
     assert_eq!(node.query("asks", "asked(N, R)"), expected);
     assert_eq!(node.agent("asks")["deaths"], 0);
     let ran = world.run(["replay", "--agent", &program]);
-    assert!(ran.code == 0 && ran.stdout.ends_with("; 0 would have been another\n"), "{ran:?}");
+    assert!(ran.code == 0 && ran.stdout.contains(" replayed; 0 of "), "{ran:?}");
     node.down();
 }
 
@@ -89,7 +89,7 @@ fn an_agent_that_a_module_has_paused_goes_on_when_its_program_names_the_mended_v
     node.wait_agent("asks", |agent| agent["state"] == "paused");
     node.broadcast("ask(2)");
     let retried = world.run(["agent", "letters", "asks", "--retry", "--all"]);
-    assert!(retried.stderr.contains("is paused: mend the program"), "{retried:?}");
+    assert!(retried.stderr.contains("is paused. Fix the program"), "{retried:?}");
     publish("rate(2).");
     reload_with("rates@2");
     node.wait_query("asks", "asked(2, _)");

@@ -98,7 +98,7 @@ fn the_trouble_of_an_agent_and_of_a_disk_is_told() {
     expect(&world, &healthy, &metrics(&world), &["SynodAgentSkipsEvents"]);
     assert_eq!(world.run(["status", "--ready"]).code, 0);
     let strict = world.run(["status", "--ready", "--strict"]);
-    assert!(strict.code == 1 && strict.stderr.contains("passed over 1 events"), "{strict:?}");
+    assert!(strict.code == 1 && strict.stderr.contains(": 1 events were skipped"), "{strict:?}");
     world.run_ok(["agent", "stop", "a"]);
     let stopped = metrics(&world);
     expect(&world, &stopped, &stopped, &["SynodAgentDown"]);

@@ -218,7 +218,7 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
     let replayed =
         world.run_ok(["replay", &file, "--agent", &program, "--name", "heard@n0", "--all"]);
     assert!(replayed.contains("  on datagram("), "{replayed}");
-    assert!(replayed.ends_with("; 0 would have been another\n"), "{replayed}");
+    assert!(replayed.contains(" replayed; 0 of "), "{replayed}");
 
     // A node that stops orders what it has captured first.
     send(&sockets[1], 1, 200..400, Duration::ZERO);

@@ -41,7 +41,7 @@ fn a_call_outside_is_done_once_whatever_becomes_of_its_handler() {
     // A replay calls nobody, and comes to the same.
     wait_for("the shop to be idle", || node.agent("shop")["lag"] == 0);
     let replayed = world.run(["replay", "--agent", &program]);
-    assert!(replayed.stdout.ends_with("; 0 would have been another\n"), "{replayed:?}");
+    assert!(replayed.stdout.contains(" replayed; 0 of "), "{replayed:?}");
     assert_eq!(payments(), "1\n");
     // A goal that may only read could not keep the answer, and calls nobody.
     let live = world.run(["query", "--live", "once_outside(other, charge(9, _))"]);

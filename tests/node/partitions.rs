@@ -71,7 +71,7 @@ fn a_key_has_one_engine_and_users_see_one_agent() {
         }
         hears(&world, "wrapped(none, here(main))", "handled by a\n");
         hears(&world, "plain(_, here(main))", "handled by a\n");
-        assert!(node.log("a").iter().any(|it| it.contains("has met instantiation_error")));
+        assert!(node.log("a").iter().any(|it| it.contains("gave no key (instantiation_error")));
         hears(
             &world,
             "plain(1, (asserta(here(one)), start_activity(job(1), true, [])))",
@@ -125,9 +125,7 @@ fn other_partitions_take_over_what_waits_and_nothing_that_is_handled() {
     let goal = format!("is_exact({sent}), findall(x, started, [_])");
     let answer = node.post("/v1/query", &json!({"goal": goal, "min_index": index}));
     assert_eq!(answer["answers"].as_array().unwrap().len(), 1, "{answer}");
-    assert!(
-        world.run_ok(["replay", "--agent", &path]).contains("with 127 triggers replayed; 0 would")
-    );
+    assert!(world.run_ok(["replay", "--agent", &path]).contains(": 127 triggers replayed; 0 of "));
     let trace = world.run(["agent", "trace", "a", &index.to_string()]);
     assert!(trace.stdout.contains("last(0,108)"), "{trace:?}");
 }
@@ -175,7 +173,7 @@ fn what_cannot_have_partitions_is_refused() {
         for (options, rest, why) in [
             ("partitions(2)", "", "it has no clause"),
             ("partitions(257)", "partition_key(K, K).", "1 to 256 partitions"),
-            ("[partitions(2), each]", "partition_key(K, K).", "does not go with `each`"),
+            ("[partitions(2), each]", "partition_key(K, K).", "cannot be combined with `each`"),
             (
                 "partitions(2)",
                 ":- replicated(f/2).\npartition_key(E, K) :- f(E, K).",

@@ -64,7 +64,7 @@ fn an_agent_moves_between_nodes_and_loses_no_event() {
         gamma.world.run(["run", &file, "--agent", "other", "--space", SPACE, "--on", "alpha"]);
     assert!(refused.stderr.contains("alpha accepts no programs"), "{refused:?}");
     let refused = alpha.world.run(["run", &file, "--space", SPACE, "--on", "beta", "--allow-net"]);
-    assert!(refused.stderr.contains("only from the owner of its node"), "{refused:?}");
+    assert!(refused.stderr.contains("only the owner of a node can grant"), "{refused:?}");
     let refused = alpha.world.run(["run", &file, "--space", SPACE, "--on", "delta"]);
-    assert!(refused.stderr.contains("there are beta, gamma"), "{refused:?}");
+    assert!(refused.stderr.contains("the others are beta, gamma"), "{refused:?}");
 }

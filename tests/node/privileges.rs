@@ -99,7 +99,7 @@ fn a_node_that_redirects_may_do_nothing_that_its_user_may_not() {
         let (_, text) = output_of(hosts.sites.inside(n, SYNOD), &["doctor"], &hosts.worlds[n].data);
         assert!(text.contains(&format!("held apart from the node, by process {holder}")), "{text}");
         let (_, text) = output_of(hosts.sites.inside(n, SYNOD), &["status"], &hosts.worlds[n].data);
-        assert!(text.contains(&format!("held apart, by process {holder}")), "{text}");
+        assert!(text.contains(&format!("held by a separate process, {holder}")), "{text}");
     }
     // Its engines have no privileges either, with and without a sandbox.
     let world = &hosts.worlds[0];

@@ -78,8 +78,8 @@ fn programs_that_cannot_be_loaded_say_why() {
         (":- use_module(library(synod)).\n:- no_such_directive(1).\n", "no_such_directive"),
         (":- use_module(library(synod)).\n:- replicated(p/1).\np(1).\n", "p/1"),
         (":- use_module(library(synod)).\n:- initialization(halt(1)).\n", "halt(1)"),
-        (":- initialization((write(so_far), throw(e))).\n", "it printed: so_far"),
-        (":- initialization((write(so_far), halt(1))).\n", "it printed: so_far"),
+        (":- initialization((write(so_far), throw(e))).\n", "the program printed: so_far"),
+        (":- initialization((write(so_far), halt(1))).\n", "the program printed: so_far"),
         ("main :- fail.\n:- initialization(main, main).\n", "main failed"),
         // Directives do not run after an error.
         (":- table p(_,min).\n:- initialization(halt).\n", "wrong.pl:1:1: tables have no modes"),
@@ -108,7 +108,7 @@ fn a_program_that_loops_while_it_is_loaded_is_given_up() {
     let path = world.program("loop.pl", text);
     let ran = world.run(["run", &path, "--max-time", "1s"]);
     assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.stderr.contains("took more time than allowed while it loaded"), "{ran:?}");
+    assert!(ran.stderr.contains("took more time than allowed while loading"), "{ran:?}");
 }
 
 const HANDLERS: &str = r#"

@@ -88,7 +88,7 @@ fn a_new_agent_may_begin_with_the_past() {
     assert!(again.stderr.contains("synod rebuild"), "{again:?}");
     assert_eq!(node.agent("bank")["state"], "stopped");
     let future = world.run(["run", "--detach", "--from", "2200-01-01", "--agent", "x", &path]);
-    assert!(future.code == 2 && future.stderr.contains("has not come"), "{future:?}");
+    assert!(future.code == 2 && future.stderr.contains("is in the future"), "{future:?}");
     let ahead = world.run(["run", "--detach", "--from", "99999999", "--agent", "x", &path]);
     assert!(ahead.code == 2 && ahead.stderr.contains("has not come"), "{ahead:?}");
     node.down();
@@ -170,7 +170,7 @@ fn a_rebuilt_agent_takes_over_in_one_step_and_back() {
     assert_eq!(accounts(&node, "bank"), right);
     assert_eq!(world.run(["rebuild", "drop", "bank"]).code, 0);
     let gone = world.run(["rebuild", "back", "bank"]);
-    assert!(gone.code == 1 && gone.stderr.contains("no program from before"), "{gone:?}");
+    assert!(gone.code == 1 && gone.stderr.contains("no previous program"), "{gone:?}");
     let facts = node.post("/v1/facts", &json!({"pattern": "'rebuild:bank:account'(_, _)"}));
     assert_eq!(facts["facts"].as_array().map(Vec::len), Some(0), "{facts}");
     node.down();
@@ -187,20 +187,20 @@ fn the_way_back_has_the_program_and_all_facts_from_before() {
     // The file is changed in place, and a predicate is renamed.
     let path = world.program("bank.pl", &text.replace("account", "balance"));
     let rebuilt = world.run(["rebuild", "bank", &path]);
-    assert!(rebuilt.stderr.contains("does not declare account/2, whose 2 facts"), "{rebuilt:?}");
-    assert!(rebuilt.stderr.contains("no longer has the program from before"), "{rebuilt:?}");
+    assert!(rebuilt.stderr.contains("account/2, so the swap sets its 2 facts"), "{rebuilt:?}");
+    assert!(rebuilt.stderr.contains("no longer contains the previous program"), "{rebuilt:?}");
     let back = world.run(["rebuild", "back", "bank"]);
-    assert!(back.code == 1 && back.stderr.contains("no program from before"), "{back:?}");
+    assert!(back.code == 1 && back.stderr.contains("no previous program"), "{back:?}");
     world.run_ok(["rebuild", "accept", "bank"]);
     node.post("/v1/forget", &json!({"subject": "bob"}));
     let aside = node.post("/v1/facts", &json!({"pattern": "'rebuild:bank:account'(_, _)"}));
     assert_eq!(aside["facts"].as_array().map(Vec::len), Some(1), "{aside}");
     node.broadcast("deposit(ann, 10)");
     let back = world.run(["rebuild", "back", "bank"]);
-    assert!(back.code == 2 && back.stderr.contains("put that text there again"), "{back:?}");
+    assert!(back.code == 2 && back.stderr.contains("keeps no copy: restore the file"), "{back:?}");
     world.program("bank.pl", &text);
     let back = world.run(["rebuild", "back", "bank"]);
-    assert!(back.code == 2 && back.stderr.contains("was forgotten since"), "{back:?}");
+    assert!(back.code == 2 && back.stderr.contains("has since been forgotten"), "{back:?}");
     world.run_ok(["rebuild", "accept", "bank"]);
     assert_eq!(world.run_ok(["facts", "account/2"]), "account(ann,18).\n");
     node.down();
@@ -237,7 +237,7 @@ fn an_event_that_ends_the_engines_of_a_rebuild_counts_as_failed() {
     let told = world.run_ok(["rebuild", "bank", &world.program("halting.pl", &halting)]);
     assert!(told.contains(", 1 handlers failed"), "{told}");
     let accepted = world.run(["rebuild", "accept", "bank"]);
-    assert!(accepted.stderr.contains("1 of its handlers failed"), "{accepted:?}");
+    assert!(accepted.stderr.contains("1 handlers of the rebuild failed"), "{accepted:?}");
     node.down();
 }
 
@@ -271,7 +271,7 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
     let swap = world.run(["rebuild", "accept", "bank"]);
     assert!(swap.code == 0 && !swap.stdout.contains("with its facts"), "{swap:?}");
     let letter = format!("deposit(1,99) at {letter}.0");
-    for told in ["seen/1 is not rebuilt", "only read it: reader", "is never sent", &letter] {
+    for told in ["seen/1 is not rebuilt", "count): reader", "messages are never sent", &letter] {
         assert!(swap.stderr.contains(told), "{told} in {swap:?}");
     }
     assert_eq!(node.query("bank", "seen(X)"), ["X = 1"]);
@@ -282,7 +282,7 @@ fn an_exchange_tells_what_it_does_not_do_and_the_past_knows_of_it() {
         assert!(changes.contains(change), "{change} in {changes}");
     }
     let replayed = world.run_ok(["replay", "--agent", &new, "--name", "bank", "--from", &from]);
-    assert!(replayed.contains(" triggers replayed; 0 would"), "{replayed}");
+    assert!(replayed.contains(" triggers replayed; 0 of "), "{replayed}");
     node.down();
 }
 
@@ -340,7 +340,7 @@ fn an_exchange_names_the_letters_that_come_back() {
     world.run_ok(["agent", "letters", "bank", "--retry", "--all"]);
     let same = world.program("same.pl", &format!("{text}% another text"));
     let swap = world.run(["rebuild", "bank", &same, "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("letters that the agent has not"), "{swap:?}");
+    assert!(swap.code == 2 && swap.stderr.contains("letters that the agent does not"), "{swap:?}");
     let swap = world.run(["rebuild", "accept", "bank"]);
     let named = format!("a retry sends their terms again: close(1) at {early}.0");
     assert!(swap.code == 0 && swap.stderr.contains(&named), "{swap:?}");
@@ -368,10 +368,10 @@ on(event(_, _, order(N))) :- {check}, assertz(seen(N)), broadcast(invoice(N)).\n
     let late = node.broadcast("order(2)");
     node.wait_agent("shop", |agent| agent["letters"] == 2);
     let back = world.run(["rebuild", "back", "shop"]);
-    let named = format!("the letters order(2) at {late}.0");
+    let named = format!("the dead letters order(2) at {late}.0");
     assert!(back.code == 2 && back.stderr.contains(&format!("{named}. ")), "{back:?}");
     let back = world.run(["rebuild", "accept", "shop"]);
-    let named = format!("send it yourself if it is due: {named}\n");
+    let named = format!("(send them yourself if you need them): {named}\n");
     assert!(back.code == 0 && back.stderr.contains(&named), "{back:?}");
     node.down();
 }
@@ -396,7 +396,7 @@ fn a_rebuild_keeps_its_facts_when_its_agent_goes_to_another_node() {
     // An exchange does not keep the next rebuild from another node, which ends the way back.
     first.world.run_ok(["rebuild", "drop", "bank"]);
     let back = second.world.run(["rebuild", "back", "bank"]);
-    assert!(back.code == 2 && back.stderr.contains("another node has begun"), "{back:?}");
+    assert!(back.code == 2 && back.stderr.contains("another node has started"), "{back:?}");
 }
 
 #[test]
@@ -411,7 +411,7 @@ fn a_rebuild_does_not_go_on_with_the_facts_of_another_node() {
     let world = &group.places[second].world;
     wait_for("the release of the rebuild", || world.run(["rebuild", "drop", "bank"]).code == 0);
     group.places[first].start().wait_agent("bank.rebuild", |agent| {
-        agent["why"].as_str().is_some_and(|why| why.contains("another node has begun"))
+        agent["why"].as_str().is_some_and(|why| why.contains("another node has started"))
     });
     group.wait_whole();
     let place = &group.places[second];
@@ -593,7 +593,7 @@ fn a_diff_while_events_arrive_shows_no_state_that_never_was() {
             let info = node.get("/v1/agents/bank/rebuild");
             let of = &info["predicates"][0];
             assert_eq!((&of["old"], &of["new"]), (&json!(1), &json!(1)), "{info}");
-            assert!(of["added"] == 0 || info.to_string().contains("a few events more"), "{info}");
+            assert!(of["added"] == 0 || info.to_string().contains("not handled exactly"), "{info}");
         }
     });
     node.down();

@@ -138,7 +138,7 @@ fn a_rebuild_that_has_dropped_letters_is_not_swapped_in() {
     let new = orders("K > 9").replace("buy(K)", "buy(K, _)") + "\n:- agent(letters(errors)).\n";
     let swap = world.run(["rebuild", "orders", &world.program("new.pl", &new), "--swap"]);
     assert!(
-        swap.code == 2 && swap.stderr.contains("1 letters of the rebuild were dropped"),
+        swap.code == 2 && swap.stderr.contains("1 dead letters of the rebuild were dropped"),
         "{swap:?}"
     );
     assert_eq!(node.query("orders", "done(K)").len(), 10);
@@ -233,10 +233,14 @@ fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
     let watching = "on(start) :- watch(got/1).\non(event(_, _, buy(K))) :- assertz(got(K)).\n\
                     on(changed(assertz(got(K)))) :- assertz(done(K)).";
     for (old, new, why) in [
-        (&*paid, &*paying("once_outside(charge(K), true)"), "once_outside/2 had no answer"),
-        (&paid, &paying("once_outside(pay(K), K = _)"), "once_outside/2 had no answer"),
+        (
+            &*paid,
+            &*paying("once_outside(charge(K), true)"),
+            "once_outside/2 had no recorded answer",
+        ),
+        (&paid, &paying("once_outside(pay(K), K = _)"), "once_outside/2 had no recorded answer"),
         (plain, "on(event(_, _, buy(K))) :- broadcast(gift(K)).", "broadcast to itself: gift/1"),
-        (watching, watching, "it watches got/1"),
+        (watching, watching, "the program watches got/1"),
     ] {
         let world = World::new();
         let node = world.up_with("orders", &format!("{head}{old}"));
@@ -261,7 +265,7 @@ fn the_way_back_needs_the_modules_from_before() {
     let node = world.up_with("orders", &text);
     fee(2);
     let swap = world.run(["rebuild", "orders", &world.program("new.pl", &text), "--swap"]);
-    let why = "fee.pl no longer has the program from before";
+    let why = "fee.pl no longer contains the previous program";
     assert!(swap.code == 0 && swap.stderr.contains(why), "{swap:?}");
     let back = world.run(["rebuild", "back", "orders"]);
     assert!(back.code == 2 && back.stderr.contains(why), "{back:?}");

@@ -21,13 +21,13 @@ fn handlers_that_fail_where_the_agent_did_not_take_force() {
     (1..=5).for_each(|n| _ = node.broadcast(&format!("n({n})")));
     node.wait_query("a", "got(5)");
     let ran = swap(&world, &program("N > 4", 1), &[]);
-    assert!(ran.code == 2 && ran.stderr.contains("since 3 handlers"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("because 3 handlers"), "{ran:?}");
     assert_eq!(node.query("a", "got(N)").len(), 4);
     world.run_ok(["rebuild", "drop", "a"]);
     let ran = swap(&world, &program("N > 1", 10), &[]);
     assert_eq!(ran.code, 0, "both refuse the same event: {ran:?}");
     let ran = swap(&world, &program("N > 4", 1), &["--force"]);
-    assert!(ran.code == 0 && ran.stderr.contains("handlers failed"), "{ran:?}");
+    assert!(ran.code == 0 && ran.stderr.contains("handlers of the rebuild failed"), "{ran:?}");
     assert_eq!(node.query("a", "got(N)"), ["N = 5"]);
 }
 
@@ -80,6 +80,6 @@ fn a_rebuild_from_before_a_restart_is_not_taken_for_flawless() {
     node.wait_query("a.rebuild", "got(3)");
     for verb in ["diff", "accept"] {
         let ran = world.run(["rebuild", verb, "a"]);
-        assert!(ran.stderr.contains("failed until then are not counted"), "{ran:?}");
+        assert!(ran.stderr.contains("earlier handler failures are not counted"), "{ran:?}");
     }
 }

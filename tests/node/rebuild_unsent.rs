@@ -67,10 +67,13 @@ fn a_paused_agent_is_rebuilt_and_taken_back() {
         order(&node, 4..9, 1);
         let back = world.run(["rebuild", "back", "orders"]);
         if is_refused {
-            assert!(back.code == 2 && back.stderr.contains("where it has paused"), "{back:?}");
+            assert!(
+                back.code == 2 && back.stderr.contains("where the agent is paused"),
+                "{back:?}"
+            );
             let accepted = world.run(["rebuild", "accept", "orders"]);
             assert!(
-                accepted.code == 0 && accepted.stderr.contains("where it has paused"),
+                accepted.code == 0 && accepted.stderr.contains("where the agent is paused"),
                 "{accepted:?}"
             );
         } else {

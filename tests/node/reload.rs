@@ -118,7 +118,7 @@ fn goals_are_solved_while_the_programs_file_is_wrong_or_gone() {
         assert_eq!(node.query(agent, "version(V)"), ["V = 1"]);
         let past = world.run_ok(["query", "version(V)", "--agent", agent, "--as-of", &index]);
         assert_eq!(past, "V = 1.\n");
-        assert!(node.log(agent).iter().any(|line| line.contains("the program from before")));
+        assert!(node.log(agent).iter().any(|line| line.contains("goals use the previous version")));
     }
     node.down();
 }
@@ -143,7 +143,7 @@ fn goals_and_handlers_have_the_same_program_until_a_reload() {
     node.broadcast("look");
     node.wait_query("a", "handled([1,1,1,1])");
     assert_eq!(node.query("a", "write(''), versions(All)"), ["All = [1,1,1,1]"]);
-    assert!(node.log("a").iter().any(|line| line.contains("until `synod agent reload a`")));
+    assert!(node.log("a").iter().any(|line| line.contains("until you run `synod agent reload a`")));
     assert_eq!(reload(&node, "a").0, 200);
     assert_eq!(node.query("a", "write(''), versions(All)"), ["All = [2,2,2,2]"]);
     node.down();
@@ -188,7 +188,7 @@ fn a_program_that_is_refused_declares_no_subjects_and_is_not_told_of() {
     world.run_ok(["agent", "stop", "a"]);
     world.program("a.pl", &new);
     let ran = world.run(["run", "--detach", &path, "--from", "beginning"]);
-    assert!(ran.stderr.contains("has been here before"), "{ran:?}");
+    assert!(ran.stderr.contains("has run in this space before"), "{ran:?}");
     assert!(!world.has_subjects());
     world.run_ok(["run", "--detach", &path]);
     assert!(world.has_subjects());
@@ -233,7 +233,9 @@ fn goals_get_the_program_that_a_renewal_has_found() {
     assert_eq!(node.query("a", "version(V)"), ["V = 1"]);
     world.program("a.pl", &SLOW.replace("VERSION", "2"));
     kill(node.agent("a")["pid"].as_u64().unwrap() as u32, Signal::KILL);
-    wait_for("its death", || node.log("a").iter().any(|line| line.contains("fresh one")));
+    wait_for("its death", || {
+        node.log("a").iter().any(|line| line.contains("; starting a new engine"))
+    });
     node.broadcast("over");
     node.wait_query("a", "over(2)");
     assert_eq!(node.query("a", "version(V)"), ["V = 2"]);
@@ -259,7 +261,9 @@ fn an_engine_that_is_renewed_while_its_program_is_saved_waits_for_the_whole() {
         });
         let over = SetOnDrop(&is_done);
         kill(node.agent("shop")["pid"].as_u64().unwrap() as u32, Signal::KILL);
-        wait_for("its death", || node.log("shop").iter().any(|line| line.contains("fresh one")));
+        wait_for("its death", || {
+            node.log("shop").iter().any(|line| line.contains("; starting a new engine"))
+        });
         node.broadcast("thing(a)");
         drop(over);
         saves.join().unwrap();
@@ -279,7 +283,7 @@ fn what_does_not_load_is_refused_by_its_place_and_the_old_one_goes_on() {
     let ran = world.run(["agent", "reload", "shop"]);
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""), "{ran:?}");
     assert!(ran.stderr.contains(&format!("{path}:14:")), "{ran:?}");
-    assert!(ran.stderr.contains("the program from before goes on"), "{ran:?}");
+    assert!(ran.stderr.contains("the previous version is still running"), "{ran:?}");
     world.program("shop.pl", &format!("{}:- agent(each).\n", shop("2", "")));
     let (status, answer) = reload(&node, "shop");
     assert_eq!(status, 409, "{answer}");
@@ -368,7 +372,7 @@ fn a_log_is_followed_over_restarts_and_deaths_and_kept_over_runs() {
     let mut logs = crate::world::Process::start(world.command(["agent", "logs", "a", "-f"]), false);
     logs.until("output  begun");
     kill(node.agent("a")["pid"].as_u64().unwrap() as u32, Signal::KILL);
-    logs.until("a fresh one follows");
+    logs.until("; starting a new engine");
     node.broadcast("one");
     logs.until("output  one");
     node.post("/v1/agents/a/restart", &Value::Null);
@@ -404,7 +408,8 @@ fn the_status_warns_of_numbers_out_of_order_until_the_program_is_changed() {
     let program = ":- use_module(library(synod)).\non(event(_, _, go(L))) :- sort(L, _).";
     let world = World::new();
     let node = world.up_with("best", program);
-    let warns = || world.run_ok(["status"]).contains("best: it has ordered a float before");
+    let warns =
+        || world.run_ok(["status"]).contains("best: the program has ordered a float before");
     assert!(!warns());
     node.broadcast("go([2, 9.5])");
     wait_for("the warning", warns);

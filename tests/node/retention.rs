@@ -218,7 +218,7 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert_eq!(node.space("local")["retain"], "1MiB");
     assert!(node.space("local")["first"].as_u64().unwrap() >= first);
     let warnings = node.get("/v1/status")["warnings"].to_string();
-    assert!(warnings.contains("deaf does not run, and retention"), "{warnings}");
+    assert!(warnings.contains("deaf is not running, and retention"), "{warnings}");
     node.run_agent(&program, "last", json!({}));
     node.wait_query("last", &format!("last({MANY})"));
     let rebuilt = world.run(["rebuild", "last", &program]);
@@ -227,7 +227,10 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert!(back.code == 2 && back.stderr.contains("the log begins at index"), "{back:?}");
     // This one begins after the place where the last rebuild ended.
     let rebuilt = world.run(["rebuild", "last", &program, "--from", "beginning"]);
-    assert!(rebuilt.code == 0 && rebuilt.stderr.contains("it begins at index"), "{rebuilt:?}");
+    assert!(
+        rebuilt.code == 0 && rebuilt.stderr.contains("the agent starts at index"),
+        "{rebuilt:?}"
+    );
     world.run_ok(["rebuild", "drop", "last"]);
     let lost = node.query("last", "lost(From, To)");
     let [one] = &lost[..] else { panic!("{lost:?}") };

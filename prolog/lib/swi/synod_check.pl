@@ -78,11 +78,11 @@ surprise(Module, Clause, no_trigger(Name, Arity, [])) :-
     callable(Trigger),
     functor(Trigger, Name, Arity, _),
     \+ memberchk(Name/Arity, Triggers).
-surprise(Module, Clause, 'this clause of on(~w) runs only if the one before fails: put all that is to happen into one'-[Once]) :-
+surprise(Module, Clause, 'this clause of on(~w) runs only if the previous clause fails: merge the clauses to run both'-[Once]) :-
     member(Once, [start, engine]),
     \+ \+ handler_head(Once),
     findall(Found, ( clause(Module:on(Trigger), _, Found), Trigger == Once ), [_, Clause|_]).
-surprise(Module, Clause, 'this is a fact, and keeps nobody from calling any predicate: put `:-` before it') :-
+surprise(Module, Clause, 'this is a fact, not a directive, so it does not restrict any calls: put `:-` before it') :-
     synod_program:uses_synod,
     member(Fact, [exported(PIs), exported(PIs, _)]),
     current_predicate(_, Module:Fact),
@@ -118,7 +118,7 @@ check(chars, Module, _) :-
 check(exported(Given), Module, Place) :-
     ( synod:signature_pi(Given, PI) -> true ; PI = Given ),
     (   PI = Name/Arity, atom(Name), functor(Head, Name, Arity), \+ home(Module, Head, _) ->
-        problem(warning, Place, '~q is exported, and has no clause'-[PI])
+        problem(warning, Place, '~q is exported, but has no clauses'-[PI])
     ;   true
     ).
 check(remote(Agent, PIs), _, Place) :-

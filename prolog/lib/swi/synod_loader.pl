@@ -80,7 +80,7 @@ directive(Declaration, Module, Clauses) :-
 directive(Goal, Module, []) :-
     is_check,
     (   sub_term(Halt, Goal), callable(Halt), functor(Halt, halt, _, _) ->
-        refuse('a module of the space that calls halt would end every agent which loads it')
+        refuse('a published module must not call halt, which would stop every agent that loads it')
     ;   functor(Goal, initialization, _) -> true
     ;   own_predicate(Module:Goal)
     ).
@@ -141,7 +141,7 @@ refuse_foreign(Clause) :-
     Head = Other:Plain,
     Other \== Module,
     functor(Plain, Name, Arity),
-    refuse('~q belongs to the module ~q: a module of the space defines only its own predicates'-[Name/Arity, Other]).
+    refuse('~q belongs to the module ~q: a published module can define only its own predicates'-[Name/Arity, Other]).
 
 in_program(Module) :-
     source_location(File, _),

@@ -76,13 +76,13 @@ described(error(Formal, _), What) :-
 advice(permission_error(_, _, synod_space:PI), What) :-
     advice(permission_error(modify, replicated_procedure, PI), What).
 advice(permission_error(modify, replicated_procedure, PI),
-    '~q is replicated: its clauses are facts of the space, not text, and it takes no other declaration'-[PI]).
+    '~q is replicated: its clauses are facts of the space, and cannot be written in the program; it can have no other declaration'-[PI]).
 advice(permission_error(modify, facts, load), 'each engine loads the program anew: write first facts in `on(start)`').
 advice(permission_error(import_into(_), procedure, _:broadcast/1),
     'two libraries have broadcast/1: import one of them with except([broadcast/1])').
 advice(existence_error(module, Name), no_module(Name, 0, [])).
 advice(existence_error(source_sink, library(Name)),
-    'library(~q) does not exist: if it is of a pack, install that and grant it by --allow-pack'-[Name]).
+    'library(~q) does not exist: if it belongs to a pack, install the pack and grant it with --allow-pack'-[Name]).
 advice(existence_error(source_sink, File), '~q does not exist, or is outside of the program\'s folder and needs --allow-read'-[File]).
 advice(existence_error(procedure, PI), '~q is a declaration of library(synod): put `:- use_module(library(synod)).` before it'-[Plain]) :-
     strip_module(PI, _, Plain),

@@ -61,7 +61,7 @@ note_case(Clause, Clauses) :-
         Clauses = [(Head :- system:set_flag(synod_test_ran, 1), Body)]
     ;   (   Head = test(_) -> expand_goal(Body, Expanded), Goal = Module:Expanded
         ;   sub_atom(File, _, _, 0, '_test.pl'),
-            Goal = throw(failed([said("a test with options stands between begin_tests/1 and end_tests/1")]))
+            Goal = throw(failed([said("a test with options must be between begin_tests/1 and end_tests/1")]))
         ),
         assertz(case(Name, Goal)),
         Clauses = []

@@ -315,12 +315,12 @@ impl Shared {
                 if is_loading { timeout.max(MIN_LOAD_TIMEOUT.as_micros() as u64) } else { timeout };
             let timeout = lower(timeout, &self.goal_micros);
             if timeout > 0 && taken > timeout {
-                exit::fail(exit::TIME, "the time limit is passed");
+                exit::fail(exit::TIME, "the time limit was exceeded");
             }
             let used = if child == 0 { memory.used() } else { memory.used_by(child) };
             let limit = lower(memory.limit, &self.goal_bytes);
             if limit > 0 && used > limit {
-                exit::fail(exit::MEMORY, "the memory limit is passed");
+                exit::fail(exit::MEMORY, "the memory limit was exceeded");
             }
             let mut fds = [PollFd::new(node, PollFlags::RDHUP)];
             let wait =

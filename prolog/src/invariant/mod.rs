@@ -49,7 +49,7 @@ impl Source<'_> {
     /// Returns an invariant with the rules that it needs, or why it cannot be checked.
     pub fn define(&self, name: &Term, goal: &Term) -> Result<Definition, String> {
         if split(name).0.is_empty() {
-            return Err("its name has to be an atom or a compound, such as overdrawn(A)".to_owned());
+            return Err("the name must be an atom or a compound, such as overdrawn(A)".to_owned());
         }
         let all = rules(self.clauses.iter().copied());
         let (mut analysis, names) = (Analysis::new(&self.facts, &all), &mut BTreeMap::new());

@@ -15,32 +15,35 @@ pub(super) fn message(what: &Term) -> String {
     match what.predicate() {
         Some(("singleton", 1)) => format!("singleton variable {}", unquoted(what)),
         Some(("discontiguous", 1)) => format!(
-            "clauses of {} do not stand together: is a name misspelt between them? \
-             (`:- discontiguous({}).` says that it is meant)",
+            "clauses of {} are not together: is a name between them misspelt? If this is \
+             intended, add `:- discontiguous({}).`",
             arg(0),
             arg(0)
         ),
         Some(("lost", 1)) => format!(
-            "{} changes in the engine alone, and is lost with it: `:- replicated({}).` keeps it (or fill it again in \
-             on(engine))",
+            "{} is not replicated, so changes to it are lost at a restart. Add `:- \
+             replicated({}).` to keep them, or fill the predicate again in on(engine)",
             arg(0),
             arg(0)
         ),
         Some(("runs_later", 1)) => format!(
-            "this directive runs when the program has been loaded, and so after the clauses of {} below it: put it \
-             behind them if that is meant, or drop it, since a program begins without earlier clauses",
+            "this directive runs after the whole program is loaded, including the clauses of {} \
+             below it: move the directive below them if that is intended, or remove it, since a \
+             program starts without earlier clauses",
             arg(0)
         ),
         Some(("as_in_swi", 1)) => format!(
-            "{}{} imports library(swi), which switches to SWI-Prolog's dialect: numbers are sorted by value, 4/2 is an \
-             integer, and atom_concat/3, write/1 and other built-in predicates behave as there; \
-             `:- use_module(library(swi)).` says that it is meant",
+            "{}{} imports library(swi), which switches to SWI-Prolog's dialect: numbers are \
+             sorted by value, 4/2 is an integer, and atom_concat/3, write/1 and other built-in \
+             predicates behave as in SWI-Prolog. If this is intended, add `:- \
+             use_module(library(swi)).`",
             if arg(0).starts_with("library(") { "" } else { "the call of " },
             arg(0)
         ),
         Some(("gives_float", 1)) => format!(
-            "4 {operator} 2 is a float here, which matches no integer: `:- use_module(library(swi)).` computes as \
-             SWI-Prolog does, A {whole} B is always an integer, and float(A) {operator} B says that a float is meant",
+            "4 {operator} 2 is a float here, which matches no integer: add `:- \
+             use_module(library(swi)).` to compute as SWI-Prolog does, write A {whole} B for an \
+             integer, or write float(A) {operator} B for a float",
             operator = unquoted(what),
             whole = if unquoted(what) == "/" { "//" } else { "^" }
         ),
@@ -87,13 +90,14 @@ pub(super) fn message(what: &Term) -> String {
             arg(0)
         ),
         Some(("repeats_names", 1)) => format!(
-            "{} counts anew in each engine, also after a restart: for a name that is kept in facts, take the event's \
-             position, or count in a replicated fact",
+            "{} restarts its count in each engine, and after each restart: for a name that is \
+             stored in facts, use the event's position, or a counter in a replicated fact",
             arg(0)
         ),
         Some(("maps_case", 0)) => {
-            "char_type/2 with upper(_) or lower(_) is true of every character, and gives it in that case: \
-             `:- use_module(library(swi)).` makes it a test, and library(charsio) says that it is meant"
+            "char_type/2 with upper(_) or lower(_) is true of every character, and converts its \
+             case: add `:- use_module(library(swi)).` to make it a test, or import \
+             library(charsio) if the conversion is intended"
                 .into()
         }
         Some(("not_exported", 3)) => {
@@ -102,17 +106,19 @@ pub(super) fn message(what: &Term) -> String {
             let known = known.collect::<Vec<_>>().join(", ");
             format!("{} does not export {}: it exports {known}", arg(0), arg(1))
         }
-        Some(("missing_export", 1)) => format!("{} is exported, and has no clause", arg(0)),
+        Some(("missing_export", 1)) => format!("{} is exported, but has no clauses", arg(0)),
         Some(("foreign", 2)) if arg(1) == "halt/0" => {
-            "a module of the space that calls halt would end every agent which loads it".into()
+            "a published module must not call halt, which would stop every agent that loads it".into()
         }
         Some(("foreign", 2)) => format!(
-            "{} belongs to the module {}: a module of the space defines only its own predicates",
+            "{} belongs to the module {}: a published module can define only its own predicates",
             arg(1),
             arg(0)
         ),
         Some(("replicated_clause", 1)) => {
-            format!("{} is replicated: its clauses are facts of the space, not text", arg(0))
+            format!(
+                "{} is replicated: its clauses are facts of the space, and cannot be written in \
+                 the program", arg(0))
         }
         Some(("no_library", 1)) if arg(0) == "library(plunit)" => {
             "library(plunit) does not exist: tests are clauses test(Name) :- Goal, for `synod test`"
@@ -126,8 +132,8 @@ pub(super) fn message(what: &Term) -> String {
         Some(("circle", 0)) => {
             "files cannot load each other: drop this import, and call its predicates as Module:Goal".into()
         }
-        Some(("no_if", 0)) => "there is no `:- if(Goal).` to which this belongs".into(),
-        Some(("no_endif", 0)) => "the file ends before this has its `:- endif.`".into(),
+        Some(("no_if", 0)) => "this directive has no matching `:- if(Goal).`".into(),
+        Some(("no_endif", 0)) => "this directive has no matching `:- endif.`".into(),
         Some(("no_condition", 1)) => format!(
             "a condition is decided before the program is loaded, and cannot call {}: it can call built-in predicates, \
              current_predicate/1 and exists_source/1",
@@ -135,7 +141,7 @@ pub(super) fn message(what: &Term) -> String {
         ),
         Some(("variable_clause", 0)) => "a clause is a variable".into(),
         Some(("no_head", 0)) => {
-            "a clause begins with an atom or a compound: a number or a variable is no head".into()
+            "the head of a clause must be an atom or a compound, not a number or a variable".into()
         }
         Some(("control_head", 1)) => format!(
             "a clause of {}: does a comma, a semicolon or an arrow stand where a full stop was meant?",
@@ -145,14 +151,15 @@ pub(super) fn message(what: &Term) -> String {
             "rules with => are not supported, and this is a fact of =>/2: write `Head :- Guard, !, Body`".into()
         }
         Some(("used_handler", 0)) => {
-            "events are not handed to clauses of on/1 in this file, and are passed over: handlers stand in the program's \
-             own file, or in one that it takes by `:- include(FILE).`"
+            "clauses of on/1 in this file are never called: put handlers in the program's main \
+             file, or in a file that it includes with `:- include(FILE).`"
                 .into()
         }
         Some(("exported_fact", 0)) => {
-            "this is a fact, and keeps nobody from calling any predicate: put `:-` before it".into()
+            "this is a fact, not a directive, so it does not restrict any calls: put `:-` before \
+             it".into()
         }
-        Some(("built_in", 1)) => format!("{} is built in, and cannot be defined anew", arg(0)),
+        Some(("built_in", 1)) => format!("{} is built in, and cannot be redefined", arg(0)),
         Some(("bad_declaration", 0)) => {
             "a declaration names predicates as Name/Arity, such as foo/2".into()
         }
@@ -172,8 +179,8 @@ Some(("invariant", 1)) => format!("this invariant cannot be checked: {}", unquot
             "there is no plunit: `synod test` runs the clauses of test/1 without begin_tests and end_tests".into()
         }
         Some(("no_directive", 1)) => format!(
-            "{} is no directive: a goal that is to run when the program has been loaded is \
-             `:- initialization(Goal).`",
+            "{} is not a directive: to run a goal after the program is loaded, use `:- \
+             initialization(Goal).`",
             arg(0)
         ),
         Some(("without_synod", 1)) => format!(
@@ -194,9 +201,9 @@ Some(("invariant", 1)) => format!("this invariant cannot be checked: {}", unquot
 
 fn not_evaluable(indicator: &str) -> String {
     match indicator.strip_suffix("/0") {
-        Some(name) => format!("{name} is no number: a variable begins with a capital letter"),
-        None if indicator == "'.'/2" => "a text or a list is no number".to_owned(),
-        None => format!("{indicator} is no arithmetic function"),
+        Some(name) => format!("{name} is not a number: a variable begins with a capital letter"),
+        None if indicator == "'.'/2" => "a text or a list is not a number".to_owned(),
+        None => format!("{indicator} is not an arithmetic function"),
     }
 }
 

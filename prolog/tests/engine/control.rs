@@ -141,7 +141,7 @@ fn a_directive_calls_what_is_imported() {
 fn a_directive_that_changes_the_clauses_below_it_is_a_warning() {
     let found = warnings(":- dynamic(h/1).\n:- retractall(h(_)).\nh(2).\nh(3).\n");
     let [(2, 1, text)] = found.as_slice() else { panic!("{found:?}") };
-    assert!(text.contains("after the clauses of h/1 below it"), "{text}");
+    assert!(text.contains("is loaded, including the clauses of h/1 below it"), "{text}");
     assert_eq!(warnings(":- dynamic(h/1).\nh(2).\n:- retractall(h(_)).\n"), []);
 }
 
@@ -176,9 +176,9 @@ p(X) :- q(X).
 
 fn conditions_that_cannot_be_decided_are_refused_at_their_place() {
     for (program, line, text) in [
-        ("a.\n:- if(true).\nb.\n", 2, "the file ends before"),
-        ("a.\n:- if(fail).\nb.\n", 2, "the file ends before"),
-        ("a.\n\n:- else.\n", 3, "there is no `:- if(Goal).`"),
+        ("a.\n:- if(true).\nb.\n", 2, "no matching `:- endif.`"),
+        ("a.\n:- if(fail).\nb.\n", 2, "no matching `:- endif.`"),
+        ("a.\n\n:- else.\n", 3, "no matching `:- if(Goal).`"),
         ("a.\n:- if(a).\n:- endif.\n", 2, "cannot call a/0"),
         ("a.\n:- if(catch(a, _, fail)).\n:- endif.\n", 2, "cannot call a/0"),
         (":- if(_ > 1).\n:- endif.\n", 1, "instantiation_error"),

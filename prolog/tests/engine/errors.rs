@@ -52,23 +52,23 @@ fn errors_name_their_clause_and_their_cause() {
             (3, 1),
             "is a comma, an operator or a full stop missing?",
         ),
-        ("3 :- b.\nc.", (2, 1), "a clause begins with an atom or a compound"),
-        ("B :- c.", (2, 1), "a clause begins with an atom or a compound"),
+        ("3 :- b.\nc.", (2, 1), "the head of a clause must be an atom or a compound"),
+        ("B :- c.", (2, 1), "the head of a clause must be an atom or a compound"),
         ("b(_) :- 3.\nc.", (2, 1), "3 cannot be called"),
         (
             "b(X) :- X is foo.\n\nc.",
             (2, 1),
-            "foo is no number: a variable begins with a capital letter",
+            "foo is not a number: a variable begins with a capital letter",
         ),
         (
             "b.\nc(X) :- X is 1 + bar(2).\n:- initialization(b).",
             (3, 1),
-            "bar/1 is no arithmetic function",
+            "bar/1 is not an arithmetic function",
         ),
         (
             ":- use_module(library(swi)).\nb(X) :- X is cot(1).\nb(X) :- X is bar(2).\nb(1).\nc.",
             (4, 1),
-            "bar/1 is no arithmetic function",
+            "bar/1 is not an arithmetic function",
         ),
         ("b :- c, .", (2, 9), "a term is missing before the full stop"),
         (

@@ -143,8 +143,8 @@ apart(2).
             (
                 7,
                 1,
-                "clauses of p/3 do not stand together: is a name misspelt between them? \
-                 (`:- discontiguous(p/3).` says that it is meant)"
+                "clauses of p/3 are not together: is a name between them misspelt? \
+                 If this is intended, add `:- discontiguous(p/3).`"
                     .to_owned()
             ),
         ]
@@ -191,10 +191,10 @@ on(event(_, _, a(X))) :- assertz(memo(X)), asserta(memo(X)), bert::assertz(his(X
 on(event(_, _, b(X))) :- assertz(loan(X, ann)), assertz(loan(X, ann, 1)).
 ";
     let lost = |what: &str, hint: &str| {
-        format!("{what} changes in the engine alone, and is lost with it{hint}")
+        format!("{what} is not replicated, so changes to it are lost at a restart. {hint}")
     };
-    let memo = (5, 34, lost("memo/1", ": `:- replicated(memo/1).` keeps it"));
-    let loan = (6, 34, lost("loan/2", "; did you mean loan/3?"));
+    let memo = (5, 34, lost("memo/1", "Add `:- replicated(memo/1).` to keep them"));
+    let loan = (6, 34, lost("loan/2", "Did you mean loan/3?"));
     assert_eq!(warnings(program), [memo, loan.clone()]);
     assert_eq!(warnings(&format!("{program}on(engine) :- assertz(memo(0)).")), [loan]);
     // Once, and not for each handler.
@@ -338,15 +338,15 @@ on(changed(retract(_))).
 on(begin).
 on(_).
 ";
-    let never = "this clause of on/1 is never called: no trigger is ";
+    let never = "this clause of on/1 is never called, because ";
     let all: Vec<_> = Trigger::indicators().map(|(name, n)| format!("{name}/{n}")).collect();
     let all = all.join(", ");
     assert_eq!(
         warnings(program),
         [
-            (2, 4, format!("{never}evnt/3; did you mean event/3?")),
-            (3, 4, format!("{never}event/2; did you mean event/3?")),
-            (5, 4, format!("{never}begin/0; there are {all}")),
+            (2, 4, format!("{never}evnt/3 is not a trigger; did you mean event/3?")),
+            (3, 4, format!("{never}event/2 is not a trigger; did you mean event/3?")),
+            (5, 4, format!("{never}begin/0 is not a trigger; the triggers are {all}")),
         ]
     );
 }
@@ -371,8 +371,8 @@ fn what_the_loader_stops_at_is_told_by_name() {
         ),
         (
             ":- no_such_directive(1).",
-            "no_such_directive/1 is no directive: a goal that is to run when the program has been loaded \
-             is `:- initialization(Goal).`",
+            "no_such_directive/1 is not a directive: to run a goal after the program is loaded, \
+             use `:- initialization(Goal).`",
         ),
         (
             "p :- q,\n   r.\n:- initialization(true).\n:- dynamic(1).",
@@ -430,7 +430,10 @@ fn a_clause_of_a_replicated_predicate_is_refused() {
     let head = ":- use_module(library(synod)).\n:- replicated(p/1).\n";
     let found = problems(&format!("{head}p(1).\n"));
     assert_eq!(found[0].0, 3);
-    assert_eq!(found[0].2, "p/1 is replicated: its clauses are facts of the space, not text");
+    assert_eq!(
+        found[0].2,
+        "p/1 is replicated: its clauses are facts of the space, and cannot be written in the program"
+    );
     // A clause that the check pass cannot see.
     let expansion = "user:term_expansion(make(X), p(X)).\nmake(1).\n";
     let found = problems(&format!("{head}{expansion}"));
@@ -583,6 +586,6 @@ name --> \"world\".
 
 fn a_second_clause_for_the_start_is_warned_of() {
     let program = ":- use_module(library(synod)).\non(start).\non(engine).\non(start).\non(_).\n";
-    let text = "this clause of on(start) runs only if the one before fails: put all that is to happen into one";
+    let text = "this clause of on(start) runs only if the previous clause fails: merge the clauses to run both";
     assert_eq!(warnings(program), [(4, 4, text.to_owned())]);
 }

@@ -339,7 +339,7 @@ fn what_would_change_no_fact_is_refused() {
 :- dynamic(cache/1).\nkeep(X) :- assertz(kept(X)).\n";
     let mut node = Node::start(program, Options::side());
     let no = "the program declares no";
-    let other = "and no fact is changed; did you mean";
+    let other = "so no fact was changed; did you mean";
     for (goal, column, wanted) in [
         ("retractall(item(_))", 12, format!("{no} item/1, {other} item/2?")),
         (
@@ -356,7 +356,7 @@ fn what_would_change_no_fact_is_refused() {
             "assertz(( new :- true ))",
             11,
             format!(
-                "{no} new/0, and no fact is changed: `:- replicated(new/0).` in it makes it one"
+                "{no} new/0, so no fact was changed: add `:- replicated(new/0).` to the program"
             ),
         ),
     ] {

@@ -53,8 +53,8 @@ fn each_switch_of_the_dialect_is_a_warning_at_its_cause() {
 
 fn other_results_than_in_swi_prolog_are_warnings() {
     for (clause, warning) in [
-        ("p(N, X) :- X is N/2.", "A // B is always an integer"),
-        ("p(N, X) :- X is N**2.", "A ^ B is always an integer"),
+        ("p(N, X) :- X is N/2.", "write A // B for an integer"),
+        ("p(N, X) :- X is N**2.", "write A ^ B for an integer"),
         (r#"p :- write("Hello")."#, "as a list of characters"),
         (
             r#":- use_module(library(synod)). p :- format("~w~n", ["Ann"])."#,
@@ -144,7 +144,10 @@ fn codes_for_a_grammar_with_text_are_a_warning() {
 fn generated_names_beside_facts_are_a_warning() {
     let rule = "id(Id) :- gensym(t, Id).\n";
     let found = warnings(&format!(":- use_module(library(synod)).\n:- replicated(t/1).\n{rule}"));
-    assert!(matches!(&*found, [(3, _, text)] if text.starts_with("gensym/2 counts")), "{found:?}");
+    assert!(
+        matches!(&*found, [(3, _, text)] if text.starts_with("gensym/2 restarts its count")),
+        "{found:?}"
+    );
     assert_eq!(warnings(rule), []);
 }
 

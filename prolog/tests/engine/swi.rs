@@ -313,8 +313,8 @@ fn problems_have_their_lines() {
     for (text, wanted) in [
         ("a :- maplist([X]>>rul(X, _), [1]).", "unknown procedure rul/2; did you mean rule/2"),
         ("on(evnt(_, _, _)).", "did you mean event/3"),
-        ("on(start) :- assertz(own(1)). a. on(timer(_)).", "own/1 changes in the engine alone"),
-        ("on(start). on(start).", "only if the one before fails"),
+        ("on(start) :- assertz(own(1)). a. on(timer(_)).", "own/1 is not replicated, so changes"),
+        ("on(start). on(start).", "only if the previous clause fails"),
         ("exported([p/1]).", "put `:-` before it"),
         (":- exported nothing/0.", "has no clause"),
     ] {

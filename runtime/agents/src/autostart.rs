@@ -39,7 +39,9 @@ pub fn start_all(
         match space_of(of) {
             Some(space) => start_in_background(agents, space, definition),
             None if is_closed(of) => {
-                tracing::warn!("the agent {name} is not started: its space, {of}, is closed");
+                tracing::warn!(
+                    "the agent {name} was not started, because its space {of} is closed"
+                );
             }
             None => tracing::error!(
                 "the agent {name} belongs to the space {of}, which this node does not have"
@@ -64,7 +66,10 @@ pub fn spaces(agents: &Agents) -> Vec<String> {
 pub fn disable_in(agents: &Agents, space: &str) -> Result<(), String> {
     for Definition { name, .. } in readable(agents).filter(|definition| definition.space == space) {
         agents.context.folders.disable_autostart(&name)?;
-        tracing::warn!("the agent {name} no longer starts with the node: {space} was left");
+        tracing::warn!(
+            "the agent {name} no longer starts with the node, because the node has left the space \
+             {space}"
+        );
     }
     Ok(())
 }
@@ -101,7 +106,7 @@ async fn start_until_running(agents: &Agents, space: Space, definition: &Definit
     let exchanged = definition.options.rebuild.as_ref().map_or(name, |of| &of.agent);
     loop {
         if let Err(e) = agents.exchanges.finish(&space, exchanged).await {
-            tracing::error!("the exchange of {exchanged} with its rebuild is not finished: {e}");
+            tracing::error!("cannot finish the swap of {exchanged} with its rebuild: {e}");
         }
         if agents.exchanges.has_begun(exchanged) {
             tokio::select! {
@@ -129,7 +134,7 @@ async fn start_until_running(agents: &Agents, space: Space, definition: &Definit
         if runs() || agents.context.is_stopping() {
             return;
         }
-        tracing::error!("the agent {name} was not started, and is tried again: {e}");
+        tracing::error!("the agent {name} failed to start, and will be retried: {e}");
         agents.context.agent(name).iter().for_each(|agent| agent.status.set_failed(&e.to_string()));
         tokio::select! {
             () = sleep(wait) => wait = (wait * 2).min(RETRY_DELAY.1),

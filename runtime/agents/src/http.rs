@@ -32,7 +32,7 @@ pub(crate) async fn send(
 ) -> Result<Answer, Failure> {
     let options = &agent.definition.options;
     if options.rebuild.is_some() {
-        return Err(Failure::not_allowed("a rebuild calls no other system"));
+        return Err(Failure::not_allowed("a rebuild cannot call external systems"));
     }
     let client = context.http.get_or_try_init(client).await;
     let client = client

@@ -165,7 +165,8 @@ async fn write(space: &Space, agent: &str, mut draft: Draft) -> Result<bool, Err
 }
 
 pub(crate) fn busy() -> ErrorBody {
-    let text = "the facts change each time before their invariants are checked: stop raw proposals to them, and try again";
+    let text = "the facts keep changing before their invariants can be checked: stop the raw proposals \
+         that write them, and try again";
     error(Code::Busy, text)
 }
 

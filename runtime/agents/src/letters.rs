@@ -50,7 +50,8 @@ impl Letters {
         let not_running = || {
             let text = match agent.status.state() {
                 State::Paused => format!(
-                    "the agent {name} is paused: mend the program, then: synod agent reload {name}"
+                    "the agent {name} is paused. Fix the program, then run `synod agent reload \
+                     {name}`"
                 ),
                 State::Standby => format!(
                     "the agent {name} {}: retry its letters there",
@@ -72,7 +73,7 @@ impl Letters {
         }
         let mut all = Vec::new();
         for (position, letter) in chosen {
-            let unhandled = || Err("the agent ended before it was handled".to_owned());
+            let unhandled = || Err("the agent stopped before it handled the event".to_owned());
             let why = outcomes.remove(&position).unwrap_or_else(unhandled).err();
             all.push(RetriedLetter {
                 position: position.to_string(),

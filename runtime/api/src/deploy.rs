@@ -125,7 +125,10 @@ impl Deployment {
         }
         let (last, hash) =
             self.versions.last().map(|it| (it.version, it.hash.clone())).unwrap_or_default();
-        self.settle(&hash, Err(format!("version {} came before the agent had switched", last + 1)));
+        self.settle(
+            &hash,
+            Err(format!("version {} was deployed before the agent had switched", last + 1)),
+        );
         self.versions.push(Version { version: last + 1, ..new });
         if self.versions.len() > MAX_VERSIONS {
             self.versions.remove(usize::from(self.current() == self.versions.first()));

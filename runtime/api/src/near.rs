@@ -25,16 +25,18 @@ pub fn disk(free: u64, kept_free: u64) -> Option<String> {
 /// The warning for a log whose time is ahead of the clock.
 pub fn time(ahead_s: u64) -> String {
     format!(
-        "the time of the log is {ahead_s} s ahead of this clock. If the clock is right, an earlier one was wrong: \
-         `synod space correct-time NAME` sets the log's time back"
+        "the time of the log is {ahead_s} s ahead of this node's clock. If this clock is right, \
+         an earlier leader's clock was wrong: set the log's time back with `synod space \
+         correct-time NAME`"
     )
 }
 
 /// The warning for a clock that a space does not go by.
 pub fn clock(differs_s: u64) -> String {
     format!(
-        "this clock has jumped, or differs from those of other voters, by {differs_s} s, and is not believed. Set the \
-         clocks right; if they are, say so with `synod space correct-time NAME`"
+        "this node's clock has jumped, or differs from the clocks of other voters, by {differs_s} \
+         s, and is ignored. Correct the clocks; if they are right, confirm that with `synod space \
+         correct-time NAME`"
     )
 }
 

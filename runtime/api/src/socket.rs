@@ -10,7 +10,7 @@ const MAX_PATH_BYTES: usize = 107;
 /// The path of the control socket is too long.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{} has {} bytes and a socket's path may have {MAX_PATH_BYTES}: choose a shorter --data",
+    "{} has {} bytes, but the limit for a socket path is {MAX_PATH_BYTES}: choose a shorter --data",
     .0.display(), .0.as_os_str().len()
 )]
 pub struct PathTooLong(PathBuf);

@@ -92,7 +92,9 @@ impl Deploy {
                 if json!(request).to_string().len() > MAX_BODY_BYTES {
                     return Err(Failure::in_file(
                         &file,
-                        "a deployed program has at most 1 MiB with its files: `synod import` its data, or `synod module publish` its parts",
+                        "a deployed program and its files can have at most 1 MiB: load data with \
+                         `synod import`, or publish parts of the program with `synod module \
+                         publish`",
                     ));
                 }
                 tell(&client, global, &name, client.post(&path(&name, ""), &request).await?).await
@@ -158,11 +160,12 @@ async fn tell(
         }
         for member in lacking {
             let why = if member.up {
-                "it is still loading it, or needs `--accept members`: see `synod status`"
+                "the node is still loading the program, or needs `--accept members`: see `synod \
+                 status`"
             } else {
-                "it is missing"
+                "the node is unreachable"
             };
-            say(format_args!("synod: {} does not have it ready: {why}", member.node));
+            say(format_args!("synod: the new version is not ready on {}: {why}", member.node));
         }
         line.extend((!runs.is_empty()).then(|| format!("; it runs on {}", runs.join(", "))));
         line.extend(
@@ -184,7 +187,7 @@ fn history(global: &Global, all: &Deployment) -> Result<Verdict, Failure> {
             (all.current() == Some(it)).then(|| "current".to_owned()),
             (all.pending() == Some(it)).then(|| "pending".to_owned()),
             it.repeats.map(|old| format!("rollback to {old}")),
-            it.failed.as_ref().map(|why| format!("failed: {why}")),
+            it.failed.is_some().then(|| "failed".to_owned()),
         ];
         let (index, remarks) = (
             it.index.map_or("-".to_owned(), |it| it.to_string()),
@@ -199,5 +202,12 @@ fn history(global: &Global, all: &Deployment) -> Result<Verdict, Failure> {
             remarks.join(", "),
         ]);
     }
-    table.print(&mut out).map(|()| Verdict::Yes)
+    table.print(&mut out)?;
+    // An error can have several lines, and is too long for a column.
+    for it in &all.versions {
+        if let Some(why) = &it.failed {
+            out.line(format_args!("\nversion {} failed: {why}", it.version))?;
+        }
+    }
+    Ok(Verdict::Yes)
 }

@@ -29,8 +29,9 @@ pub(crate) fn start(
         user.own_file(&log_path).map_err(|error| at(&log_path, error))?;
     }
     let begins = log.seek(SeekFrom::End(0)).map_err(|error| at(&log_path, error))?;
-    let executable = std::env::current_exe()
-        .map_err(|error| Failure::error(format!("this program's own path: {error}")))?;
+    let executable = std::env::current_exe().map_err(|error| {
+        Failure::error(format!("cannot find the path of the synod executable: {error}"))
+    })?;
     let mut child = Command::new(&executable)
         .args(["up", "--in-background", "--data"])
         .arg(data)
@@ -71,7 +72,7 @@ pub(crate) fn leave_terminal() -> Result<(), Failure> {
     // SAFETY: takes no arguments. rustix relies on a result above 0, which gVisor does not give.
     if unsafe { libc::setsid() } < 0 {
         let error = std::io::Error::last_os_error();
-        return Err(Failure::error(format!("a session of its own: {error}")));
+        return Err(Failure::error(format!("cannot start a new session for the node: {error}")));
     }
     Ok(())
 }

@@ -385,7 +385,7 @@ impl Foreground {
         };
         tokio::select! {
             stopped = stopped => stopped.map_err(|error| Failure::error(error.to_string())),
-            () = further => Err(Failure::error("ended by a further signal before it had stopped")),
+            () = further => Err(Failure::error("a second signal ended the node before it had shut down")),
         }
     }
 }
@@ -403,7 +403,7 @@ pub(crate) fn block_on<T>(
         tokio::runtime::Builder::new_multi_thread().worker_threads(workers()).enable_all().build();
     let runtime = runtime.map_err(|error| {
         Failure::error(format!(
-            "threads cannot be started: {error}; `ulimit -u` shows how many this user may have"
+            "cannot start threads: {error}; check this user's limit with `ulimit -u`"
         ))
     })?;
     let ended = runtime.block_on(verb);

@@ -49,8 +49,9 @@ pub(crate) fn separate_privileges(
     data: &Path,
     node: &NodeArgs,
 ) -> Result<Option<Arc<Process>>, Failure> {
-    let executable = std::env::current_exe()
-        .map_err(|error| Failure::error(format!("this program's own path: {error}")))?;
+    let executable = std::env::current_exe().map_err(|error| {
+        Failure::error(format!("cannot find the path of the synod executable: {error}"))
+    })?;
     let user = prepare_user(global, data, node)?;
     if let Some(user) = &user {
         // `SETPCAP` is needed to reduce the bounding set, which children inherit.
@@ -98,7 +99,8 @@ pub(crate) fn prepare_user(
 ) -> Result<Option<User>, Failure> {
     let Some(name) = node.user() else { return Ok(None) };
     if !global.has_data_option() {
-        let text = format!("--user {name} has a data folder of its own: say which with --data DIR");
+        let text =
+            format!("--user {name} needs a data folder of its own: give one with --data DIR");
         return Err(Failure::error(text));
     }
     let user = User::find(name)?;

@@ -102,8 +102,9 @@ impl Run {
     pub(crate) fn run(self, global: &Global) -> Result<Verdict, Failure> {
         if self.observe {
             return Err(Failure::error(
-                "an agent writes where it has come to, and an observer writes nothing: run it on a member \
-                 (--join without --observe), or observe without it: synod space join TICKET --observe"
+                "an observer cannot run an agent, because an agent writes its position to the \
+                 log: run the agent on a member (--join without --observe), or observe without an \
+                 agent: synod space join TICKET --observe"
                     .to_owned(),
             ));
         }
@@ -115,7 +116,8 @@ impl Run {
         if self.on.is_some() || self.standby > 0 {
             if !is_up {
                 return Err(Failure::error(
-                    "no node runs here that could ask another one: start it with `synod up --detach`",
+                    "--on and --standby need a running node on this host: start one with `synod \
+                     up --detach`",
                 ));
             }
             let placing = elsewhere::run(&client, global, request, setup, self.on, self.standby);
@@ -134,12 +136,14 @@ impl Run {
         }
         if is_up && let Some(flag) = self.node.capability_flag() {
             say(format_args!(
-                "synod: the node runs already, so --{flag} changes nothing: `synod down` first"
+                "synod: --{flag} has no effect, because the node is already running: stop it \
+                 first with `synod down`"
             ));
         }
         if is_up && self.node.changes_access(&data) {
             say(format_args!(
-                "synod: the node runs already, so --private, --allow and --open change nothing: `synod down` first"
+                "synod: --private, --allow and --open have no effect, because the node is already \
+                 running: stop it first with `synod down`"
             ));
         }
         if is_up && !self.detach {
@@ -150,7 +154,8 @@ impl Run {
         }
         if self.node.cluster.cluster.is_some() {
             return Err(Failure::error(
-                "the space may wait for other replicas: start all by `synod up --detach --cluster …`, and then run the agent",
+                "the space may have to wait for other replicas: start all replicas with `synod up \
+                 --detach --cluster …`, then run the agent",
             ));
         }
         let user = monitor::prepare_user(global, &data, &self.node)?;
@@ -197,7 +202,7 @@ async fn run_detached(
     if out.is_json() {
         out.json(&info)?;
     } else if info.state == "stopped" {
-        let why = info.why.as_deref().unwrap_or("see its log");
+        let why = info.why.as_deref().unwrap_or("see `synod agent logs`");
         out.line(format_args!("agent {} has ended: {why}", info.name))?;
     } else if info.state == "standby" {
         let holder = info.holder.as_deref().unwrap_or("another node");
@@ -274,7 +279,7 @@ async fn node_ended(client: &Client, name: &str, failure: Failure) -> Failure {
         }
     };
     match tokio::time::timeout(END_TIMEOUT, ended).await {
-        Ok(()) => Failure::error(format!("the node has ended, and {name} with it")),
+        Ok(()) => Failure::error(format!("the node has stopped, and so has the agent {name}")),
         Err(_) => failure,
     }
 }
@@ -303,7 +308,7 @@ fn go_on_in_background(
     }
     detach::start(data, args, None, global.verbosity())?;
     say(format_args!(
-        "[node] goes on in the background with {}; `synod down` ends it",
+        "[node] continues in the background with {}; stop it with `synod down`",
         detached.join(", ")
     ));
     Ok(())
@@ -363,7 +368,8 @@ async fn run_here(
     let node = foreground.node.clone();
     if node.cluster.is_some() {
         say(format_args!(
-            "[node] the agent starts when the cluster is there; `synod status` shows how far that is"
+            "[node] the agent starts when the cluster has formed; `synod status` shows the \
+             progress"
         ));
     }
     while node.cluster.as_ref().is_some_and(|it| !it.can_serve()) {
@@ -378,7 +384,8 @@ async fn run_here(
             Err(why) if why.code == Code::NoQuorum => {
                 if !std::mem::replace(&mut is_reported, true) {
                     say(format_args!(
-                        "[node] the agent waits until most voters of its space are there; Ctrl-C ends both"
+                        "[node] the agent waits until a majority of its space's voters is \
+                         reachable; Ctrl-C ends both"
                     ));
                 }
                 tokio::select! {
@@ -389,8 +396,8 @@ async fn run_here(
             // The node's advice needs a node, and this one ends with the command.
             Err(why) if why.code == Code::Exists => {
                 return Err(Failure::error(
-                    "an agent of this name was detached, and starts with the node: start both with `synod up`, \
-                     or give this one another --agent",
+                    "a detached agent with this name already starts with the node: start the node \
+                     and that agent with `synod up`, or choose another name with --agent",
                 ));
             }
             ran => break ran?,
@@ -507,7 +514,7 @@ fn print_in_thread(global: &Global, mut lines: mpsc::Receiver<LogLine>, begins: 
 fn verdict(agents: &[AgentInfo], name: &str) -> Result<Verdict, Failure> {
     match agents.iter().find(|agent| agent.name == name) {
         Some(AgentInfo { state, why, .. }) if state == "failed" => {
-            let why = why.as_deref().unwrap_or("see its log");
+            let why = why.as_deref().unwrap_or("see `synod agent logs`");
             Err(Failure::error(format!("agent {name} failed: {why}")))
         }
         _ => Ok(Verdict::Yes),

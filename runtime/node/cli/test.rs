@@ -167,13 +167,13 @@ impl Test {
             (passed + failed, &self.name, names.as_array().map(Vec::len))
         {
             return Err(Failure::error(format!(
-                "none of the {count} tests has a name with {part}"
+                "none of the {count} tests has a name that contains {part}"
             )));
         }
         if passed + failed == 0 {
             let tests = tests_beside(file);
             return Err(Failure::error(format!(
-                "there is no such test: write `test(Name) :- Goal.` into {}",
+                "no tests found: add `test(Name) :- Goal.` to {}",
                 tests.display()
             )));
         }

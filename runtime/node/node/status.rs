@@ -52,15 +52,15 @@ pub(crate) async fn status(node: &Node) -> Status {
         }
         if agent.is_misordered {
             warnings.push(format!(
-                "{}: it has ordered a float before a smaller integer, as the standard says; with \
-                 `:- use_module(library(swi)).` numbers are ordered by value",
+                "{}: the program has ordered a float before a smaller integer, as ISO Prolog \
+                 requires; with `:- use_module(library(swi)).` numbers are ordered by value",
                 agent.name
             ));
         }
         if agent.letters > 0 {
             let (name, letters) = (&agent.name, agent.letters);
-            let noun = if letters == 1 { "letter" } else { "letters" };
-            warnings.push(format!("{name}: {letters} {noun}: synod agent letters {name}"));
+            let noun = if letters == 1 { "dead letter" } else { "dead letters" };
+            warnings.push(format!("{name}: {letters} {noun}: see `synod agent letters {name}`"));
         }
     }
     Status {
@@ -134,7 +134,7 @@ pub(crate) async fn ready(node: &Node) -> Ready {
     let is_early = node.awaits_agent.load(Ordering::Relaxed);
     let early = unformed()
         .or_else(|| spaces.default.why_coming())
-        .or_else(|| is_early.then(|| "its agent has not started yet".to_owned()));
+        .or_else(|| is_early.then(|| "the node's agent has not started yet".to_owned()));
     let open = spaces.all();
     let reasons = open.values().map(async |space: &Space| {
         let name = space.name();
@@ -143,12 +143,12 @@ pub(crate) async fn ready(node: &Node) -> Ready {
         }
         if let Some(follows) = space.observer_status() {
             let is_there = space.read_index().await.is_some();
-            let why = "no voter has said how far the space is".to_owned();
+            let why = "no voter has reported the latest index".to_owned();
             let why = follows.trouble.or_else(|| (!is_there).then_some(why));
             return why.map(|why| format!("the space {name}: {why}"));
         }
         if space.leader().leader.is_none() {
-            return Some(format!("the space {name} has no leader that this node knows"));
+            return Some(format!("this node knows no leader of the space {name}"));
         }
         let caught_up = space.read_index().await.is_some();
         (!caught_up).then(|| format!("this node has not caught up with the space {name}"))

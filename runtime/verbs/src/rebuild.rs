@@ -112,7 +112,8 @@ impl Rebuild {
         }
         let verdict = show(&info, &begun.warnings, &mut out)?;
         say(format_args!(
-            "synod: nothing has changed yet: synod rebuild accept {name}, or synod rebuild drop {name}"
+            "synod: nothing has changed yet. Run `synod rebuild accept {name}` to switch to the \
+             new program, or `synod rebuild drop {name}` to discard the rebuild"
         ));
         Ok(verdict)
     }
@@ -129,7 +130,7 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
         };
         if !matches!(&*agent.state, "running" | "waiting" | "starting") {
             let why = agent.why.unwrap_or(agent.state);
-            return Err(Failure::error(format!("the rebuild does not go on: {why}")));
+            return Err(Failure::error(format!("the rebuild has stopped: {why}")));
         }
         match agent.catching_up {
             Some(catching_up) => progress.share(catching_up.done, catching_up.seconds_left),
@@ -147,7 +148,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let differs = info.predicates.iter().any(FactsDifference::differs);
     let why = if !info.refused_calls.is_empty() {
         format!(
-            "calls of {} were refused (a rebuild's may only read; others belong into once_outside/2)",
+            "calls to {} were refused (a rebuild can make only read-only calls; wrap others in \
+             once_outside/2)",
             info.refused_calls.join(", ")
         )
     } else if !emptied.is_empty() {
@@ -159,12 +161,13 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         )
     } else if !info.recounted.is_empty() {
         format!(
-            "facts of {} differ, perhaps for lack of the events of forgotten subjects",
+            "facts of {} differ, perhaps because the events of forgotten subjects are missing",
             info.recounted.join(", ")
         )
     } else if !info.undone.is_empty() {
         format!(
-            "the exchange would undo what transactions, other agents, or handlers of messages and timers have written to {}",
+            "the swap would undo what transactions, other agents, or handlers of messages and \
+             timers have written to {}",
             info.undone.join(", ")
         )
     } else if !info.unwritten.is_empty() {
@@ -174,7 +177,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         )
     } else if !info.unsent.is_empty() {
         format!(
-            "terms would never be sent for {} (to have them sent, mend the agent's own program and reload it)",
+            "terms would never be sent for {} (to send them, fix the agent's current program and \
+             reload it)",
             info.unsent.join(", and ")
         )
     } else if differs && !info.read_now.is_empty() {
@@ -184,7 +188,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         )
     } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
         format!(
-            "the facts differ, and {count} letters of the rebuild were dropped for lack of room"
+            "the facts differ, and {count} dead letters of the rebuild were dropped for lack of \
+             room"
         )
     } else if let Some(index) = info.first_error.filter(|_| differs) {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")
@@ -196,8 +201,9 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
         return Ok(());
     };
     Err(Failure::error(format!(
-        "nothing has changed, since {why}; see synod rebuild diff {name} and synod agent logs {name}.rebuild, then \
-         synod rebuild drop {name}, or synod rebuild accept {name}, which is what --swap --force does"
+        "nothing has changed, because {why}. See `synod rebuild diff {name}` and `synod agent \
+         logs {name}.rebuild`. Then discard the rebuild with `synod rebuild drop {name}`, or swap \
+         anyway with `synod rebuild accept {name}` (the same as --swap --force)"
     )))
 }
 

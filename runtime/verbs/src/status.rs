@@ -77,8 +77,8 @@ fn passed_over(agent: &AgentInfo) -> Option<String> {
     let AgentInfo { name, skipped, missed, .. } = agent;
     let text = match (skipped, missed) {
         (0, 0) => return None,
-        (0, missed) => format!("{missed} commands were let go before it had handled them"),
-        (skipped, _) => format!("it has passed over {skipped} events: synod agent logs {name}"),
+        (0, missed) => format!("retention deleted {missed} commands before the agent handled them"),
+        (skipped, _) => format!("{skipped} events were skipped: see `synod agent logs {name}`"),
     };
     Some(format!("the agent {name}: {text}"))
 }
@@ -109,7 +109,7 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
         out.line(format_args!("peer {}, connected with {}", net.peer, net.connected))?;
     }
     if let Some(MonitorInfo { pid, ended: None }) = &status.monitor {
-        out.line(format_args!("privileges are held apart, by process {pid}"))?;
+        out.line(format_args!("privileges are held by a separate process, {pid}"))?;
     }
     for warning in &status.warnings {
         let line = out.highlighted(&format!("warning: {warning}"));
@@ -128,7 +128,7 @@ fn whole(out: &mut Out, of: &Overview) -> Result<(), Failure> {
     fn known(value: Option<impl ToString>) -> String {
         value.map_or_else(|| "-".to_owned(), |it| it.to_string())
     }
-    out.line(format_args!("\nin all of {}:", of.space))?;
+    out.line(format_args!("\nall members of {}:", of.space))?;
     let mut table = Table::new(["MEMBER", "ROLE", "STATE", "INDEX", "DISK", "SYNOD"]);
     for it in &of.members {
         let (state, disk) =
@@ -238,7 +238,9 @@ fn agents(agents: &[AgentInfo]) -> Table {
     for agent in agents {
         let missed = (agent.missed > 0).then(|| {
             let (missed, name) = (agent.missed, &agent.name);
-            format!("MISSED {missed} commands that were let go: `synod agent logs {name}`")
+            format!(
+                "MISSED {missed} commands that retention deleted: see `synod agent logs {name}`"
+            )
         });
         let is_highlighted = missed.is_some()
             || !agent.near.is_empty()
@@ -270,7 +272,7 @@ fn agents(agents: &[AgentInfo]) -> Table {
 
 /// Returns how far an agent has come that handles the past.
 fn progress(agent: &AgentInfo) -> Option<String> {
-    agent.catching_up.map(|past| format!("the past: {}", bar(past.done, past.seconds_left)))
+    agent.catching_up.map(|past| format!("catching up: {}", bar(past.done, past.seconds_left)))
 }
 
 /// Returns the text of the last column.

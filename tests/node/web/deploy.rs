@@ -145,7 +145,10 @@ fn a_node_that_accepts_nothing_runs_nothing_of_others() {
             has_edition(&a, 0);
             c.world.run_ok(["agent", "stop", "app"]);
             let ran = a.world.run(["deploy", &edition(&a.world, "edition(1).")]);
-            assert!(ran.code == 0 && ran.stderr.contains("n2 does not have it"), "{ran:?}");
+            assert!(
+                ran.code == 0 && ran.stderr.contains("the new version is not ready on n2"),
+                "{ran:?}"
+            );
             has_edition(&c, 1);
             assert!(!c.world.data.join("agents/app/deployed").exists());
         },
@@ -215,7 +218,7 @@ fn permissions_pass_to_the_program_of_another_member_only_with_consent() {
     other.run_ok(["space", "join", owner.run_ok(["space", "ticket"]).trim()]);
     owner.run_ok(["run", "--detach", "--allow-net", &edition(&owner, "edition(0).")]);
     let ran = other.run(["deploy", &edition(&other, "edition(1).")]);
-    assert!(ran.code == 2 && ran.stderr.contains("`deploys`"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("`--accept deploys`"), "{ran:?}");
     assert_eq!(node.query("app", "edition(N)"), ["N = 0"]);
 }
 

@@ -108,7 +108,7 @@ fn any_member_tells_where_agents_run_and_what_is_wrong() {
                 b.node
                     .get(&format!("/v1/agents/app/logs?tail=9{query}"))
                     .to_string()
-                    .contains("stands by")
+                    .contains("this node is a standby")
             };
             wait_for("the standby's line", || stands_by(""));
             assert!(!stands_by("&holder=true"));

@@ -32,17 +32,19 @@ const RESERVED_TIME: Duration = Duration::from_millis(100);
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
 /// The message about a gap for which the program has no clause.
-const UNHANDLED_GAP: &str = "these commands went with retention before the agent had handled them, and the \
-                      program has no clause for on(gap(From, To))";
+const UNHANDLED_GAP: &str = "retention deleted these commands before the agent handled them, and the program has no \
+     clause for on(gap(From, To))";
 
 /// The message about a letter for which the program has no clause. It may be the only copy of its event.
-const UNHANDLED_LETTER: &str = "no clause of on/1 matches it: mend the program, or drop the letter";
+const UNHANDLED_LETTER: &str =
+    "no clause of on/1 matches the event: fix the program, or drop the dead letter";
 
 const UNHANDLED_ERROR: &str = "the activity has failed, and no clause of on/1 matches its result";
 
 /// The message about a handler that may conflict with the writes of its own calls.
-const CONFLICTING_CALLS: &str = "it calls another agent or system, and what it has read changes each time before it commits. \
-     Does the called predicate write what the handler reads? It was called at each run: once_outside/2 calls it once";
+const CONFLICTING_CALLS: &str = "the handler calls another agent or system, and the facts that it read change each time \
+     before it commits. Does the called predicate write what the handler reads? The call was \
+     repeated on each run: use once_outside/2 to call it only once";
 
 /// The batch that is being handled.
 #[derive(Debug, Default)]
@@ -485,8 +487,8 @@ impl Host {
             Proposed::ConflictTimeout(keys) => {
                 let seconds = CONFLICT_TIMEOUT.as_secs();
                 diagnostics::warn(format_args!(
-                    "what a handler has read changes each time before its writes are committed, for {seconds} s \
-                     now; it runs again: {}",
+                    "a handler has been retried for {seconds} s, because the facts that it read \
+                     change each time before it commits: {}",
                     conflict(keys)
                 ));
                 self.rerun_one();

@@ -40,12 +40,12 @@ impl Host {
         match &signature {
             Some(new) if access.signatures.iter().any(|it| it.name == name && **it != *new) => {
                 return Err(wrong(
-                    "a route has one signature: give the other predicate another name",
+                    "a route can have only one signature: rename the other predicate",
                 ));
             }
             None if items(to).contains(&Term::atom("users")) => {
                 return Err(wrong(
-                    "users call only typed exports, such as add(+title:string, -id:integer)",
+                    "users can call only typed exports, such as add(+title:string, -id:integer)",
                 ));
             }
             _ => {}

@@ -13,7 +13,7 @@ impl Host {
     pub(super) fn http_request(&mut self, url: &Term, options: &Term) -> Result<Reply, Ball> {
         Request::read(url, options).map_err(errors::error)?;
         if self.run.recorded.is_some() {
-            return Err(Failure::not_allowed("a test calls no other system").thrown(url));
+            return Err(Failure::not_allowed("a test cannot call external systems").thrown(url));
         }
         let (url, options) = (encoded(url)?.to_vec(), encoded(options)?.to_vec());
         self.check_call(true)?;

@@ -24,7 +24,8 @@ impl Host {
                 format!("an agent has 1 to {MAX_PARTITIONS} partitions")
             }
             _ if self.loading.is_each => {
-                "partitions(N) does not go with `each`, by which every node handles all events"
+                "partitions(N) cannot be combined with `each`, in which every node handles all \
+                 events"
                     .to_owned()
             }
             Some(Ok(rule)) => return (count, rule),
@@ -32,8 +33,9 @@ impl Host {
                 line = line_of(KEY_RULE).or(line);
                 format!("{KEY_RULE}/2 cannot give the keys of events: {why}")
             }
-            None => "declare partitions by a directive of their own: `:- agent(partitions(N)).`"
-                .to_owned(),
+            None => {
+                "declare partitions in a separate directive: `:- agent(partitions(N)).`".to_owned()
+            }
         };
         let (file, line) = (self.start.program.clone(), line.map_or(1, |n| n as u32 + 1));
         self.add_problem(Problem { severity: Severity::Error, file, line, column: 1, text: why });

@@ -106,7 +106,7 @@ impl Host {
             ("checked", []) => self.checked(),
             ("prepares", []) => Ok(self.begin_preparing().into()),
             ("halt", [status]) => self.halt(status),
-            ("inferences", []) => exit::fail(exit::INFERENCES, "the inference limit is passed"),
+            ("inferences", []) => exit::fail(exit::INFERENCES, "the inference limit was exceeded"),
             (_, args) => match conversions::answer(name, args) {
                 Some(answer) => answer.map(Reply::Term),
                 None => self.command(name, args).map(|()| Reply::Done),

@@ -59,7 +59,7 @@ impl<'a> Usage<'a> {
         if passes(forked.max(processes::memory(pid)), limits.memory_bytes)
             || child.is_some() && passes(forked, progress.goal_bytes)
         {
-            return Some((exit::MEMORY, "the memory limit is passed"));
+            return Some((exit::MEMORY, "the memory limit was exceeded"));
         }
 
         // Between runs the machine's thread works for the node. If `/proc` cannot be read, the next check decides.
@@ -71,11 +71,14 @@ impl<'a> Usage<'a> {
         }
         let timeout = progress.timeout(limits)?;
         if progress.is_running {
-            return (taken > timeout + GRACE).then_some((exit::TIME, "the time limit is passed"));
+            return (taken > timeout + GRACE)
+                .then_some((exit::TIME, "the time limit was exceeded"));
         }
         // Threads that only wait take a little, too.
         let is_over = threads.saturating_sub(self.since.1) > timeout + taken / 20;
-        is_over
-            .then_some((exit::TIME, "the time limit is passed by a thread that was left running"))
+        is_over.then_some((
+            exit::TIME,
+            "the time limit was exceeded by a thread that was left running",
+        ))
     }
 }

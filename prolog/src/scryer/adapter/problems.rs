@@ -104,12 +104,14 @@ impl Adapter {
             ("undeclared", _) => near::undeclared(&name, arity, &self.names),
             ("unshared", _) => near::unshared(&name, arity),
             ("clash", _) => format!(
-                "{name}/{arity} is dynamic here and replicated in another module, so what this one writes would change the \
-                 facts of the space: give it another name, or declare it as replicated here, too"
+                "{name}/{arity} is dynamic here and replicated in another module, so this \
+                 module's writes would change the facts of the space: rename the predicate, or \
+                 declare it as replicated here too"
             ),
             ("no_trigger", _) => near::no_trigger(&name, arity),
             ("second_handler", _) => format!(
-                "this clause of on({name}) runs only if the one before fails: put all that is to happen into one"
+                "this clause of on({name}) runs only if the previous clause fails: merge the \
+                 clauses to run both"
             ),
             _ => return None,
         };

@@ -67,7 +67,7 @@ impl<C: Clone> Agent<C> {
         match verdict {
             Verdict::Again(why) => self.delay(commit, &why),
             Verdict::DiskFull(why) => {
-                self.note(Note::Waiting(format!("a write waits: {why}")));
+                self.note(Note::Waiting(format!("a write is delayed: {why}")));
                 self.ask(Question::Standing, Pending::Commit(commit, Stage::DiskFull(why)));
             }
             Verdict::Abandoned => self.decide(view, *commit, verdict),
@@ -114,7 +114,10 @@ impl<C: Clone> Agent<C> {
     fn on_reclaimed(&mut self, view: &impl View, mut commit: Box<Commit>, epoch: u64) {
         (self.tenure.epoch, self.tenure.seq) = (epoch, 0);
         self.note(Note::Held(epoch));
-        self.log(Level::Info, format!("it had been released, and goes on here in epoch {epoch}"));
+        self.log(
+            Level::Info,
+            format!("the agent was released, and continues on this node in epoch {epoch}"),
+        );
         let claimed =
             matches!(commit.purpose, Purpose::Reclaim).then_some(Outcome::Committed(epoch));
         if let Some(outcome) = commit.released.take().flatten().or(claimed) {
@@ -126,7 +129,7 @@ impl<C: Clone> Agent<C> {
 
     fn delay(&mut self, mut commit: Box<Commit>, why: &str) {
         if !std::mem::replace(&mut commit.has_waited, true) {
-            self.log(Level::Warning, format!("a write waits: {why}"));
+            self.log(Level::Warning, format!("a write is delayed: {why}"));
         }
         self.pending = Some(Pending::Commit(commit, Stage::Delayed(self.now + RETRY_INTERVAL)));
     }

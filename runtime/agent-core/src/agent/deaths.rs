@@ -67,7 +67,7 @@ impl<C: Clone> Agent<C> {
             _ => return self.engine_died(&death.to_string()),
         }
         self.replace_engine(view);
-        self.log(Level::Info, format!("the engine {death}; a fresh one goes on"));
+        self.log(Level::Info, format!("the engine {death}; starting a new engine"));
     }
 
     /// Returns where the running handler has passed this limit before. That is looked for before its last run, or else
@@ -132,10 +132,11 @@ impl<C: Clone> Agent<C> {
     /// Handles nothing until somebody has the program loaded again.
     pub(super) fn pause(&mut self, view: &impl View, why: &str) {
         self.replace_engine(view);
-        self.drop_retries("the agent has paused");
+        self.drop_retries("the agent is paused");
         (self.phase, self.retries.first) = (Phase::Paused, LettersFirst::Done);
-        let remedy = format!("mend the program, then: synod agent reload {}", self.settings.name);
-        self.note(Note::Paused(format!("{why}: it is paused; {remedy}")));
+        let remedy =
+            format!("Fix the program, then run `synod agent reload {}`", self.settings.name);
+        self.note(Note::Paused(format!("{why}, so the agent is paused. {remedy}")));
     }
 
     pub(super) fn engine_died(&mut self, why: &str) {
@@ -146,10 +147,10 @@ impl<C: Clone> Agent<C> {
         let delay = back_off(&mut self.deaths.in_a_row);
         self.end_engine(delay);
         self.note(Note::Died(why.to_owned()));
-        self.log(Level::Warning, format!("the engine {why}; a fresh one follows"));
+        self.log(Level::Warning, format!("the engine {why}; starting a new engine"));
         let blamed = self.queue.blame();
         if self.retries.current().is_some() {
-            return self.end_retry(Err(format!("the engine {why} once more")));
+            return self.end_retry(Err(format!("the engine {why} again")));
         }
         let Some(mut item) = blamed else { return };
         let deaths = match item.trigger {
@@ -158,7 +159,8 @@ impl<C: Clone> Agent<C> {
             Trigger::Start => &mut self.deaths.on_start,
             _ if item.position.is_some() => &mut item.deaths,
             _ => {
-                let text = "what the engine died on has no position and is not handed out again";
+                let text =
+                    "the trigger on which the engine died is not in the log, so it is dropped";
                 return self.log(Level::Error, text);
             }
         };
@@ -168,11 +170,13 @@ impl<C: Clone> Agent<C> {
         }
         match NewLetter::of(
             &item.trigger,
-            format!("three engines died on it; the last one {why}"),
+            format!("three engines died on this event; the last one {why}"),
             place,
         ) {
             Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item.into(), letter)),
-            None => self.log(Level::Error, "on(engine) killed three engines and is passed over"),
+            None => {
+                self.log(Level::Error, "on(engine) is skipped, because three engines died on it")
+            }
         }
     }
 
@@ -218,7 +222,7 @@ impl<C: Clone> Agent<C> {
         if !letter.displaced.is_empty() && keeps_all {
             let remedy =
                 format!("`synod agent letters {}` lists and drops them", self.settings.name);
-            return Err(format!("it has no room for another letter ({remedy})"));
+            return Err(format!("the limit of dead letters is reached ({remedy})"));
         }
         letter.time.take_if(|_| !view.has_second_level());
         Ok(self.tenure.letter(letter, to.unwrap_or(self.tenure.cursor)))
@@ -226,7 +230,10 @@ impl<C: Clone> Agent<C> {
 
     pub(super) fn on_letter(&mut self, item: Item, letter: &NewLetter, is_written: bool) {
         if !is_written {
-            let text = format!("an event waits, for its letter is not written: {}", letter.why);
+            let text = format!(
+                "an event stays queued, because its dead letter could not be written: {}",
+                letter.why
+            );
             self.log(Level::Error, text);
             return self.keep_suspect(item);
         }
@@ -239,11 +246,11 @@ impl<C: Clone> Agent<C> {
     }
 
     pub(super) fn log_letter(&mut self, NewLetter { why, displaced, .. }: &NewLetter) {
-        self.log(Level::Error, format!("an event is put aside as a letter: {why}"));
+        self.log(Level::Error, format!("an event became a dead letter: {why}"));
         self.note(Note::Letter(displaced.len()));
         if !displaced.is_empty() {
             let positions: Vec<String> = displaced.iter().map(Position::to_string).collect();
-            let text = "the letters are at their limit, and the oldest are dropped";
+            let text = "the limit of dead letters is reached, so the oldest were dropped";
             self.log(Level::Warning, format!("{text}: {}", positions.join(", ")));
         }
     }

@@ -81,7 +81,8 @@ impl<C: Clone> Agent<C> {
             self.queue.go_to(self.queue.next());
         }
         if let Some(count) = view.mailbox().dropped_to_tell() {
-            let text = "timers, messages or datagrams have been dropped, since too many waited";
+            let text =
+                "timers, messages or datagrams were dropped, because the agent's queue was full";
             self.log(Level::Warning, format!("{count} {text}"));
         }
         match self.next(view, serving) {
@@ -97,7 +98,10 @@ impl<C: Clone> Agent<C> {
                 self.ask(Question::Changes(after, is_watching), Pending::Batch(after));
             }
             Next::Renewal if self.next_engine.is_none() => {
-                self.log(Level::Info, "a module was published anew: a fresh engine takes it over");
+                self.log(
+                    Level::Info,
+                    "a new version of a module was published; starting a new engine to load it",
+                );
                 self.load(view, LoadReason::Renew, None);
             }
             // An empty batch updates the engine's replica.
@@ -186,7 +190,8 @@ impl<C: Clone> Agent<C> {
             }
             Err(Unread::Sealed) => self.log(
                 Level::Warning,
-                "it waits at sealed events, until this node has the keys of the space's subjects",
+                "the agent waits at encrypted events until this node has the keys of the space's \
+                 subjects",
             ),
             Err(Unread::Failed(e)) => self.log(Level::Error, format!("events cannot be read: {e}")),
         }
@@ -255,7 +260,7 @@ impl<C: Clone> Agent<C> {
     pub(super) fn on_timeout(&mut self, view: &impl View) {
         let Phase::Serving(serving) = &self.phase else { return };
         if self.silent_at(serving).is_some_and(|at| at <= self.now) {
-            return self.engine_died("has been silent for too long and was killed");
+            return self.engine_died("stopped responding and was killed");
         }
         if self.timers.expire(self.now) {
             // The timers of a program that handles nothing of the log need no quorum.

@@ -225,7 +225,10 @@ impl<C: Clone> Agent<C> {
             }
             (Request::Load(reason), _) => self.load(view, reason, Some(client)),
             (Request::Retry(_), Phase::Standby(_)) => {
-                self.log(Level::Warning, "letters are retried where the agent runs");
+                self.log(
+                    Level::Warning,
+                    "dead letters can be retried only on the node that runs the agent",
+                );
             }
             (Request::Retry(letters), _) => self.queue_retries(letters, Some(client)),
             (Request::StopAfter(index), _) => self.queue.scan.last = Some(index),
@@ -264,8 +267,10 @@ impl<C: Clone> Agent<C> {
             (P::Epoch(program, was_here), A::Claim(claimed)) => {
                 self.on_epoch(view, *program, was_here, claimed)
             }
-            (P::Standby, A::Claim(Err((why, _)))) if self.tenure.is_partition() => self
-                .end(Release::No, Note::Stopped(format!("it is not taken over: {}", why.message))),
+            (P::Standby, A::Claim(Err((why, _)))) if self.tenure.is_partition() => self.end(
+                Release::No,
+                Note::Stopped(format!("this node did not take over the agent: {}", why.message)),
+            ),
             (P::Standby, answer) => self.on_standby_answer(view, answer),
             (_, answer) => unreachable!("{answer:?} answers another question"),
         }

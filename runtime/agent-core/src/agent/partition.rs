@@ -20,7 +20,7 @@ impl<C: Clone> Agent<C> {
     }
 
     pub(super) fn leave_partition(&mut self) {
-        let why = "it goes on with another node or program";
+        let why = "the partition has moved to another node or program";
         self.end(Release::No, Note::Stopped(why.to_owned()));
     }
 

@@ -48,7 +48,10 @@ impl<C: Clone> Agent<C> {
             } else {
                 self.tell(
                     retry,
-                    Err(format!("{MAX_LETTERS} letters wait already: retry it later")),
+                    Err(format!(
+                        "{MAX_LETTERS} dead letters are already queued for a retry: try again \
+                         later"
+                    )),
                 );
             }
         }
@@ -72,7 +75,8 @@ impl<C: Clone> Agent<C> {
         match self.retries.current().as_ref().and_then(opened) {
             None => self.cancel_retry(),
             Some(term) if term == recorded(None, 0) => {
-                let text = "it was too large to be kept: broadcast it again, and drop the letter";
+                let text = "the event was too large to be stored: broadcast it again, and drop the dead \
+                     letter";
                 self.end_retry(Err(text.to_owned()));
             }
             Some(term) => {
@@ -87,10 +91,12 @@ impl<C: Clone> Agent<C> {
         if letters.is_empty() {
             return self.set_letters_first(LettersFirst::Done);
         }
-        let text =
-            format!("the program has changed: it handles its {} letters first", letters.len());
+        let text = format!(
+            "the program has changed, so the agent first retries its {} dead letters",
+            letters.len()
+        );
         self.log(Level::Info, text);
-        self.drop_retries("the program has changed: all letters are handled again");
+        self.drop_retries("the program has changed, so all dead letters are retried");
         self.queue_retries(letters, None);
         self.set_letters_first(LettersFirst::Begun);
     }
@@ -109,7 +115,10 @@ impl<C: Clone> Agent<C> {
 
     /// Ends the retry of a letter that was removed before its handler's writes were committed.
     pub(super) fn cancel_retry(&mut self) {
-        self.end_retry(Err("it is gone: it was dropped, or has been handled meanwhile".to_owned()));
+        self.end_retry(Err(
+            "the dead letter no longer exists: it was dropped or handled in the meantime"
+                .to_owned(),
+        ));
     }
 
     pub(super) fn drop_retries(&mut self, why: &str) {

@@ -17,7 +17,7 @@ use synod_core::command::{
 };
 use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
-use synod_prolog::frame::{self, Effect, Failed, FromEngine, Level, Run, Trigger};
+use synod_prolog::frame::{self, Effect, Failed, FromEngine, Level, Renewal, Run, Trigger};
 use synod_prolog::trigger_term;
 
 /// Bytes of a trigger's text in a log line, at most.
@@ -44,14 +44,14 @@ impl<C: Clone> Agent<C> {
                 // The record of a larger batch might have no room for all that it sends.
                 let commit = view.slow_commit().filter(|_| !self.program.records);
                 self.queue.scan.window.end(self.now, commit);
-                self.end_retry(Err("its handler was not run".to_owned()));
+                self.end_retry(Err("the handler was not run".to_owned()));
                 self.queue.put_back(&mut view.mailbox());
                 self.with_engine(|it| it.is_idle = true);
                 self.wake(view);
             }
             FromEngine::Propose { proposal, run, draft, effects, .. } => {
                 let Ok(draft) = Draft::read(&draft.into()) else {
-                    return self.engine_died("proposed what cannot be read");
+                    return self.engine_died("proposed a malformed transaction");
                 };
                 let (draft, mut run) =
                     (Arc::new(self.own_writes(view, draft)), self.proposal(run, effects));
@@ -61,7 +61,7 @@ impl<C: Clone> Agent<C> {
             FromEngine::Effects { run, effects } => self.record(view, self.proposal(run, effects)),
             FromEngine::Located { place } => self.on_located(view, place),
             FromEngine::Renew { why } => {
-                self.log(Level::Info, format!("the engine is renewed: {why:?}"));
+                self.log(Level::Info, format!("replacing the engine, because {}", explain(&why)));
                 if self.next_engine.is_none() {
                     self.load(view, LoadReason::Renew, None);
                 }
@@ -190,8 +190,8 @@ impl<C: Clone> Agent<C> {
     fn letter_of(&self, view: &impl View, run: &Proposal) -> Option<NewLetter> {
         let failure = run.failed.iter().find(|failure| failure.is_letter)?;
         let why = match self.program.letters {
-            true => "its handler did not succeed",
-            false => "it cannot be handled, even by itself",
+            true => "the handler did not succeed",
+            false => "the event cannot be handled, even in a batch of its own",
         };
         let item = self.queue.batch.items.get(failure.item as usize)?;
         let place = failure.place.as_ref().map(|it| storable(it, view.subjects().is_some()));
@@ -205,7 +205,7 @@ impl<C: Clone> Agent<C> {
         match self.letter_command(view, letter, to, among) {
             Ok(command) => self.commit_run(view, run, command),
             Err(full) => {
-                self.log(Level::Error, format!("an event waits: {}", letter.why));
+                self.log(Level::Error, format!("an event stays queued: {}", letter.why));
                 self.pause(view, &full);
             }
         }
@@ -239,7 +239,8 @@ impl<C: Clone> Agent<C> {
                 return self.replace_engine(view);
             }
             other if run.draft.is_none() => {
-                self.log(Level::Warning, format!("a run is not in the log: {other:?}"));
+                let text = format!("a handler's run was not recorded in the log: {}", cause(other));
+                self.log(Level::Warning, text);
                 return self.finish(view, run, 0);
             }
             Verdict::Applied(Outcome::Refused(_, why)) => match why {
@@ -319,7 +320,7 @@ impl<C: Clone> Agent<C> {
                 self.with_engine(|it| it.is_used = true);
             }
         }
-        let why = |it: &Failed| Err(format!("its handler did not succeed: {}", it.text));
+        let why = |it: &Failed| Err(format!("the handler did not succeed: {}", it.text));
         self.end_retry(run.failed.first().map_or(Ok(()), why));
     }
 
@@ -334,7 +335,9 @@ impl<C: Clone> Agent<C> {
             }
             Effect::After { micros, term } | Effect::Every { micros, term } => {
                 if !self.timers.arm(self.now, Duration::from_micros(micros), repeats, term) {
-                    let text = format!("a timer was not armed: there are {MAX_TIMERS} already");
+                    let text = format!(
+                        "a timer was not set, because the agent already has {MAX_TIMERS} timers"
+                    );
                     self.log(Level::Error, text);
                 }
                 return;
@@ -349,6 +352,34 @@ impl<C: Clone> Agent<C> {
             self.queue.drop_taken(|item| effect.cancels(&item.trigger));
         }
         self.act(Action::Perform(effect));
+    }
+}
+
+/// Says why an engine has asked to be replaced.
+fn explain(why: &Renewal) -> String {
+    match why {
+        Renewal::Memory { bytes } => {
+            format!("it uses {} MiB, which is near its memory limit", *bytes >> 20)
+        }
+        Renewal::Atoms { count } => format!("{count} new atoms slow it down"),
+        Renewal::Slow { best, last } => {
+            format!("its handlers have slowed from {best} to {last} microseconds on average")
+        }
+        Renewal::Files { open } => format!("it has {open} open file descriptors"),
+    }
+}
+
+/// Says what has become of a proposal.
+fn cause(verdict: Verdict) -> String {
+    match verdict {
+        Verdict::Applied(Outcome::Committed(index)) => format!("committed at index {index}"),
+        Verdict::Applied(Outcome::Refused(_, why)) => why.to_string(),
+        Verdict::Again(why)
+        | Verdict::DiskFull(why)
+        | Verdict::Removed(why)
+        | Verdict::Refused(why) => why,
+        Verdict::Rebuilding => "this node's state is being repaired".to_owned(),
+        Verdict::Abandoned => "the outcome of the write is unknown".to_owned(),
     }
 }
 

@@ -19,8 +19,8 @@ const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that lacks events of an agent leaves it to the others.
 const GAP_DELAY: Duration = Duration::from_secs(10);
-const GAP_REASON: &str =
-    "this node lacks events that it has not handled, and leaves it to standbys for ten seconds";
+const GAP_REASON: &str = "this node lacks events that the agent has not handled, so it waits ten seconds for a standby \
+     to take over";
 
 #[derive(Default)]
 pub(super) struct Standby {
@@ -67,9 +67,9 @@ impl<C: Clone> Agent<C> {
         }
         self.phase = Phase::Standby(Standby::default());
         self.act(Action::Kill);
-        self.log(Level::Warning, "another node has taken the agent over");
-        self.note(Note::Waiting("another node has taken it over".to_owned()));
-        self.drop_retries("the agent ended before it was handled");
+        self.log(Level::Warning, "another node has taken over the agent");
+        self.note(Note::Waiting("another node has taken over the agent".to_owned()));
+        self.drop_retries("the agent stopped before it handled the event");
         self.reset();
         // Clients that wait for a fresh engine wait for this one.
         self.load(view, LoadReason::Renew, None);
@@ -104,13 +104,16 @@ impl<C: Clone> Agent<C> {
             Answer::Claim(Ok((epoch, cursor))) => {
                 self.begin_epoch(epoch, cursor, self.program.hash);
                 self.reset();
-                self.log(Level::Info, format!("it runs here, in epoch {epoch}"));
+                self.log(Level::Info, format!("the agent now runs on this node, in epoch {epoch}"));
                 self.serve();
             }
             // Another node was first, or there is no quorum.
             Answer::Claim(Err((why, is_disk_low))) => {
                 self.note(Note::Waiting(why.message.clone()));
-                self.log(Level::Info, format!("it has not taken over: {}", why.message));
+                self.log(
+                    Level::Info,
+                    format!("this node did not take over the agent: {}", why.message),
+                );
                 if is_disk_low {
                     self.give_way(&before);
                 }
@@ -154,7 +157,10 @@ impl<C: Clone> Agent<C> {
                     self.set_shared(self.program.hash);
                 }
                 if said.as_ref() != Some(&runs) {
-                    self.log(Level::Info, format!("it stands by: the agent runs on node {runs}"));
+                    self.log(
+                        Level::Info,
+                        format!("this node is a standby: the agent runs on node {runs}"),
+                    );
                     self.note(Note::Standby(runs));
                 }
             }

@@ -161,7 +161,7 @@ impl<C: Clone> Agent<C> {
     fn reject(&mut self, view: &impl View, why: ErrorBody) {
         let is_renewal = self.next_engine.as_ref().is_some_and(|next| next.clients.is_empty());
         let line = |text: &str| Note::Log(Level::Error, format!("{text}: {}", why.message));
-        let goes_on = vec![line("no fresh engine, the old one goes on")];
+        let goes_on = vec![line("Reload failed. The previous version is still running. Cause")];
         let waits = |text: &str| vec![line(text), Note::Waiting(why.message.clone())];
         let notes = match &mut self.phase {
             Phase::Serving(serving) if is_renewal => {
@@ -172,11 +172,11 @@ impl<C: Clone> Agent<C> {
             Phase::Serving(_) => goes_on,
             Phase::Standby(standby) => {
                 standby.on_load(self.now, false);
-                if standby.has_engine { goes_on } else { waits("it does not stand by") }
+                if standby.has_engine { goes_on } else { waits("this node cannot be a standby") }
             }
             Phase::Down(until) if is_renewal => {
                 *until = self.now + back_off(&mut self.deaths.on_load);
-                waits("no fresh engine")
+                waits("cannot start a new engine")
             }
             _ => Vec::new(),
         };

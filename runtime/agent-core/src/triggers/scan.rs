@@ -147,7 +147,8 @@ impl Scan {
     fn without_key(&self, change: &Change, at: Position, effect: &Effect) -> Option<String> {
         let why = (self.partition == 0).then(|| self.router.error_of(change, effect))??;
         Some(format!(
-            "partition_key/2 has met {why} for the event at {at}: the main engine handles it"
+            "partition_key/2 gave no key ({why}) for the event at {at}, so the main engine \
+             handles the event"
         ))
     }
 

@@ -112,13 +112,14 @@ impl Attempts {
         if *quiet_until <= now {
             *quiet_until = now + LOG_INTERVAL;
             let what = match activity.is_sealed {
-                true => "of an activity about a subject has failed".to_owned(),
+                true => "an activity about a subject failed".to_owned(),
                 false => {
-                    format!("of the activity {} has failed: {}", activity.entry.key, failed.text())
+                    format!("the activity {} failed: {}", activity.entry.key, failed.text())
                 }
             };
             let line = format!(
-                "an attempt {what} ({count} so far; `synod pending` shows those that are retried)"
+                "{what} (failed attempts so far: {count}; `synod pending` lists the activities \
+                 that will be retried)"
             );
             self.agent.log.line("warning", &line);
         }

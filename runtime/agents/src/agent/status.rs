@@ -127,7 +127,7 @@ impl Status {
     pub(crate) fn why_not_running(&self) -> Option<String> {
         let RunState { state, why, .. } = self.run_state();
         match state {
-            State::Loading | State::Queued => Some("it is being started".to_owned()),
+            State::Loading | State::Queued => Some("the agent is starting".to_owned()),
             State::Waiting | State::Paused | State::Failed => Some(why.unwrap_or_default()),
             _ => None,
         }

@@ -29,13 +29,15 @@ pub(super) fn request(
     let refused = |why| Failure::not_allowed(why).thrown(&url);
     if let Some(rebuild) = calling_rebuild(context, engine) {
         rebuild.note_refusal("an HTTP server");
-        return Err(refused("a rebuild calls no other system: use an activity or once_outside/2"));
+        return Err(refused(
+            "a rebuild cannot call external systems: use an activity or once_outside/2",
+        ));
     }
     if engine.is_read_only || engine.fixed_version.is_some() {
         return Err(read_only_error());
     }
     if !engine.rights.cover(space) {
-        return Err(refused("the goal of a node outside the space calls no other system"));
+        return Err(refused("a goal from a node outside the space cannot call external systems"));
     }
     let name = agent.split('@').next().unwrap_or(agent);
     // A goal may outlast its agent, and the name may be another's by then.
@@ -53,8 +55,8 @@ pub(super) fn request(
 }
 
 fn out_of_time() -> Term {
-    let why =
-        "the time of the handler or goal is nearly over: use an activity, or raise --max-time";
+    let why = "the handler or goal has almost reached its time limit: use an activity, or raise \
+         --max-time";
     let formal = Term::structure("http_error", [Term::atom("timeout")]);
     Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
 }

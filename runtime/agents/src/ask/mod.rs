@@ -71,7 +71,7 @@ pub(crate) async fn answer(
             Ok(())
         }
         _ => {
-            tracing::warn!("an engine of {agent} sent a frame out of turn");
+            tracing::warn!("an engine of {agent} sent an unexpected frame");
             Ok(())
         }
     }

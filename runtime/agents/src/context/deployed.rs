@@ -95,7 +95,9 @@ pub(crate) async fn text_of(
         .filter(|_| module_text::is_path(&version.main));
     found.ok_or_else(|| LoadError::File {
         path: version.main.clone().into(),
-        why: io::Error::other("the space lacks its text: deploy it again"),
+        why: io::Error::other(
+            "the space does not have the source of this version: deploy the program again",
+        ),
     })
 }
 

@@ -167,7 +167,8 @@ impl Context {
         if agent.space.is_closed() && !self.is_stopping() {
             let space = agent.space.name();
             let text = format!(
-                "{name} is stopped, since this node has left or closed the space {space}: `synod run` it again"
+                "{name} is stopped, because this node has left or closed the space {space}: start \
+                 the agent again with `synod run`"
             );
             return Err(error(Code::NotFound, text));
         }
@@ -208,7 +209,7 @@ impl Context {
                 return Err(stopping());
             }
             if Instant::now() >= end {
-                let text = format!("{late} is still being started: try again when it runs");
+                let text = format!("{late} is still starting: try again when it runs");
                 return Err(error(Code::Stopped, text));
             }
             sleep(START_INTERVAL).await;
@@ -332,7 +333,8 @@ impl AgentHandle {
             }
         } else {
             drop(topics);
-            let text = format!("no subscription to {topic}: there are {MAX_TOPICS} already");
+            let text =
+                format!("cannot subscribe to {topic}: the limit of {MAX_TOPICS} topics is reached");
             self.log.line("error", &text);
         }
     }
@@ -362,7 +364,11 @@ impl AgentHandle {
             match effect {
                 Effect::Output { bytes } => self.log.output(&bytes),
                 Effect::Log { level, text } => self.log.line(level_name(level), &text),
-                _ => self.log.line("warning", "a program may arm nothing while it is loaded"),
+                _ => self.log.line(
+                    "warning",
+                    "timers, subscriptions and messages are ignored while a program loads: use \
+                     on(start)",
+                ),
             }
         }
     }

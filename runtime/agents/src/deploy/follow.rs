@@ -63,7 +63,7 @@ pub async fn missing(agents: &Agents, space: &Space) -> Vec<String> {
         if seen.deployment.current().is_some_and(|it| context.takes(space, &name, it)) {
             let why = context
                 .agent(&name)
-                .map_or(Some("it is being started".to_owned()), |it| it.status.why_not_running());
+                .map_or(Some("the agent is starting".to_owned()), |it| it.status.why_not_running());
             all.extend(why.map(|why| format!("the agent {name}: {why}")));
         }
     }
@@ -111,7 +111,10 @@ async fn follow(agents: Agents, space: Space, name: String) {
         if let Some(target) = seen.target(&context.node).filter(is_due) {
             let holds = seen.holder.as_ref() == Some(&context.node);
             if let Err(why) = take(&agents, &space, &name, target, holds).await {
-                tracing::warn!("agent {name}: version {} does not run here: {why}", target.version);
+                tracing::warn!(
+                    "agent {name}: cannot run version {} on this node: {why}",
+                    target.version
+                );
                 // What any other node cannot load may well run on the one that has checked it.
                 if holds || target.author.rsplit('@').next() == Some(&context.node) {
                     give_up(&space, &name, &target.hash, &context.node, &why).await;
@@ -133,7 +136,9 @@ async fn take(
 ) -> Result<(), ErrorBody> {
     let context = &agents.context;
     if !context.takes(space, name, version) {
-        let why = "it runs the agent, and does not accept this: start it with `--accept members` (`deploys` if the agent has permissions), or deploy there";
+        let why = "this node runs the agent, but does not accept deployments from other nodes: start \
+             the node with `--accept members` (`--accept deploys` if the agent has permissions), \
+             or run `synod deploy` on that node";
         return if holds && version.index.is_none() {
             Err(error(Code::Refused, why))
         } else {

@@ -39,13 +39,14 @@ pub async fn deploy(
     let DeployRequest { main, mut files, engine, .. } = request;
     if let Some(path) = files.keys().find(|it| !is_path(it)) {
         let text = format!(
-            "{path}: rename it: names have letters, digits, spaces and _ - . and begin with no dot"
+            "{path}: invalid file name: use only letters, digits, spaces and _ - . and do not \
+             start with a dot"
         );
         return Err(error(Code::BadRequest, text));
     }
     let text = files.remove(&main).filter(|_| !main.contains('/'));
     let text = text.ok_or_else(|| {
-        error(Code::BadRequest, "`main` names one of the `files`, without a folder")
+        error(Code::BadRequest, "`main` must name one of the `files`, without a folder")
     })?;
     let text = module_text::join(&text, &files.into_iter().collect::<Vec<_>>());
     catch_up(space).await?;
@@ -79,7 +80,8 @@ async fn check_files(space: &Space, name: &str, text: &str) -> Result<(), ErrorB
         Err(error(
             Code::BadRequest,
             format!(
-                "the program names {file}, which version {} came with: add `--with {file}`",
+                "the program refers to {file}, which was deployed with version {} but is missing \
+                 now: add `--with {file}`",
                 current.version
             ),
         ))
@@ -126,7 +128,7 @@ pub async fn history(space: &Space, name: &str) -> Result<Deployment, ErrorBody>
         error(
             Code::NotFound,
             format!(
-                "{name} is not deployed in the space {}: `synod deploy FILE` does that",
+                "{name} is not deployed in the space {}: deploy it with `synod deploy FILE`",
                 space.name()
             ),
         )
@@ -169,7 +171,8 @@ async fn switch(
         || agents.context.agent(name).is_some_and(|it| it.status.held().is_some());
     if let Some(pending) = seen.deployment.pending().filter(|it| is_tried && it.hash != new.hash) {
         let text = format!(
-            "{name} is switching to version {}: wait for that, or `synod agent stop` it where it runs",
+            "{name} is still switching to version {}: wait for the switch, or run `synod agent \
+             stop` on the node that runs the agent",
             pending.version
         );
         return Err(error(Code::Exists, text));
@@ -183,7 +186,7 @@ async fn switch(
         update(space, name, |it| (it.current().map(|it| it.version), it.add(new.clone()))).await?;
     if let Some(stopped) = agents.context.agent(name).filter(|it| !it.status.is_alive()) {
         // As one that has failed, it is tried again.
-        stopped.status.set_failed("it starts with the deployed program");
+        stopped.status.set_failed("the agent is restarting with the deployed program");
     }
     let end = Instant::now() + SWITCH_TIMEOUT;
     while Instant::now() < end && !agents.context.is_stopping() {
@@ -215,7 +218,8 @@ async fn switch(
         }
     }
     let text = format!(
-        "version {version} is stored, and {name} has not switched to it yet: see `synod deploy history {name}`"
+        "version {version} is stored, but {name} has not switched to it yet: see `synod deploy \
+         history {name}`"
     );
     Err(error(Code::Unknown, text))
 }
@@ -233,7 +237,8 @@ async fn check(
         known.as_ref().filter(|it| it.definition.space != space.name() && it.status.is_alive())
     {
         let text = format!(
-            "this node has an agent {name} in the space {}: name that with --space, or choose another --agent",
+            "this node already has an agent {name} in the space {}: select that space with \
+             --space, or choose another name with --agent",
             other.definition.space
         );
         return Err(error(Code::Exists, text));
@@ -241,7 +246,10 @@ async fn check(
     if context.agent(&format!("{name}{REBUILD_SUFFIX}")).is_some_and(|it| it.status.is_alive()) {
         return Err(error(
             Code::Exists,
-            format!("{name} is being rebuilt: accept or drop that first"),
+            format!(
+                "{name} is being rebuilt: run `synod rebuild accept {name}` or `synod rebuild \
+                 drop {name}` first"
+            ),
         ));
     }
     let (folder, own) =

@@ -34,7 +34,9 @@ pub(crate) async fn perform(
         Effect::UdpSend { scope, term } => {
             let sent = match agent.group(&scope) {
                 Some(group) => group.send(&term).await,
-                None => Err("the agent has no such group: `--multicast` gives it one".to_owned()),
+                None => Err("the agent has not joined this multicast group: run the agent with \
+                     `--multicast`"
+                    .to_owned()),
             };
             if let Err(why) = sent {
                 log.line("error", &format!("nothing was sent to {scope}: {why}"));
@@ -48,8 +50,8 @@ pub(crate) async fn perform(
         of_agent => {
             // The engine of a goal refuses these itself.
             debug_assert!(of_agent.is_of_agent());
-            let text = "a goal's engine asked for a timer, watch or subscription, which are the \
-                        agent's own: it was passed over";
+            let text = "a goal's request for a timer, watch or subscription was ignored: only handlers \
+                 can set them";
             log.line("warning", text);
         }
     }

@@ -90,7 +90,7 @@ pub(crate) enum EngineError {
     #[error("{0}")]
     Dead(Death),
     /// Its replica is older than the feed, so only a fresh engine can catch up.
-    #[error("it is too far behind the space to catch up")]
+    #[error("the engine is too far behind the space to catch up")]
     Behind,
 }
 
@@ -246,7 +246,7 @@ impl Engine {
             }
             Err(e) => {
                 tracing::error!(
-                    "engine {}: a frame cannot be sent to it: {e}; it is ended",
+                    "stopping engine {}, because a frame cannot be sent to it: {e}",
                     self.pid
                 );
                 self.kill();
@@ -416,7 +416,7 @@ async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromE
         }
         let mut bytes = match frame::length(prefix) {
             Ok(length) => vec![0; length],
-            Err(e) => return tracing::error!("engine {pid} does not speak its protocol: {e}"),
+            Err(e) => return tracing::error!("engine {pid} sent a malformed frame: {e}"),
         };
         if socket.read_exact(&mut bytes).await.is_err() {
             return;
@@ -427,7 +427,7 @@ async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromE
                     return;
                 }
             }
-            Err(e) => return tracing::error!("engine {pid} does not speak its protocol: {e}"),
+            Err(e) => return tracing::error!("engine {pid} sent a malformed frame: {e}"),
         }
     }
 }

@@ -9,8 +9,8 @@ use synod_core::migration::Migration;
 use synod_term::Term;
 
 /// Why a call is refused.
-pub(crate) const WHY: &str = "the calls of a rebuild may only read, from agents that run: put this one into \
-                              once_outside/2, which gives a rebuild the answer that the agent got";
+pub(crate) const WHY: &str = "a rebuild can make only read-only calls, to agents that are running: wrap this call in \
+     once_outside/2, which gives a rebuild the answer that the agent got";
 
 /// Why the facts of a rebuild may not be those that its program would have made at the time.
 #[derive(Clone, Debug, Default)]

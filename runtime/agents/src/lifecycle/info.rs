@@ -45,7 +45,10 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
     let dropped = agent.status.doubts().dropped_letters;
     let near = [
         (dropped > 0).then(|| {
-            format!("{dropped} letters were dropped for newer ones: its log has their positions")
+            format!(
+                "{dropped} dead letters were dropped to make room for newer ones: `synod agent \
+                 logs` shows their positions"
+            )
         }),
         near::limit("memory", memory.unwrap_or(0), max_memory),
         near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
@@ -54,7 +57,8 @@ pub(crate) async fn info(node: &str, agent: &AgentHandle) -> AgentInfo {
         behind,
         (agent.side_engines.is_left_out.load(Ordering::Relaxed) && agent.status.is_alive()).then(
             || {
-                "it lacks the deployed version here: see `synod agent logs`, and --accept"
+                "this node does not run the deployed version: see `synod agent logs`, and the \
+                 node's --accept option"
                     .to_owned()
             },
         ),

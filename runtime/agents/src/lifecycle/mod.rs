@@ -110,8 +110,8 @@ impl Agents {
                 warn(&handle, warnings);
                 if is_open(&handle) {
                     let text = format!(
-                        "every member of the space {} can call all predicates of {name}: `:- exported([NAME/ARITY]).` \
-                         says what others may call",
+                        "every member of the space {} can call all predicates of {name}: restrict \
+                         that with `:- exported([NAME/ARITY]).`",
                         space.name()
                     );
                     handle.log.line("warning", &text);
@@ -187,7 +187,10 @@ impl Agents {
             self.context.unregister(name);
         }
         self.context.folders.disable_autostart(name).map_err(|why| {
-            error(Code::Disk, format!("{name} is stopped, but starts again with the node: {why}"))
+            error(
+                Code::Disk,
+                format!("{name} is stopped, but will start again with the node: {why}"),
+            )
         })
     }
 
@@ -208,13 +211,16 @@ impl Agents {
                 if matches!(e.code, Code::Unknown | Code::Stopped) {
                     return e;
                 }
-                let message = format!("{}; the program from before goes on", e.message);
+                let message = format!(
+                    "{}; reload failed, and the previous version is still running",
+                    e.message
+                );
                 ErrorBody { message, ..e }
             });
         }
         let text = format!(
-            "the agent {name} does not run: `synod agent restart {name}` starts it with the program \
-             as it is now"
+            "the agent {name} is not running: start it with `synod agent restart {name}`, which \
+             also reloads its program"
         );
         Err(error(Code::Stopped, text))
     }
@@ -248,8 +254,7 @@ impl Agents {
         let definition = Arc::clone(&agent.definition);
         if definition.program.as_os_str().is_empty() {
             let why = agent.status.run_state().why.unwrap_or_default();
-            let text =
-                format!("{why}; give it its program again with `synod run FILE --agent {name}`");
+            let text = format!("{why}; start the agent again with `synod run FILE --agent {name}`");
             return Err(error(Code::Damaged, text));
         }
         let run = self.run_request(&definition);
@@ -270,7 +275,7 @@ impl Agents {
         let subjects = Arc::clone(agent.space.subjects());
         let opened = move |line: LogLine| {
             let text = subjects.open_text(&line.text);
-            let text = text.unwrap_or_else(|| "(about a subject that is forgotten)".to_owned());
+            let text = text.unwrap_or_else(|| "(about a forgotten subject)".to_owned());
             LogLine { text, ..line }
         };
         // The handle would keep the log open for ever.
@@ -366,14 +371,16 @@ impl Agents {
         let others: Vec<String> =
             self.others_with(name, space).into_iter().map(|place| place.node).collect();
         let text = format!(
-            "{name} stands by on {}, and takes over there only with this program: change it there, too, or use `synod deploy`",
+            "{name} has standbys on {}, which can take over only with the same program: update \
+             the file there too, or use `synod deploy`",
             others.join(", ")
         );
         (!others.is_empty()).then(|| warning(file, text))
     }
 
     fn warn_of_deployment(&self, agent: &AgentHandle) -> Option<Problem> {
-        let text = "the agent is deployed, so its program comes from the space: `synod deploy FILE` changes it";
+        let text = "the agent is deployed, so its program comes from the space: change the program with \
+             `synod deploy FILE`";
         let is_deployed = agent.side_engines.is_deployed.load(Ordering::Relaxed);
         is_deployed
             .then(|| warning(&agent.definition.program.display().to_string(), text.to_owned()))
@@ -414,8 +421,8 @@ fn is_open(agent: &AgentHandle) -> bool {
 fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
     let program = known.definition.program.display();
     let text = format!(
-        "an agent {name} runs already ({program}): stop it with `synod agent stop {name}`, or give \
-         this one another --agent"
+        "an agent named {name} is already running ({program}): stop it with `synod agent stop \
+         {name}`, or choose another name with --agent"
     );
     error(Code::Exists, text)
 }

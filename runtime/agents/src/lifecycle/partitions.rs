@@ -45,7 +45,7 @@ pub(super) async fn add_to(info: &mut AgentInfo, node: &str, agent: &AgentHandle
             .as_ref()
             // The main engine has said why it waits.
             .filter(|_| info.state != State::Waiting.name())
-            .map(|why| format!("this node takes none, since {why}")),
+            .map(|why| format!("this node takes no partitions, because {why}")),
     );
     info.why = Some(remarks.join("; "));
     if !agent.partitions.paused().is_empty() {

@@ -86,8 +86,9 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
     let overtaken = idle.filter(|(_, next)| !space.has_changes_from(*next));
     let warning = |(name, next): (String, u64)| {
         format!(
-            "{name} does not run, and retention has deleted commands here that it has not handled, from index {next} on; \
-             if it is retired, run an empty file under its name once"
+            "{name} is not running, and retention has deleted commands on this node that the \
+             agent has not handled, from index {next} on. If the agent is retired, run an empty \
+             file under its name once"
         )
     };
     overtaken.map(warning).collect()

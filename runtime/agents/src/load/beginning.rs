@@ -24,7 +24,8 @@ pub(crate) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
             At::Index(index) => index.max(1),
             At::Time(time) if time > unix_micros() => {
                 return Err(bad(format!(
-                    "{from} has not come (times are UTC): give an earlier one, or `now`"
+                    "{from} is in the future (times are UTC): give an earlier time or index, or \
+                     `now`"
                 )));
             }
             at @ At::Time(_) => {
@@ -51,7 +52,9 @@ pub(crate) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
 /// Returns a warning if an agent was to begin with the first event, and retention has removed that.
 pub(crate) fn warning_of_cut(run: &RunRequest, begins_at: Option<Position>) -> Option<Problem> {
     let index = begins_at?.index;
-    let text = format!("it begins at index {index}: retention has removed the events before");
+    let text = format!(
+        "the agent starts at index {index}, because retention has removed the earlier events"
+    );
     let is_cut = index > 1 && run.from.as_deref() == Some(BEGINNING);
     is_cut.then(|| warning(&run.program, text))
 }
@@ -74,8 +77,9 @@ pub(crate) async fn check_own_facts(
     });
     let Some((other, predicate)) = look.await.flatten() else { return Ok(()) };
     Err(LoadError::NotClaimed(format!(
-        "it writes {predicate}, which has facts and which {other} declares, so past events could count twice: give \
-         the predicate another name, or make its facts anew by `synod rebuild {other} FILE`"
+        "the program writes {predicate}, which already has facts and is declared by {other}, so \
+         past events could count twice: rename the predicate, or recompute its facts with `synod \
+         rebuild {other} FILE`"
     )))
 }
 
@@ -97,8 +101,8 @@ pub(crate) async fn warning_of_twin(
     });
     let other = look.await??;
     let text = format!(
-        "the agent {other} has the same program: both handle each event, and write {predicate}. If this one is to \
-         replace it, stop both, and run it with --agent {other}"
+        "the agent {other} has the same program, so both agents handle each event and write \
+         {predicate}. To replace that agent, stop both, and run this program with --agent {other}"
     );
     Some(warning(&definition.program.display().to_string(), text))
 }
@@ -137,8 +141,8 @@ pub(crate) fn check_members(context: &Context, space: &Space) -> Result<(), Erro
         return Ok(());
     }
     let text = format!(
-        "all members of the space {} have to know this, and {} cannot be asked: start them with this release of \
-         Synod, or remove them",
+        "all members of the space {} must support this operation, but {} cannot be asked: start \
+         those members with this release of Synod, or remove them",
         space.name(),
         old.join(", ")
     );

@@ -64,8 +64,9 @@ pub(crate) async fn load(
     loop {
         let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
         if loaded.mode != mode {
-            let why = "agent/1 declares another mode now: stop the agent, and run it again";
-            let refusal = error(Code::Refused, format!("{why}, or `synod deploy remove` it first"));
+            let why = "the mode in agent/1 has changed: stop the agent and run it again";
+            let refusal =
+                error(Code::Refused, format!("{why}, or run `synod deploy remove` first"));
             give_up(
                 &handle.space,
                 &handle.definition.name,
@@ -290,7 +291,8 @@ async fn load_accepted(
     if let Some(path) = first_changed(Arc::clone(&files)).await {
         let name = &handle.definition.name;
         let text = format!(
-            "{path} has changed; goals are solved with the program from before until `synod agent reload {name}`"
+            "{path} has changed; goals use the previous version until you run `synod agent reload \
+             {name}`"
         );
         handle.log.line("warning", &text);
     }
@@ -395,7 +397,7 @@ async fn load_once(
                     return Ok(Err(LoadError::Program(found)));
                 }
                 FromEngine::Propose { proposal, .. } => {
-                    let why = "a program may not write while it is loaded: use on(start)";
+                    let why = "a program cannot write facts while it loads: use on(start)";
                     let outcome = Outcome::Refused { error: resource_error(why) };
                     engine.send_outcome(proposal, outcome).await?;
                 }
@@ -472,7 +474,7 @@ pub(crate) async fn hash_of(definition: &Definition) -> Result<[u8; 32], LoadErr
 async fn text_of(path: &Path) -> Result<String, LoadError> {
     let path = path.to_path_buf();
     let read = tokio::task::spawn_blocking(move || program_text(&path)).await;
-    read.map_err(|_| LoadError::Died("was given up".to_owned()))?
+    read.map_err(|_| LoadError::Died("was cancelled".to_owned()))?
 }
 
 enum LoadFailure {
@@ -484,7 +486,7 @@ impl From<LoadFailure> for LoadError {
     fn from(failure: LoadFailure) -> Self {
         match failure {
             LoadFailure::Behind => {
-                Self::Died("could not follow the space, which changes too fast,".to_owned())
+                Self::Died("could not keep up with the changes in the space".to_owned())
             }
             LoadFailure::Other(e) => e,
         }

@@ -99,8 +99,8 @@ async fn create_keys(context: &Context, space: &Space) -> Result<KeyRing, LoadEr
         let missing = net.share_keys(space, &keys).await;
         if !missing.is_empty() {
             let text = format!(
-                "the keys of its subjects have to be on all members of the space {}, and {} have not taken them: start \
-                 them, or remove them",
+                "all members of the space {} need the keys of its subjects, but {} have not \
+                 received them: start those members, or remove them",
                 space.name(),
                 missing.join(", ")
             );
@@ -169,7 +169,8 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
             Committed::NotProposed(NotProposed::TooLarge) if count > 1 => max = count / 2,
             Committed::NotProposed(NotProposed::TooLarge) => {
                 return Err(LoadError::NotClaimed(format!(
-                    "the first fact of {of} is too large to be sealed: retract it, and try again"
+                    "the first fact of {of} is too large to be encrypted: retract it, and try \
+                     again"
                 )));
             }
             Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
@@ -203,7 +204,7 @@ async fn seal_agenda(space: &Space, of: Vec<Indicator>, is_new: bool) -> Result<
         for (number, stored) in entries {
             let Some(plain) = keys.open(&stored).of(&stored) else { continue };
             let sealed = keys.seal_note(&plain, &mut BTreeSet::new()).map_err(|e| {
-                LoadError::NotClaimed(format!("{e}: cancel it by `synod pending`, and try again"))
+                LoadError::NotClaimed(format!("{e}: cancel it with `synod pending`, and try again"))
             })?;
             if let Some(sealed) = sealed.filter(|sealed| *sealed != stored) {
                 ops.extend(

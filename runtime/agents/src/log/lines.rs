@@ -87,7 +87,10 @@ impl Reader {
             self.lines.wait_for(|lines| next < lines.end() || lines.is_closed).await.ok()?;
         if next < lines.first {
             self.next = lines.first;
-            let text = format!("{} lines were missed: the log came too fast", lines.first - next);
+            let text = format!(
+                "{} lines were skipped, because the agent logged faster than they were read",
+                lines.first - next
+            );
             return Some(LogLine { time: unix_micros(), level: "warning".to_owned(), text });
         }
         let line = lines.lines.get(next - lines.first)?.clone();
@@ -108,7 +111,11 @@ mod tests {
             async || Reader::new(lines.subscribe(), usize::MAX, false).next().await.unwrap();
         lines.send_modify(|lines| lines.add(line(1)));
         assert!(lines.borrow().bytes <= MAX_BYTES);
-        assert!(first().await.text.ends_with("lines were missed: the log came too fast"));
+        assert!(
+            first().await.text.ends_with(
+                "lines were skipped, because the agent logged faster than they were read"
+            )
+        );
         lines.send_modify(|lines| lines.add(line(2 * YOUNG_MICROS)));
         assert_eq!((lines.borrow().lines.len(), first().await.text.len()), (KEPT_LINES, 4000));
     }

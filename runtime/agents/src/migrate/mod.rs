@@ -92,7 +92,7 @@ impl Run<'_> {
                 Ok(()) => {}
                 Err(Stop::Reads(read)) => self.watched.extend(read),
                 Err(Stop::Again(why)) if attempts < MAX_ATTEMPTS => {
-                    self.log(&format!("the migration begins again: {}", why.message));
+                    self.log(&format!("restarting the migration: {}", why.message));
                     attempts += 1;
                 }
                 // What was refused may be a second copy of the exchange.
@@ -145,10 +145,13 @@ impl Run<'_> {
         let look = self.handle.space.read_state(move |state| {
             let mut others = state.agents().iter().filter(|(name, _)| !is_same_agent(name, &own));
             others.find_map(|(name, other)| {
-                let it = due.iter().find(|it| other.declared.iter().any(|of| of.predicate == it.from))?;
+                let it = due
+                    .iter()
+                    .find(|it| other.declared.iter().any(|of| of.predicate == it.from))?;
                 Some(format!(
-                    "nothing is migrated, since the agent {name} on node {} uses {}, too: stop it, and run it afterwards \
-                     with a program for the new facts; its events wait meanwhile",
+                    "nothing is migrated, because the agent {name} on node {} also uses {}: stop \
+                     that agent, and restart it after the migration with a program for the new \
+                     facts; its events stay queued",
                     other.holder.as_ref()?,
                     it.from
                 ))
@@ -176,8 +179,9 @@ impl Run<'_> {
         }
         if let Some(of) = private.iter().find(|of| declared.arguments(of).is_none()) {
             let text = format!(
-                "nothing is migrated, since sealed facts would be written to the log in clear text, for good: say by \
-                 `:- replicated({of}+subject(N)).` which argument names a subject"
+                "nothing is migrated, because encrypted facts would be written to the log \
+                 permanently in clear text: declare which argument names a subject with `:- \
+                 replicated({of}+subject(N)).`"
             );
             return Err(error(Code::Refused, text));
         }

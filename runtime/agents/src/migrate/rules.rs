@@ -72,8 +72,8 @@ impl<'a> Rules<'a> {
             for earlier in &steps[..n] {
                 if let Some(of) = earlier.predicates().find(|of| read.contains(of)) {
                     let text = format!(
-                        "the migration {} reads {of}, which {} changes before it: load a program with only the earlier \
-                         one first",
+                        "the migration {} reads {of}, which the earlier migration {} changes: \
+                         first load a program that has only the earlier migration",
                         step.name, earlier.name
                     );
                     return Err(error(Code::Refused, text).into());

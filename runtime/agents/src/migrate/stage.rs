@@ -61,7 +61,10 @@ pub(super) fn wanted(keys: impl IntoIterator<Item = u64>) -> Wanted {
 pub(super) fn disturbed(what: impl std::fmt::Display) -> ErrorBody {
     error(
         Code::Busy,
-        format!("others keep writing {what} during the migration: stop them, and try again"),
+        format!(
+            "other clients or agents keep writing {what} during the migration: stop them, and try \
+             again"
+        ),
     )
 }
 
@@ -165,7 +168,7 @@ pub(super) async fn sweep(space: Space) {
         && is_used().await == Some(true)
         && let Err(why) = Stage::take(&space, BTreeSet::new()).await
     {
-        tracing::info!("facts that a migration has left are removed later: {}", why.message);
+        tracing::info!("facts left over from a migration will be removed later: {}", why.message);
     }
 }
 

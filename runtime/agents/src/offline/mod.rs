@@ -45,8 +45,8 @@ pub(crate) fn answer(
             reply(result)
         }
         FromEngine::Http { url, .. } => {
-            let why =
-                "a replay or a check calls no other system: use an activity or once_outside/2";
+            let why = "a replay or a check cannot call external systems: use an activity or \
+                 once_outside/2";
             reply(Err(Failure::not_allowed(why).thrown(&Term::decode(&url).unwrap_or(Term::EMPTY))))
         }
         FromEngine::Call { call, agent, .. } => {

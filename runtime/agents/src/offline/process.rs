@@ -22,10 +22,10 @@ pub enum EngineFailure {
     #[error(transparent)]
     NoSwi(#[from] NoSwi),
     /// No process can be started.
-    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
+    #[error("cannot start an engine: {0}; check this user's limits with `ulimit -a`")]
     Spawn(#[from] io::Error),
     /// The engine violates its protocol.
-    #[error("the engine cannot be understood: {0}")]
+    #[error("the engine violated its protocol: {0}")]
     Frame(String),
 }
 
@@ -89,7 +89,7 @@ impl Process {
             Ok(None) => Err(self.death()),
             Err(FrameError::Io(e)) if e.kind() == io::ErrorKind::WouldBlock => {
                 self.0.child.kill();
-                Err(EngineFailure::Died("has been silent for too long".to_owned()))
+                Err(EngineFailure::Died("stopped responding".to_owned()))
             }
             Err(FrameError::Io(_)) => Err(self.death()),
             Err(e) => Err(EngineFailure::Frame(e.to_string())),

@@ -139,7 +139,7 @@ impl PastEngine {
                 FromEngine::Loaded { .. } => return Ok(scratch),
                 FromEngine::NotLoaded { problems: found, .. } => {
                     let problems = problems(found);
-                    let first = problems.first().map_or("it does not say why", |first| &first.text);
+                    let first = problems.first().map_or("no reason was given", |first| &first.text);
                     let text = format!("the facts cannot be declared in one program: {first}");
                     return Err(PastGoalError::Told(error(Code::Program, text)));
                 }

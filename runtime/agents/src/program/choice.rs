@@ -51,7 +51,8 @@ pub async fn inherit(space: &Space, run: &mut RunRequest) -> Option<Problem> {
         return None;
     }
     run.options.engine = Some(engine);
-    let text = "it runs on swi, as the agent did before: `--engine scryer` changes that";
+    let text = "the program runs on swi, because the agent did before: use `--engine scryer` to change \
+         the engine";
     Some(warning(&run.program, text.to_owned()))
 }
 
@@ -83,10 +84,16 @@ pub(crate) fn overruled(
 ) -> Option<Problem> {
     let text = match options.engine {
         Some(asked) if asked != engine => {
-            format!("it runs on {}, as it says itself, and not on {}", engine.name(), asked.name())
+            format!(
+                "the program runs on {}, which it declares as its engine, and not on {}",
+                engine.name(),
+                asked.name()
+            )
         }
         _ if engine == EngineKind::Scryer && !options.allow_pack.is_empty() => {
-            "it runs on scryer, which loads no packs: --allow-pack is for `--engine swi`".to_owned()
+            "the program runs on scryer, which cannot load packs: --allow-pack requires `--engine \
+             swi`"
+                .to_owned()
         }
         _ => return None,
     };

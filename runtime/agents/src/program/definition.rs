@@ -36,7 +36,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     }
     if name.is_empty() || !name.chars().all(is_plain) || name.starts_with('.') {
         let text = format!(
-            "{name:?} is no name for an agent: give it letters, digits, _ - . with --agent"
+            "{name:?} is not a valid agent name: choose a name of letters, digits and _ - . with \
+             --agent"
         );
         return Err(error(Code::Name, text));
     }
@@ -46,7 +47,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
 /// Says that an agent's name is too long. It may be that of an instance or of a rebuild.
 pub(crate) fn too_long(name: &str) -> String {
     format!(
-        "{name} has {} bytes, and the name of an agent at most {MAX_NAME_BYTES}: give it a shorter one with --agent",
+        "{name} has {} bytes, but the limit for an agent name is {MAX_NAME_BYTES}: choose a \
+         shorter name with --agent",
         name.len()
     )
 }

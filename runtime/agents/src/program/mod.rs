@@ -25,7 +25,8 @@ use synod_space::NotProposed;
 /// Bytes of a program's file, at most.
 const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 
-pub(crate) const NO_EXPORTS: &str = "it no longer has exported/1: members and the holders of tokens may call all of its predicates now";
+pub(crate) const NO_EXPORTS: &str = "the program no longer has exported/1, so members and token holders can now call all of its \
+     predicates";
 
 /// What a program declares.
 #[derive(Clone, Debug)]
@@ -105,7 +106,9 @@ impl Loaded {
         lost.retain(|event| self.events.as_ref().is_some_and(|now| !now.contains(event)));
         if !lost.is_empty() {
             let lost = lost.join(", ");
-            warn(format!("it no longer has a clause for {lost}: such events are passed over now"));
+            warn(format!(
+                "the program no longer has a clause for {lost}, so these events are now ignored"
+            ));
         }
         warnings
     }
@@ -124,26 +127,27 @@ pub(crate) enum LoadError {
     #[error(transparent)]
     NoSwi(#[from] NoSwi),
     /// No process can be started.
-    #[error("an engine cannot be started: {0}; `ulimit -a` shows what this user may have")]
+    #[error("cannot start an engine: {0}; check this user's limits with `ulimit -a`")]
     Spawn(io::Error),
     /// The program's file was written to whenever an engine had loaded it.
-    #[error("{} changes while it is loaded: reload it when it is saved", .0.display())]
+    #[error("{} changed while it was being loaded: reload the agent after the file is saved", .0.display())]
     Changing(PathBuf),
     /// There is no snapshot of the facts that it could start from.
-    #[error("no engine can be started, for the facts that it begins with cannot be written: {0}")]
+    #[error("cannot start an engine, because its snapshot of the facts cannot be written: {0}")]
     NoBase(String),
     /// The program is done: its directives have called halt(0). These are its warnings.
-    #[error("the program calls halt while it is loaded")]
+    #[error("the program called halt while loading")]
     Halted(Vec<Problem>),
     /// Its directives have called halt with another status.
-    #[error("the engine called halt({0}) while it loaded the program")]
+    #[error("the engine called halt({0}) while loading the program")]
     HaltedWith(i64, Vec<Problem>),
     /// The engine ended while it loaded.
-    #[error("the engine {0} while it loaded the program")]
+    #[error("the engine {0} while loading the program")]
     Died(String),
     /// It took too long.
     #[error(
-        "the program was not loaded within {0:?}: raise --max-time if that is how long it takes"
+        "the program did not load within {} s: raise --max-time if it needs longer",
+        .0.as_secs()
     )]
     TooSlow(Duration),
     /// The agent's name is too long with that of its node.
@@ -165,7 +169,7 @@ pub(crate) enum LoadError {
 
 impl LoadError {
     pub(crate) fn given_up() -> Self {
-        Self::Died("was given up".to_owned())
+        Self::Died("was cancelled".to_owned())
     }
 
     pub(crate) fn body(&self) -> ErrorBody {
@@ -196,14 +200,16 @@ pub(crate) fn program_text(path: &Path) -> Result<String, LoadError> {
     // Opening a named pipe would wait for its writer.
     let metadata = std::fs::metadata(path).map_err(failed)?;
     if !metadata.is_file() {
-        return Err(refused("it is no file".to_owned()));
+        return Err(refused("not a regular file".to_owned()));
     }
     let mut text = Vec::new();
     let file = std::fs::File::open(path).map_err(failed)?;
     file.take(MAX_PROGRAM_BYTES + 1).read_to_end(&mut text).map_err(failed)?;
     if text.len() as u64 > MAX_PROGRAM_BYTES {
         let bound = MAX_PROGRAM_BYTES >> 20;
-        return Err(refused(format!("a program has {bound} MiB at most; put data into facts")));
+        return Err(refused(format!(
+            "a program can have at most {bound} MiB: store large data as facts"
+        )));
     }
     String::from_utf8(text).or_else(|e| {
         let (at, text) = (e.utf8_error().valid_up_to(), e.into_bytes());
@@ -211,7 +217,7 @@ pub(crate) fn program_text(path: &Path) -> Result<String, LoadError> {
             return Ok(decoded.into_owned());
         }
         let line = text.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
-        Err(refused(format!("it is not UTF-8: byte {at}, in line {line}; save it as UTF-8")))
+        Err(refused(format!("invalid UTF-8 at byte {at}, in line {line}: save the file as UTF-8")))
     })
 }
 
@@ -229,7 +235,7 @@ pub(crate) fn with_printed(
         file: program.display().to_string(),
         line: 0,
         column: 0,
-        text: format!("it printed: {line}"),
+        text: format!("the program printed: {line}"),
     }));
     problems
 }

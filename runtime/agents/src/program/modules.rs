@@ -104,7 +104,7 @@ fn remove_old_versions(folder: &Path) {
 pub(crate) fn write_files(folder: &Path, name: &str, text: &str) -> io::Result<PathBuf> {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '@');
     if name.is_empty() || !name.chars().all(is_plain) {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no name for a module"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a valid module name"));
     }
     let name = file_stem(name);
     let (main, files) = module_text::split(text);

@@ -38,7 +38,7 @@ pub(crate) fn write(state: &State, agent: &str, node: &str) -> Option<Vec<Op>> {
 /// Says why the rebuild of this node is of no use.
 pub(crate) fn overtaken(agent: &str) -> String {
     format!(
-        "another node has begun or dropped a rebuild of {agent}, so the facts of this node's are gone: \
-         `synod rebuild drop {agent}` gives it up"
+        "another node has started or dropped a rebuild of {agent}, so this node's rebuild has \
+         lost its facts: discard it with `synod rebuild drop {agent}`"
     )
 }

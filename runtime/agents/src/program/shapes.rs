@@ -39,8 +39,8 @@ impl Shapes {
                 due.iter().find(|new| new.predicates().any(|of| *of == it.from))
             {
                 return Err(format!(
-                    "the migration {} stands before {}, which this space has applied without it: put it after that one, \
-                     or remove it",
+                    "the migration {} comes before {}, which this space has already applied: move \
+                     the new migration after the applied one, or remove it",
                     new.name, it.name
                 ));
             }
@@ -52,15 +52,17 @@ impl Shapes {
             {
                 if let Some(new) = due.iter().find(|it| it.from == *of) {
                     return Err(format!(
-                        "{of} was migrated by {old} at index {index}. If {new} is that migration, call it {old} again, or it \
-                         would change the facts a second time. If it is a further one, put `{last}` before it",
+                        "{of} was migrated by {old} at index {index}. If {new} is the same \
+                         migration, rename it back to {old}, or it would change the facts a \
+                         second time. If it is a new migration, put `{last}` before it",
                         old = last.name,
                         new = new.name
                     ));
                 }
                 return Err(format!(
-                    "{of} was migrated at index {index}, and this program is from before that: load the new one here, or, \
-                     if this one fits the facts as they are, add `{last}`"
+                    "{of} was migrated at index {index}, and this program is older than the \
+                     migration: load the new program on this node, or add `{last}` if this \
+                     program fits the current facts"
                 ));
             }
         }
@@ -69,8 +71,8 @@ impl Shapes {
                 |of| self.declared.contains(of) || due[n + 1..].iter().any(|it| it.from == *of);
             if let Some(of) = it.to.iter().find(|of| !is_used(*of)) {
                 return Err(format!(
-                    "the migration {} makes facts of {of}, which nothing would read: add `:- replicated({of}).`, or a \
-                     migration from {of} after it",
+                    "the migration {} creates facts of {of}, which nothing would read: add `:- \
+                     replicated({of}).`, or a later migration from {of}",
                     it.name
                 ));
             }

@@ -78,7 +78,7 @@ pub fn bundle(program: &Path) -> Result<String, ErrorBody> {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
         let name = name.filter(|name| module_text::is_file_name(name));
         let Some(name) = name.filter(|_| path.parent() == program.parent()) else {
-            let why = "only files in the program's own folder go with it to another node";
+            let why = "only files in the program's own folder can be sent to another node";
             return Err(error(Code::BadRequest, format!("{}: {why}", path.display())));
         };
         files.push((name, read(&path)?));
@@ -103,7 +103,10 @@ pub fn files(program: &Path, further: &[PathBuf]) -> Result<BTreeMap<String, Str
     let entry = |file: &PathBuf| {
         let text = program_text(file).map_err(|e| e.body())?;
         let outside = || {
-            format!("{}: only files in the program's folder or below go with it", file.display())
+            format!(
+                "{}: only files in the program's folder or its subfolders can be deployed",
+                file.display()
+            )
         };
         Ok((name(file).ok_or_else(|| error(Code::BadRequest, outside()))?, text))
     };

@@ -123,7 +123,7 @@ pub(crate) async fn record_program(
         Committed::NotProposed(why) => why.to_string(),
         Committed::Conflict(_) | Committed::Unknown(_) => "no quorum has answered".to_owned(),
     };
-    Err(error(Code::Refused, format!("the program cannot be put into the log: {why}")))
+    Err(error(Code::Refused, format!("cannot write the program to the log: {why}")))
 }
 
 /// Removes the texts with these names. If that fails, they only take room.

@@ -34,10 +34,10 @@ pub(super) async fn doubts(
     let of_history = [
         begins_at
             .filter(|_| begins_late)
-            .map(|index| format!("it begins at index {index}, later than the agent did")),
+            .map(|index| format!("the rebuild starts at index {index}, later than the agent did")),
         (first > 1).then(|| format!("retention has removed the events before index {first}")),
-        listed("it has no clause for", unhandled(agent, rebuild)),
-        has_letters.then(|| "it has letters that the agent has not".to_owned()),
+        listed("the new program has no clause for", unhandled(agent, rebuild)),
+        has_letters.then(|| "the rebuild has dead letters that the agent does not have".to_owned()),
         of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
     ];
     let of_handlers = of_handlers(agent, rebuild).await;
@@ -52,8 +52,10 @@ pub(super) async fn of_dropped(
     from: u64,
 ) -> Result<Option<String>, ErrorBody> {
     let positions = events::undropped(agent, rebuild, predicates, from).await?;
-    let what =
-        format!("it has applied {} events whose letters were dropped, first at", positions.len());
+    let what = format!(
+        "the rebuild has applied {} events whose dead letters were dropped, first at",
+        positions.len()
+    );
     Ok(listed(&what, positions.into_iter().take(MAX_NAMED)))
 }
 
@@ -62,15 +64,20 @@ pub(super) async fn of_handlers(agent: &AgentHandle, rebuild: &AgentHandle) -> V
     let unsent = not_received(agent, rebuild).await.into_iter();
     let doubts = rebuild.status.doubts();
     let reasons = [
-        doubts
-            .lacks_answers
-            .then(|| "once_outside/2 had no answer for some of its goals, and threw".to_owned()),
-        listed("it has not got all events that it would have broadcast to itself:", unsent),
+        doubts.lacks_answers.then(|| {
+            "once_outside/2 had no recorded answer for some goals, and threw an error".to_owned()
+        }),
         listed(
-            "on(changed) is not called in a rebuild, and it watches",
+            "the rebuild has not received all events that it would have broadcast to itself:",
+            unsent,
+        ),
+        listed(
+            "on(changed) is not called in a rebuild, and the program watches",
             doubts.watched.iter().cloned(),
         ),
-        doubts.is_edited.then(|| "it was loaded anew with another text on its way".to_owned()),
+        doubts
+            .is_edited
+            .then(|| "the program was changed and reloaded during the rebuild".to_owned()),
     ];
     reasons.into_iter().flatten().collect()
 }

@@ -91,7 +91,10 @@ impl Exchanges {
         });
         let (old, new, draft) = look.await.flatten().ok_or_else(stopping)?;
         if !super::written(commit_draft(space, &[], draft).await)? {
-            return Err(error(Code::Busy, "others write the facts of the rebuild: try again"));
+            return Err(error(
+                Code::Busy,
+                "other clients or agents are writing the facts of the rebuild: try again",
+            ));
         }
         let with = |handle: &AgentHandle, epoch| (Definition::clone(&handle.definition), epoch);
         let begun = Begun {

@@ -12,8 +12,8 @@ pub(super) async fn beginning_of(space: &Space, agent: &str) -> Result<String, E
     let first = beginning::find(space, BEGINNING).await?.index;
     if first > 1 {
         let text = format!(
-            "the log begins at index {first}, so the new facts would lack what came of earlier events: if that is \
-             meant, say `--from beginning`"
+            "the log begins at index {first}, so the new facts would lack the results of earlier \
+             events: to rebuild anyway, add `--from beginning`"
         );
         return Err(error(Code::Refused, text));
     }

@@ -60,14 +60,15 @@ pub async fn begin(
     beginning::check_members(&agents.context, &agent.space)?;
     if agent.side_engines.is_deployed.load(std::sync::atomic::Ordering::Relaxed) {
         let text = format!(
-            "{name} is deployed: `synod deploy remove {name}`, run and rebuild it on one node, and deploy the new program"
+            "{name} is deployed, and a deployed agent cannot be rebuilt: run `synod deploy remove \
+             {name}`, run and rebuild the agent on one node, then deploy the new program"
         );
         return Err(error(Code::Refused, text));
     }
     if rebuild_of(&agents.context, name).is_some() {
         let text = format!(
-            "{name} is being rebuilt already: `synod rebuild accept {name}` has the new program take its place, \
-             `synod rebuild drop {name}` gives it up"
+            "{name} is already being rebuilt: switch to the new program with `synod rebuild \
+             accept {name}`, or discard the rebuild with `synod rebuild drop {name}`"
         );
         return Err(error(Code::Exists, text));
     }
@@ -215,14 +216,14 @@ async fn rebuildable(context: &Context, name: &str) -> Result<AgentHandle, Error
     context.wait_for_start(name).await?;
     let agent = context.find_in_open_space(name)?;
     if agent.definition.options.rebuild.is_some() {
-        let text = format!("{name} is itself a rebuild: name the agent that it is of");
+        let text = format!("{name} is itself a rebuild: name the original agent");
         return Err(error(Code::Refused, text));
     }
     let of = name.to_owned();
     if agent.space.read_state(move |state| state.is_partitioned(&of)).await == Some(true) {
         let text = format!(
-            "{name} has partitions, which do not stop at one place: reload it without partitions/1 and let it catch \
-             up. The new program may have them"
+            "{name} has partitions, which cannot be stopped at the same event: reload the agent \
+             without partitions/1, and let it catch up. The new program may have partitions"
         );
         return Err(error(Code::Refused, text));
     }
@@ -230,8 +231,8 @@ async fn rebuildable(context: &Context, name: &str) -> Result<AgentHandle, Error
         Some((known, _)) if known == name => Ok(agent),
         Some(_) => {
             let text = format!(
-                "each node runs an instance of {name} (`:- agent(each)`), on facts that they share: such an agent \
-                 cannot be rebuilt"
+                "{name} cannot be rebuilt, because each node runs an instance of it on shared \
+                 facts (`:- agent(each)`)"
             );
             Err(error(Code::Refused, text))
         }
@@ -240,8 +241,9 @@ async fn rebuildable(context: &Context, name: &str) -> Result<AgentHandle, Error
             let why = why.unwrap_or_default();
             let advice = match rebuild_of(context, name) {
                 Some(_) if agent.status.state() == State::Standby => format!(
-                    "; its rebuild is here: `synod agent stop {name}` on the other nodes brings it back, or \
-                     `synod rebuild drop {name}` gives that up"
+                    "; its rebuild is on this node: move the agent back with `synod agent stop \
+                     {name}` on the other nodes, or discard the rebuild with `synod rebuild drop \
+                     {name}`"
                 ),
                 _ => String::new(),
             };
@@ -297,7 +299,9 @@ fn written(committed: Committed) -> Result<bool, ErrorBody> {
 }
 
 fn not_rebuilt(name: &str) -> ErrorBody {
-    let text =
-        format!("{name} is not being rebuilt on this node: `synod rebuild {name} FILE` begins it");
+    let text = format!(
+        "{name} is not being rebuilt on this node: start a rebuild with `synod rebuild {name} \
+         FILE`"
+    );
     error(Code::NotFound, text)
 }

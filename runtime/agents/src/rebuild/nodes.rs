@@ -18,8 +18,8 @@ pub(super) async fn check_no_other_rebuild(
     match holder_of_rebuild(space, name).await? {
         Some((node, _)) if node != here => {
             let text = format!(
-                "{name} is being rebuilt on node {node}: accept that there, while {name} runs there, or \
-                 `synod rebuild drop {name}` there"
+                "{name} is being rebuilt on node {node}: on that node, accept the rebuild while \
+                 {name} runs there, or run `synod rebuild drop {name}`"
             );
             Err(error(Code::Refused, text))
         }
@@ -60,7 +60,10 @@ pub(super) async fn become_rebuilder(
     });
     let Some(draft) = look.await.ok_or_else(stopping)? else { return Ok(()) };
     if !written(commit_draft(space, &[], draft).await)? {
-        return Err(error(Code::Busy, format!("another node rebuilds {name}, too: try again")));
+        return Err(error(
+            Code::Busy,
+            format!("another node is also rebuilding {name}: try again"),
+        ));
     }
     Ok(())
 }

@@ -42,8 +42,9 @@ pub(super) async fn check(
         |all: &[&Indicator]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let (gone, clear) = (list(&gone), list(&clear));
     let text = format!(
-        "the new program no longer declares {gone}, which the space seals, and would write {clear} to the log in clear \
-         text, for good: say by `+subject(N)` which argument names a subject, or, if none does, declare {gone} as well"
+        "the new program no longer declares {gone}, which is encrypted, and would write {clear} \
+         to the log permanently in clear text: declare which argument names a subject with \
+         `+subject(N)`, or, if none does, also declare {gone}"
     );
     Err(error(Code::Refused, text))
 }

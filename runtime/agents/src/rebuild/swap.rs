@@ -46,8 +46,9 @@ pub async fn take_back(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBo
     let folder = agents.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
     let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
         let text = format!(
-            "there is no program from before for {name} to go back to: only the node of the exchange keeps it, and \
-             no backup does; `synod rebuild {name} FILE` with that program makes its facts anew"
+            "{name} has no previous program to go back to: only the node that did the swap keeps \
+             it, and backups do not. To recompute the previous facts, run `synod rebuild {name} \
+             FILE` with that program"
         );
         error(Code::NotFound, text)
     })?;
@@ -89,7 +90,7 @@ async fn catch_up(context: &Context, rebuild: &AgentHandle) -> Result<(), ErrorB
         }
         if !rebuild.status.is_running() {
             let why = rebuild.status.run_state().why.unwrap_or_default();
-            return Err(error(Code::Stopped, format!("the rebuild does not run: {why}")));
+            return Err(error(Code::Stopped, format!("the rebuild is not running: {why}")));
         }
     }
 }
@@ -108,8 +109,8 @@ async fn swap(
     let missed = rebuild.status.missed();
     if missed > 0 {
         let text = format!(
-            "retention has removed {missed} commands before the rebuild handled them, so its facts lack what came of \
-             these: `synod rebuild drop {}` gives it up",
+            "retention has removed {missed} commands before the rebuild handled them, so the \
+             rebuilt facts lack their results: discard the rebuild with `synod rebuild drop {}`",
             agent.definition.name
         );
         return Err(error(Code::Refused, text));
@@ -138,7 +139,12 @@ async fn stop_and_swap(
     rebuild: &AgentHandle,
 ) -> Result<AgentInfo, ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
-    let too_long = || error(Code::Busy, "the events before the exchange take too long: try again");
+    let too_long = || {
+        error(
+            Code::Busy,
+            "timed out while the events before the swap were being handled: try again",
+        )
+    };
     let stopped = timeout(STOP_TIMEOUT, stop_together(agent, rebuild)).await;
     let (old, new) =
         (agents.run_request(&agent.definition), agents.run_request(&rebuild.definition));
@@ -159,7 +165,7 @@ async fn stop_and_swap(
             // Both go on as they were. An exchange that is still open is finished when the node starts.
             for run in [old, new].into_iter().filter(|_| !agents.exchanges.has_begun(name)) {
                 if let Err(e) = agents.run(space.clone(), run).await {
-                    tracing::error!("an agent was not started after a rebuild was refused: {e}");
+                    tracing::error!("cannot restart an agent after its swap was refused: {e}");
                 }
             }
             return Err(why);
@@ -188,9 +194,10 @@ async fn check_way_back(
         Ok(_) => {}
         Err(PastError::Gone { first }) => {
             let text = format!(
-                "the facts from before are those of index {next}, and the log begins at index {first}, so they would lack \
-                 what came of the events between: to go on with the facts as they are and the program from before, \
-                 `synod agent stop {name}` and run that program"
+                "the previous facts are as of index {next}, but the log begins at index {first}, \
+                 so they would lack the results of the events in between. To use the previous \
+                 program with the current facts, run `synod agent stop {name}`, then run that \
+                 program"
             );
             return Err(error(Code::Refused, text));
         }
@@ -199,7 +206,8 @@ async fn check_way_back(
     let changed = has_changed(space, previous).await?.then_some(file);
     if let Some(file) = changed.or(files.first_changed().await) {
         let text = format!(
-            "{file} no longer has the program from before, and the node keeps no copy: put that text there again"
+            "{file} no longer contains the previous program, and the node keeps no copy: restore \
+             the file"
         );
         return Err(error(Code::Refused, text));
     }
@@ -220,7 +228,7 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
     let mut doubts = doubts::of_handlers(agent, rebuild).await;
     doubts.extend(doubts::of_dropped(agent, rebuild, &difference.predicates, since).await?);
     if let failed @ 1.. = events::newly_failed(agent, rebuild).await? {
-        doubts.push(format!("{failed} of its handlers failed or threw"));
+        doubts.push(format!("{failed} handlers of the previous program failed or threw"));
     }
     let why = if !undone.is_empty() {
         format!(
@@ -229,19 +237,19 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
         )
     } else if !difference.recounted.is_empty() && forgotten_at > exchanged_at {
         format!(
-            "what the events of a subject that was forgotten since have done to {}",
+            "the changes to {} by events of a subject that has since been forgotten",
             difference.recounted.join(", ")
         )
     } else if let Some(doubt) =
         doubts.first().filter(|_| difference.predicates.iter().any(FactsDifference::differs))
     {
-        format!("what has happened since, as {doubt}")
+        format!("later changes, because {doubt}")
     } else {
         return Ok(());
     };
     let text = format!(
-        "nothing has changed, since the facts from before may lack {why}: see synod rebuild diff {name}. To go back all \
-         the same: synod rebuild accept {name}"
+        "nothing has changed, because the previous facts may lack {why}. See `synod rebuild diff \
+         {name}`. To go back anyway, run `synod rebuild accept {name}`"
     );
     Err(error(Code::Refused, text))
 }
@@ -308,7 +316,8 @@ async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(
     let count = positions.len();
     commit(space, &Command::DropLetters { agent: name, positions }).await?;
     let text = format!(
-        "{count} letters of the rebuild are dropped: once_outside/2 was never called for them"
+        "{count} dead letters of the rebuild were dropped: once_outside/2 was never called for \
+         their events"
     );
     agent.log.line("warning", &text);
     Ok(())

@@ -31,9 +31,10 @@ pub(super) async fn undone(
 pub(super) fn warning_of(rebuild: &AgentHandle, undone: &BTreeMap<String, u64>) -> Option<Problem> {
     let last: Vec<_> = undone.iter().map(|(of, index)| format!("{of} at index {index}")).collect();
     let text = format!(
-        "its facts lack what transactions, other agents, or handlers of messages and timers have written, so write it again after \
-         the exchange if it is due, or rebuild `--from beginning` if it came of events before the agent's first; \
-         `synod log show --fact` finds it, the last of {}",
+        "the rebuilt facts lack what transactions, other agents, or handlers of messages and \
+         timers have written. Repeat those writes after the swap if you need them, or rebuild \
+         with `--from beginning` if they came from events before the agent's first. `synod log \
+         show --fact` finds them; the last writes were to {}",
         last.join(", ")
     );
     let file = rebuild.definition.program.display().to_string();

@@ -26,10 +26,10 @@ pub(super) async fn unsent(
         // The program from before was the agent for the events of older letters, and has sent what was due.
         old.retain(|letter| letter.index > exchanged_at.unwrap_or(0));
     }
-    let letters = names(only_in(&old, &new)).map(|named| format!("the letters {named}"));
+    let letters = names(only_in(&old, &new)).map(|named| format!("the dead letters {named}"));
     let waiting = next.filter(|_| agent.status.is_paused());
     let waiting =
-        waiting.map(|next| format!("the events from index {next} on, where it has paused"));
+        waiting.map(|next| format!("the events from index {next} on, where the agent is paused"));
     Ok(letters.into_iter().chain(waiting).collect())
 }
 
@@ -46,9 +46,9 @@ pub(super) async fn check_all_sent(
     }
     let (name, file) = (&agent.definition.name, rebuild.definition.program.display());
     let text = format!(
-        "nothing has changed, since what the program from before would broadcast, publish or send would never be sent \
-         for {}. To have it sent, `synod agent stop {name}` and run {file} as {name}, on the facts as they are. To go \
-         back all the same: synod rebuild accept {name}",
+        "nothing has changed, because the previous program's broadcasts and messages would never \
+         be sent for {}. To send them, run `synod agent stop {name}`, then run {file} as {name} \
+         on the current facts. To go back anyway, run `synod rebuild accept {name}`",
         unsent.join(", and ")
     );
     Err(error(Code::Refused, text))
@@ -62,7 +62,7 @@ pub(super) fn may_send(rebuild: &AgentHandle) -> bool {
 /// The warning about what [`unsent`] has found.
 pub(super) fn warning_of(agent: &str, unsent: &str) -> String {
     format!(
-        "{agent} does not handle these after the exchange, and what their handlers would broadcast, publish or send is \
-         never sent, so send it yourself if it is due: {unsent}"
+        "after the swap, {agent} does not handle the following, so their broadcasts and messages \
+         are never sent (send them yourself if you need them): {unsent}"
     )
 }

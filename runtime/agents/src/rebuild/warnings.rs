@@ -15,8 +15,8 @@ use synod_api::{ErrorBody, Problem};
 use synod_core::kb::Indicator;
 use synod_space::Space;
 
-const RESUMED: &str = "it began before the node started, and handlers that failed until then are not counted: drop it and \
-                                  rebuild again to be sure";
+const RESUMED: &str = "the node was restarted during the rebuild, so earlier handler failures are not counted: drop \
+     the rebuild and start it again to be sure";
 
 /// Returns warnings of what an exchange of the two would do now.
 pub(super) async fn of_exchange(
@@ -33,8 +33,9 @@ pub(super) async fn of_exchange(
     texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
     texts.extend(names(added(&agents.letters, agent, rebuild).await?.iter()).map(|named| {
         format!(
-            "events become letters with the exchange, although {name} may have handled them, or their letters were \
-             retried or dropped; the facts lack what came of them, and a retry sends their terms again: {named}"
+            "the swap turns these events into dead letters, although {name} may have handled \
+             them, or their dead letters were retried or dropped. The rebuilt facts lack their \
+             results, and a retry sends their terms again: {named}"
         )
     }));
     texts.extend(of_programs(agent, rebuild).await?);
@@ -51,26 +52,31 @@ pub(super) fn of_difference(rebuild: &AgentHandle, difference: &Difference) -> V
             (revived.len() > MAX_NAMED).then(|| format!("and {} more", revived.len() - MAX_NAMED));
         let named: Vec<String> = revived.iter().take(MAX_NAMED).cloned().chain(more).collect();
         texts.push(format!(
-            "it adds facts about subjects that were forgotten, as events do that were not sealed; unless they have come \
-             back since, `synod forget` them again: {}",
+            "the rebuild adds facts about subjects that were forgotten, which unencrypted events \
+             can cause. Unless these subjects have come back since, run `synod forget` for them \
+             again: {}",
             named.join(", ")
         ));
     }
     if !recounted.is_empty() {
         texts.push(format!(
-            "it passes over sealed events about subjects that were forgotten, so its facts lack what came of these, which may be why \
-             facts of {} differ",
+            "the rebuild skips encrypted events about subjects that were forgotten, which may be \
+             why facts of {} differ",
             recounted.join(", ")
         ));
     }
     if difference.is_apart {
         texts.push(
-            "one of the two has handled a few events more, which may be why their facts differ"
+            "the agent and the rebuild have not handled exactly the same events yet, which may be \
+             why their facts differ"
                 .to_owned(),
         );
     }
     if !reordered.is_empty() {
-        texts.push(format!("it has the same facts of {}, in another order", reordered.join(", ")));
+        texts.push(format!(
+            "the rebuild has the same facts of {}, in another order",
+            reordered.join(", ")
+        ));
     }
     let file = rebuild.definition.program.display().to_string();
     texts.into_iter().map(|text| warning(&file, text)).collect()
@@ -78,7 +84,8 @@ pub(super) fn of_difference(rebuild: &AgentHandle, difference: &Difference) -> V
 
 /// Names what else than the program may have made the facts differ.
 pub(super) fn of_doubts(rebuild: &AgentHandle, doubts: &[String]) -> Option<Problem> {
-    let text = format!("its facts differ, perhaps because {}", doubts.join("; or because "));
+    let text =
+        format!("the rebuilt facts differ, perhaps because {}", doubts.join("; or because "));
     (!doubts.is_empty()).then(|| warning(&rebuild.definition.program.display().to_string(), text))
 }
 
@@ -86,7 +93,8 @@ pub(super) fn of_doubts(rebuild: &AgentHandle, doubts: &[String]) -> Option<Prob
 pub(super) fn of_held_back(rebuild: &AgentHandle, difference: &Difference) -> Option<Problem> {
     let count = rebuild.status.held_back();
     let text = format!(
-        "{count} terms that it would have sent for past events are never sent, also those that belong to facts which it adds"
+        "{count} terms that the new program would have sent for past events are never sent, \
+         including those for facts that the rebuild adds"
     );
     let has_more = difference.predicates.iter().any(|of| of.new > of.old);
     let file = rebuild.definition.program.display().to_string();
@@ -113,37 +121,47 @@ async fn of_predicates(
     let look = agent.space.read_state(move |state| {
         let (old, new) = (declared(state, &name), declared(state, &of_rebuild));
         let others_with = |predicate: &Indicator| -> Vec<&str> {
-            let others = state.agents().keys().filter(|other| **other != name && **other != of_rebuild);
-            others.filter(|other| declared(state, other).contains(predicate)).map(String::as_str).collect()
+            let others =
+                state.agents().keys().filter(|other| **other != name && **other != of_rebuild);
+            others
+                .filter(|other| declared(state, other).contains(predicate))
+                .map(String::as_str)
+                .collect()
         };
         let mut texts = Vec::new();
-        let is_shared = |of: &&&Indicator| shared.contains(&of.to_string()) && ***of != outside::predicate();
+        let is_shared =
+            |of: &&&Indicator| shared.contains(&of.to_string()) && ***of != outside::predicate();
         for predicate in new.iter().filter(is_shared) {
             let others = others_with(predicate);
             let why = match others.is_empty() {
                 true => "another agent declared it when the rebuild began".to_owned(),
                 false => format!(
-                    "other agents declare it, too, even if they are stopped or only read it: {}; one that is retired \
-                     gives it up when an empty program is run under its name",
+                    "other agents also declare it (stopped and read-only agents count): {}. To \
+                     release the predicate from a retired agent, run an empty program under that \
+                     agent's name",
                     others.join(", ")
                 ),
             };
-            texts.push(format!("{predicate} is not rebuilt and keeps its facts, which past events see as they are now, since {why}"));
+            texts.push(format!(
+                "{predicate} is not rebuilt and keeps its facts, so past events see its current \
+                 facts, because {why}"
+            ));
         }
         for (known, stored) in &pairs {
             let later = others_with(known).join(", ");
             if !later.is_empty() {
                 texts.push(format!(
-                    "the exchange replaces the facts of {known}, which other agents have declared since the rebuild began: \
-                     {later}. What they wrote there is undone, and on(changed) is not called, so what they have made of \
-                     these facts is out of date"
+                    "the swap replaces the facts of {known}, which other agents have declared \
+                     since the rebuild began: {later}. Their writes to it are undone, and \
+                     on(changed) is not called, so what they derived from these facts is out of \
+                     date"
                 ));
             }
             let count = state.kb().predicate(known).map_or(0, |facts| facts.len());
             if count > 0 && old.contains(known) && !new.contains(stored) {
                 texts.push(format!(
-                    "it does not declare {known}, whose {count} facts the exchange puts aside: `synod rebuild back \
-                     {name}` returns them"
+                    "the new program does not declare {known}, so the swap sets its {count} facts \
+                     aside: `synod rebuild back {name}` restores them"
                 ));
             }
         }
@@ -156,15 +174,22 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
     let doubts = rebuild.status.doubts();
     let refused = doubts.refused.iter().map(|agent| {
         format!(
-            "its calls of {agent} were refused, since they would change something or {agent} does not answer: its \
-             facts lack what came of them; such calls belong into once_outside/2"
+            "the rebuild's calls to {agent} were refused, because they would change something or \
+             {agent} does not answer. The rebuilt facts lack their results: wrap such calls in \
+             once_outside/2"
         )
     });
     let answered = doubts.called.difference(&doubts.refused).map(|agent| {
-        format!("it has called {agent}, which answers by the facts of now, not of the event's time")
+        format!(
+            "the rebuild has called {agent}, which answers from its current facts, not from those \
+             at the time of the event"
+        )
     });
     let impure = doubts.impure.iter().map(|predicate| {
-        format!("it calls {predicate}, which answers otherwise now than at the event's time")
+        format!(
+            "the new program calls {predicate}, which gives a different result now than at the \
+             time of the event"
+        )
     });
     refused.chain(answered).chain(impure).collect()
 }
@@ -173,7 +198,8 @@ fn of_failures(rebuild: &AgentHandle) -> Option<String> {
     let (_, failed, _) = rebuild.status.counts();
     (failed > 0).then(|| {
         format!(
-            "{failed} of its handlers failed or threw: its facts lack what these would have written"
+            "{failed} handlers of the rebuild failed or threw, so the rebuilt facts lack their \
+             writes"
         )
     })
 }
@@ -181,7 +207,10 @@ fn of_failures(rebuild: &AgentHandle) -> Option<String> {
 fn of_dropped_letters(rebuild: &AgentHandle) -> Option<String> {
     let count = rebuild.status.doubts().dropped_letters;
     (count > 0).then(|| {
-        format!("{count} of its letters were dropped for newer ones: only another rebuild handles their events")
+        format!(
+            "{count} dead letters of the rebuild were dropped to make room for newer ones: only \
+             another rebuild can handle their events"
+        )
     })
 }
 
@@ -192,18 +221,21 @@ async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<S
     let changed = has_changed(&agent.space, old).await?.then(|| old.program.display().to_string());
     if let Some(file) = changed.or(LoadedFiles::of(agent).first_changed().await) {
         texts.push(format!(
-            "{file} no longer has the program from before: `synod rebuild back {}` needs that text there",
+            "{file} no longer contains the previous program: restore the file before you run \
+             `synod rebuild back {}`",
             old.name
         ));
     }
     if has_changed(&agent.space, new).await? {
         texts.push(
-            "it has changed since the rebuild loaded it: the facts are those of the text before"
+            "the file has changed since the rebuild loaded it: the rebuilt facts come from the \
+             earlier version"
                 .to_owned(),
         );
     } else if let Some(file) = LoadedFiles::of(rebuild).first_changed().await {
         texts.push(format!(
-            "{file} has changed since the rebuild loaded it: the facts are those of the text before"
+            "{file} has changed since the rebuild loaded it: the rebuilt facts come from the \
+             earlier version"
         ));
     }
     Ok(texts)

@@ -93,7 +93,7 @@ pub async fn place(
     if copies.len() < standby {
         let why = refused.pop().map(|why| format!(": {}", why.message)).unwrap_or_default();
         let text = format!(
-            "{} runs on {node} all the same, and stands by on {} instead of {standby} nodes{why}",
+            "{} is running on {node}, but has standbys on only {} of {standby} nodes{why}",
             program.agent,
             copies.len()
         );
@@ -244,19 +244,19 @@ async fn start_for_peer(
         spaces.into_iter().find(|known| known.id() == space && rights.cover(known))
     });
     let Some(space) = space else {
-        let text = format!("node {here} shares no such space with the one that asks");
+        let text = format!("node {here} does not share this space with the requesting node");
         return Err(error(Code::Refused, text));
     };
     if !agents.context.deployed.accepts(&space) {
         let text = format!(
-            "node {here} accepts no programs: its owner lets members start agents there with `synod up --accept \
-             members`"
+            "node {here} accepts no programs: to let members start agents there, start that node \
+             with `synod up --accept members`"
         );
         return Err(error(Code::Refused, text));
     }
     check_options(&options)?;
     if !space.wait_for_index(index).await {
-        let text = format!("node {here} has not got the program yet: try again");
+        let text = format!("node {here} has not received the program yet: try again");
         return Err(error(Code::Behind, text));
     }
     let known = versions::versions(&space, &format!("{PROGRAM}{agent}")).await;
@@ -273,7 +273,8 @@ async fn start_for_peer(
             || engine(&options) != engine(&known.definition.options)
         {
             let text = format!(
-                "node {here} has {agent} already, with another program or engine: `synod agent stop {agent}` there, and ask again"
+                "node {here} already has {agent}, with another program or engine: run `synod \
+                 agent stop {agent}` there, and try again"
             );
             return Err(error(Code::Exists, text));
         }
@@ -292,7 +293,8 @@ async fn start_for_peer(
         keep: true,
         from: None,
     };
-    tracing::info!("{peer} starts {:?} here", run.name);
+    let name = run.name.as_deref().unwrap_or_default();
+    tracing::info!("{peer} starts the agent {name} on this node");
     Ok((agents.run(space, run).await?, false))
 }
 
@@ -325,7 +327,7 @@ async fn start_at(
         })
     };
     let reply = timeout(START_TIMEOUT, asked).await;
-    let reply = reply.map_err(|_| unreachable("it does not answer".to_owned()))?;
+    let reply = reply.map_err(|_| unreachable("the node does not answer".to_owned()))?;
     let reply = read_reply(&reply.map_err(unreachable)?).map_err(|e| unreachable(e.to_string()))?;
     reply.map_err(|e| match e.code {
         Code::Engine => error(e.code, format!("on node {}: {}", place.node, e.message)),
@@ -349,7 +351,7 @@ fn no_member(space: &Space, node: &str, others: &BTreeMap<String, Place>) -> Err
     let text = match names.is_empty() {
         true => format!("the space {} has no member besides this node", space.name()),
         false => format!(
-            "{node} is no other member of the space {}; there are {}",
+            "{node} is not another member of the space {}; the others are {}",
             space.name(),
             names.join(", ")
         ),
@@ -362,8 +364,8 @@ fn check_options(options: &AgentOptions) -> Result<(), ErrorBody> {
     if !options.has_grants() && options.rebuild.is_none() {
         return Ok(());
     }
-    let text = "an agent gets files, packs, sockets, hosts, secrets and multicast groups only from the owner of its node: \
-                start it there with `synod run`";
+    let text = "only the owner of a node can grant an agent files, packs, sockets, hosts, secrets and \
+         multicast groups: start the agent on that node with `synod run`";
     Err(error(Code::Refused, text))
 }
 

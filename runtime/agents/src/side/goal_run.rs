@@ -124,7 +124,7 @@ impl<'a> GoalRun<'a> {
             }
             EngineError::Dead(death) => death.to_string(),
             EngineError::Behind => {
-                "could not follow the space, which changes too fast or has another program now"
+                "could not keep up with the changes in the space, or the program has changed"
                     .to_owned()
             }
         };

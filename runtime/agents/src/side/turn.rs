@@ -204,8 +204,8 @@ async fn start_engine(agent: &AgentHandle, context: &Arc<Context>) -> Result<Eng
         return Ok(engine);
     }
     let text = format!(
-        "the program declares a key that it did not have when {name} was started: \
-         `synod agent restart {name}` takes it over"
+        "the program declares a key that it did not have when {name} was started: apply the key \
+         with `synod agent restart {name}`"
     );
     Err(error(Code::Program, text))
 }

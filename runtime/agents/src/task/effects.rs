@@ -32,7 +32,7 @@ impl Task {
             }
             Effect::WatchGoal { goal } => {
                 if let Err(why) = goals.watch(context, handle, goal.clone()) {
-                    self.log("error", &format!("a goal is not watched: {}", why.message));
+                    self.log("error", &format!("cannot watch a goal: {}", why.message));
                 }
             }
             Effect::UnwatchGoal { goal } => goals.unwatch(goal),

@@ -66,7 +66,7 @@ impl Task {
             self.log("info", &format!("held back: {what}"));
         }
         if count == MAX_NAMED {
-            self.log("info", "further terms that are held back are only counted");
+            self.log("info", "further terms that are held back are counted, but not logged");
         }
     }
 }

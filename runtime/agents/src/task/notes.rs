@@ -47,7 +47,7 @@ impl Task {
             Note::Died(why) => {
                 self.handle.totals().add_death();
                 status.set_waiting(&why);
-                tracing::info!("agent {name}: the engine {why}; a fresh one follows");
+                tracing::info!("agent {name}: the engine {why}; starting a new engine");
             }
             Note::Reached(index) => status.set_handled_index(index),
             Note::Handled(count, failures) => {
@@ -56,7 +56,9 @@ impl Task {
             }
             Note::Letter(displaced) => {
                 status.doubts().dropped_letters += displaced as u64;
-                tracing::info!("agent {name}: an event is put aside: synod agent letters {name}");
+                tracing::info!(
+                    "agent {name}: an event became a dead letter: see `synod agent letters {name}`"
+                );
             }
             Note::LettersFirst(first) => {
                 let files = (first == LettersFirst::Done).then(|| self.loaded.files_hash());
@@ -66,9 +68,10 @@ impl Task {
             Note::Takeover(reason, is_edited) => self.show_takeover(reason, is_edited),
             Note::Changed(epoch) => {
                 self.handle.log.set_misordered(false);
-                self.log("info", "the program has changed: it goes on in a new epoch");
+                self.log("info", "the program has changed, so the agent continues in a new epoch");
                 tracing::info!(
-                    "agent {name}: its program has changed, and goes on in epoch {epoch}"
+                    "agent {name}: the program has changed, so the agent continues in epoch \
+                     {epoch}"
                 );
             }
             Note::Shared(_) if self.handle.space.is_alone() => {}
@@ -106,7 +109,7 @@ impl Task {
 
     fn say_stopped(&self, why: &str) {
         self.handle.status.set_stopped(why);
-        tracing::info!("agent {}: runs no more: {why}", self.handle.definition.name);
+        tracing::info!("agent {}: stopped running: {why}", self.handle.definition.name);
     }
 
     fn say_outdated(&self, outdated: Outdated) {
@@ -114,14 +117,22 @@ impl Task {
             (&self.handle.definition.name, self.handle.definition.program.display());
         let why = match (&self.handle.definition.options.rebuild, outdated) {
             (Some(of), _) => overtaken(&of.agent),
-            (None, Outdated::Replaced) if self.handle.side_engines.is_deployed.load(Ordering::Relaxed) => "this node lacks the deployed version, so it does not take over here: it needs `--accept members`, and the program has to load (`synod agent logs`)".to_owned(),
-(None, Outdated::Replaced) => format!(
-                "another node has changed its program, so it does not take over here: put the same into {program}, \
-                 where it is found by itself"
+            (None, Outdated::Replaced)
+                if self.handle.side_engines.is_deployed.load(Ordering::Relaxed) =>
+            {
+                "this node cannot take over the agent, because it lacks the deployed version: \
+                 start the node with `--accept members`, and check `synod agent logs` for load \
+                 errors"
+                    .to_owned()
+            }
+            (None, Outdated::Replaced) => format!(
+                "this node cannot take over the agent, because another node has changed the \
+                 program: copy the new program to {program}, and it is loaded automatically"
             ),
             (None, Outdated::Rebuilt) => format!(
-                "its facts were rebuilt by another program than {program}, so it does not take over here: `synod agent \
-                 stop {name}`, then `synod run FILE --agent {name}` with the new one"
+                "this node cannot take over the agent, because its facts were rebuilt by a \
+                 program other than {program}: run `synod agent stop {name}`, then `synod run \
+                 FILE --agent {name}` with the new program"
             ),
         };
         if self.handle.status.run_state().why.as_ref() != Some(&why) {

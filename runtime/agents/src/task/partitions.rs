@@ -102,7 +102,8 @@ async fn place(context: Arc<Context>, agent: AgentHandle, program: Program) {
         }
         let obstacle = match () {
             () if !seats.are_for(&program) => Some(format!(
-                "the agent has other files: put the same here, then `synod agent reload {}`",
+                "its program files differ from the agent's: copy the agent's files to this node, \
+                 then run `synod agent reload {}`",
                 definition.name
             )),
             () if space.why_disk_is_low().is_some() => Some("its disk is full".to_owned()),
@@ -154,7 +155,7 @@ async fn run(
             .filter(|it| it.epoch == seat.epoch)?;
         let loaded = load(&context, &handle, 0, program.mode, None).await;
         if let Err(why) = &loaded {
-            handle.log.line("error", &format!("partition {n} is not started: {why}"));
+            handle.log.line("error", &format!("partition {n} was not started: {why}"));
             handle.status.set_failed(&why.to_string());
             sleep(RETRY_INTERVAL).await;
         }

@@ -137,7 +137,7 @@ impl Task {
         let why = match ended {
             Some(Ended::Applied(outcome)) => return Verdict::Applied(outcome),
             Some(Ended::NotProposed(why)) => why,
-            None => return Verdict::Again("its outcome is not known yet".to_owned()),
+            None => return Verdict::Again("the outcome of the write is not known yet".to_owned()),
         };
         let text = why.to_string();
         match why {
@@ -208,7 +208,8 @@ pub(super) async fn claim_with(
             .current()
             .map_or(!context.is_of_deployment(&handle.definition), |it| it.hash == hash);
     if !is_allowed {
-        let why = "this node's program is not the deployed one: `synod deploy` it, or start the node with `--accept members`";
+        let why = "this node's program is not the deployed version: deploy it with `synod deploy`, or \
+             start the node with `--accept members`";
         return Err(LoadError::NotClaimed(why.to_owned()));
     }
     let given_up = async {
@@ -242,7 +243,7 @@ async fn claim_migrated(
     let (epoch, cursor) = match claim_guarded(handle, it, &loaded.invariants).await {
         Err(why) if is_migrated => {
             let text = format!(
-                "the facts are migrated, so that only the new program can go on, but {why}"
+                "the facts are already migrated, so only the new program can run, but {why}"
             );
             return Err(LoadError::Migration(error(Code::Unknown, text).into()));
         }
@@ -284,7 +285,7 @@ async fn claim_guarded(
     };
     if let Err(why) = settled {
         let text = format!(
-            "the space has other invariants than the program until its restart: {}",
+            "the space's invariants differ from the program's until the agent is restarted: {}",
             why.message
         );
         handle.log.line("error", &text);

@@ -199,18 +199,20 @@ impl Start<'_> {
             }
             Holder::Node(node) if engine != engine_in(&program.hash) && self.is_requested => {
                 format!(
-                    "{agent} runs on node {node} with the engine {0}: stand by with `--engine {0}` and the same \
-                 program, or give this one another name (--agent NAME)",
+                    "{agent} runs on node {node} with the engine {0}: to start a standby, use \
+                     `--engine {0}` and the same program; to start a separate agent, choose \
+                     another name (--agent NAME)",
                     engine.name()
                 )
             }
             Holder::Node(node) if is_other && self.is_requested => format!(
-                "{agent} runs on node {node} with another program: give this one another name (--agent NAME), or \
-                 put the same program on both"
+                "{agent} runs on node {node} with another program: to start a standby, use the \
+                 same program on both nodes; to start a separate agent, choose another name \
+                 (--agent NAME)"
             ),
             Holder::Free | Holder::FreeWithGap if standing.epoch > 0 && self.is_new => format!(
-                "{agent} has been here before and goes on where it was: `synod rebuild` has it handle its \
-                 history again"
+                "{agent} has run in this space before, and continues where it stopped: to handle \
+                 its history again, use `synod rebuild`"
             ),
             holder => return Ok((holder, standing)),
         }))

@@ -102,12 +102,14 @@ impl Replay {
         } else {
             let Told { runs, triggers, differ, .. } = summary;
             out.line(format_args!(
-                "{name}: {runs} runs with {triggers} triggers replayed; {differ} would have been another"
+                "{name}: {triggers} triggers replayed; {differ} of {runs} runs give a different \
+                 result"
             ))?;
         }
         if summary.left_out > 0 {
             say(format_args!(
-                "synod: {} runs were not compared, with all their triggers: each was about a subject that is forgotten",
+                "synod: {} runs and their triggers were not compared, because each was about a \
+                 forgotten subject",
                 summary.left_out
             ));
         }
@@ -133,9 +135,9 @@ impl Replay {
         let source = Source::find(global, &self.space).await?;
         if let Some(first) = source.cut_at(&self.space).await? {
             return Err(Failure::error(format!(
-                "--agent needs the whole log, and retention has removed what was before index {first}: replay an \
-                 earlier export, or on a member that keeps everything; or try the program by `synod rebuild AGENT \
-                 FILE --from beginning`"
+                "--agent needs the whole log, but retention has removed the commands before index \
+                 {first}: replay an earlier export, replay on a member that keeps the whole log, \
+                 or try the program with `synod rebuild AGENT FILE --from beginning`"
             )));
         }
         Ok(match source {
@@ -215,10 +217,12 @@ impl Replay {
 /// Returns the error if the agent is not known, or has not run.
 fn no_agent(agents: &[String]) -> Failure {
     if agents.is_empty() {
-        return Failure::error("no agent has run in this log: replay one in which some did");
+        return Failure::error(
+            "no agent has run in this log, so there is nothing to compare the program with",
+        );
     }
     let agents = agents.join(", ");
-    Failure::error(format!("say with --name whose program it is; the log has: {agents}"))
+    Failure::error(format!("use --name to select the agent to compare with; the log has: {agents}"))
 }
 
 fn is_after(until: At, index: u64, time: u64) -> bool {
@@ -272,7 +276,8 @@ fn for_each_command(
         while let Some(item) = reader.next_item().map_err(|e| failed(&e))? {
             match item {
                 Item::Header(header) if !header.is_whole() => {
-                    let why = "it does not begin at index 1: export it whole to replay an agent";
+                    let why = "the export does not begin at index 1: export the whole log to replay an \
+                         agent";
                     return Err(failed(&why));
                 }
                 Item::Header(header) => space = header.space,

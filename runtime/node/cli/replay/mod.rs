@@ -83,12 +83,13 @@ pub(crate) struct Replay {
 impl Replay {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         if self.file.is_some() && self.space.space.is_some() {
-            return Err(Failure::error("say either a file or --space, not both"));
+            return Err(Failure::error("give either a file or --space, not both"));
         }
         if let Some(folder) = self.file.as_deref().filter(|path| path.is_dir()) {
             let (shown, how) = (folder.display(), synod_store::folder::how_to_read(folder));
             return Err(Failure::error(format!(
-                "{shown} is a folder, not an export; if it is that of a space, read it with {how}"
+                "{shown} is a folder, not an export; if it is the folder of a space, read it with \
+                 {how}"
             )));
         }
         match self.agent.clone() {
@@ -103,11 +104,11 @@ impl Replay {
         {
             let (why, how) = match self.file {
                 Some(_) => ("an export has no keys", "replay the space itself, without a file"),
-                None => ("the keys are not here", "ask another member, or put subjects.keys back"),
+                None => ("the keys are not here", "use another member, or restore subjects.keys"),
             };
             say(format_args!(
-                "synod: {why}, so what this space seals about subjects matches no goal, and handlers that meet it \
-                 differ: {how}"
+                "synod: {why}, so encrypted facts and events match no goal, and handlers that use \
+                 them give a different result: {how}"
             ));
         }
     }

@@ -60,7 +60,7 @@ impl Cluster {
             config,
             spaces: Arc::downgrade(spaces),
             standing: Mutex::new(Standing::Lacks(None)),
-            waits_for: Mutex::new("it asks the other replicas".to_owned()),
+            waits_for: Mutex::new("this node is contacting the other replicas".to_owned()),
         }))
     }
 
@@ -111,7 +111,7 @@ impl Cluster {
             let Err(why) = self.take(step, &net, &memberships, &others).await else { break };
             let why = [vec![why], troubles].concat().join("; ");
             if is_final || spaces.folder.has_space(&name) {
-                let why = format!("{why}; it tries again only at its next start");
+                let why = format!("{why}; the node tries again only at its next start");
                 tracing::error!("{}", lacks_space(&name, &why));
                 *lock(&self.waits_for) = why;
                 return;
@@ -128,7 +128,8 @@ impl Cluster {
             sleep(INTERVAL).await;
         }
         *lock(&self.standing) = Standing::Lacks(None);
-        *lock(&self.waits_for) = "it has left, and joins again at its next start".to_owned();
+        *lock(&self.waits_for) =
+            "this node has left the space, and joins again at its next start".to_owned();
         loop {
             if let Ok(space) = spaces.get(Some(&name)) {
                 contacts::forget_removed(bridge, &space.membership()).await;
@@ -166,14 +167,14 @@ impl Cluster {
                 let mut troubles = Vec::new();
                 for peer in members {
                     let Err(why) = self.join(net, memberships, peer).await else { return Ok(()) };
-                    troubles.push(format!("{} has not admitted it: {why}", others[&peer].0));
+                    troubles.push(format!("{} has not admitted this node: {why}", others[&peer].0));
                 }
                 *lock(&self.standing) = Standing::Lacks(None);
                 sleep(JOIN_PAUSE).await;
                 Err(troubles.join("; "))
             }
             Step::Wait(_) => Err(format!(
-                "a new one takes all listed replicas, and {} of {} are there",
+                "a new cluster needs all listed replicas, and {} of {} are reachable",
                 others.len() + 1,
                 self.config.peers.len()
             )),

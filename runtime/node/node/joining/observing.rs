@@ -37,8 +37,8 @@ pub(super) async fn open_observations(
         if let Err(why) = opened {
             let id = spaces.folder.existing_space(&name).ok().map(|(_, id)| id);
             let why = format!(
-                "{why}; it is only observed here: mend that and start the node again, or `synod space leave \
-                 {name}`, and join again by a new ticket"
+                "{why}; this node only observes the space: fix the problem and restart the node, \
+                 or run `synod space leave {name}` and join again with a new ticket"
             );
             spaces.closed.report(&name, id, &why);
         }

@@ -67,7 +67,7 @@ impl LostSpace {
 
 impl Closed {
     fn permanently(id: [u8; 32], why: String) -> Self {
-        let why = format!("{why}; mend that and start the node again");
+        let why = format!("{why}; fix the problem and restart the node");
         Self { id: Some(id), why, is_rejoining: false }
     }
 }

@@ -41,15 +41,15 @@ fn members_with(space: &Space, is_so: impl Fn(&MemberProgress) -> bool) -> BTree
 /// Says why a node that has a connection counts as not connected.
 pub(super) fn remark(node: &str) -> String {
     format!(
-        "{node} has a connection but does not answer, as when it sleeps, has lost its network, or its disk is full or \
-         hangs: see `synod status` there"
+        "{node} is connected but does not answer. Its host may be asleep or offline, or its disk \
+         may be full or hung: run `synod status` on that node"
     )
 }
 
 /// Says what is wrong with a stalled member.
 pub(super) fn stall_remark(node: &str) -> String {
     format!(
-        "{node} answers but does not catch up, as while it receives a large snapshot or if it cannot store one: see \
-         `synod status` there"
+        "{node} answers but is not catching up. It may be receiving a large snapshot, or be \
+         unable to store one: run `synod status` on that node"
     )
 }

@@ -58,11 +58,14 @@ pub(super) fn overview(
     let voters = reports.iter().filter(|it| it.member.role == "voter");
     let is_cut_off = 2 * voters.clone().filter(|it| it.member.up).count() <= voters.count();
     let mut warnings = Vec::from_iter(is_cut_off.then(|| {
-        "this node reaches no majority of the voters: they are down, or it is cut off".to_owned()
+        "this node cannot reach a majority of the voters: they are down, or this node is \
+         partitioned from them"
+            .to_owned()
     }));
     for Report { member: MemberOverview { node, up, sync_ms, .. }, agents, troubles } in &reports {
         warnings.extend((!up).then(|| {
-            let advice = format!(": start it, or `synod space remove {node}`");
+            let advice =
+                format!(": start that node, or remove it with `synod space remove {node}`");
             format!("the member {node} is missing{}", if is_cut_off { "" } else { &advice })
         }));
         warnings.extend(
@@ -82,8 +85,11 @@ pub(super) fn overview(
     for AgentOverview { name, state, node, stalled_seconds, letters, .. } in &agents {
         // A node by itself has said why.
         if state == NOWHERE && reports.len() > 1 {
-            let rest =
-                if is_cut_off { " within reach" } else { ": start its node, or `synod deploy` it" };
+            let rest = if is_cut_off {
+                " within reach"
+            } else {
+                ": start its node, or deploy the agent with `synod deploy`"
+            };
             warnings.push(format!("the agent {name} runs nowhere{rest}"));
         }
         if let Some(node) = node.as_ref().filter(|_| *stalled_seconds >= STALLED_SECONDS) {

@@ -59,7 +59,11 @@ pub(super) async fn renew_engines(agents: impl Fn() -> Option<Agents>, space: Sp
     {
         for agent in agents.list().await.into_iter().filter(|agent| agent.space == name) {
             if let Err(e) = agents.restart(&agent.name).await {
-                tracing::error!("agent {} has no new engine: {}", agent.name, e.message);
+                tracing::error!(
+                    "cannot start a new engine for the agent {}: {}",
+                    agent.name,
+                    e.message
+                );
             }
         }
     }

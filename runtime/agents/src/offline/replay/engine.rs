@@ -171,7 +171,9 @@ impl Engine {
                     self.outcome(proposal, refused("load"), version)?;
                 }
                 FromEngine::Halted { .. } => {
-                    return Err(EngineFailure::Died("called halt while it loaded".to_owned()));
+                    return Err(EngineFailure::Died(
+                        "called halt while loading the program".to_owned(),
+                    ));
                 }
                 other => self.answer(other, modules, version, Some(program))?,
             }
@@ -325,7 +327,7 @@ impl Engine {
     fn expect_pull(&mut self) -> Result<(), EngineFailure> {
         match self.process.receive()? {
             FromEngine::Pull { .. } => Ok(()),
-            other => Err(EngineFailure::Frame(format!("unexpected frame {other:?}"))),
+            _ => Err(EngineFailure::Frame("expected a request for facts".to_owned())),
         }
     }
 }

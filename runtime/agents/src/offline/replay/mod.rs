@@ -99,8 +99,8 @@ pub enum ReplayError {
     },
     /// Too many events wait for the agent.
     #[error(
-        "at index {index} more than {MAX_WAITING_BYTES} bytes of events wait for the agent: replay a \
-         part of the log in which it ran"
+        "at index {index}, more than {MAX_WAITING_BYTES} bytes of events are queued for the \
+         agent: replay a part of the log in which the agent was running"
     )]
     Behind {
         /// The index at which that was.

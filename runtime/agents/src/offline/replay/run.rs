@@ -117,7 +117,12 @@ impl Line {
             Op::Retract { predicate, order } => {
                 let fact = kb.predicate(predicate).and_then(|it| it.fact(*order));
                 Self(fact.map_or_else(
-                    || format!("retract({}/{}) of what is gone", predicate.name, predicate.arity),
+                    || {
+                        format!(
+                            "retract({}/{}) of a fact that no longer exists",
+                            predicate.name, predicate.arity
+                        )
+                    },
                     |fact| goal("retract", &fact.bytes),
                 ))
             }
