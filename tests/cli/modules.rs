@@ -104,3 +104,36 @@ fn a_module_defines_nothing_for_others() {
         );
     }
 }
+
+#[test]
+fn messages_name_the_files_of_the_user_and_not_their_copies() {
+    let has_swi = crate::support::has_swi("messages_name_the_files_of_the_user");
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
+        let world = World::on_loopback();
+        let node = world.up(&[]);
+        let rates = world.program(
+            "rates.pl",
+            ":- module(rates, [rate/1, check/0]).\nrate(Unused).\ncheck :- open(nofile, read, _).\n",
+        );
+        let shop = world.program(
+            "shop.pl",
+            ":- use_module(library(synod)).\n:- use_module(net(rates)).\np(Single).\n\
+             on(event(_, _, a)) :- check.\ntest(a) :- event(a).\n",
+        );
+        let halting = world.program("halting.pl", ":- initialization((write(hi), nl, halt(3))).\n");
+        let prints = |args: &[&str], wanted: &[&str]| {
+            let ran = world.run(args);
+            let text = format!("\n{}{}", ran.stdout, ran.stderr);
+            assert!(wanted.iter().all(|it| text.contains(*it)), "{engine}: {wanted:?} in {ran:?}");
+            assert!(!text.contains("/agents/"), "{engine}: {ran:?}");
+        };
+        let (of_module, as_given) = ("\nrates.pl:2:1: warning", format!("\n{shop}:3:1: warning"));
+        world.run_ok(["module", "publish", "rates", &rates, "--engine", engine]);
+        prints(&["deploy", &shop, "--engine", engine], &[&as_given, of_module]);
+        prints(&["agent", "restart", "shop"], &["\nshop.pl:3:1: warning", of_module]);
+        prints(&["agent", "logs", "shop"], &[" shop.pl:3:1: ", " rates.pl:2:1: "]);
+        prints(&["test", &shop, "--engine", engine], &[of_module, "in check/0 (rates.pl:3)"]);
+        prints(&["test", &halting, "--engine", engine], &["/halting.pl: warning: the program"]);
+        node.down();
+    }
+}

@@ -14,6 +14,7 @@ mod draft;
 mod effects;
 mod engine;
 mod errors;
+mod file_names;
 mod goal;
 mod http;
 mod import;

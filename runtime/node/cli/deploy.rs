@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsStr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod::api::{DeployRequest, Deployed, Deployment, Overview, RollbackRequest, Status};
 use synod_agents::sources;
@@ -97,7 +97,9 @@ impl Deploy {
                          publish`",
                     ));
                 }
-                tell(&client, global, &name, client.post(&path(&name, ""), &request).await?).await
+                let mut done = client.post::<Deployed>(&path(&name, ""), &request).await;
+                add_folder(&mut done, &file, &request);
+                tell(&client, global, &name, done?).await
             }
             Some(Other::Rollback { of: Named { name, space }, version }) => {
                 let request = RollbackRequest { version, space: space.space, author };
@@ -122,6 +124,24 @@ impl Deploy {
                 global.answer(&done, format_args!("{name} is no longer deployed"))
             }
         }
+    }
+}
+
+/// Names files as the command line does. The node knows only their paths from the program's folder.
+fn add_folder(done: &mut Result<Deployed, CallError>, program: &Path, request: &DeployRequest) {
+    let folder = program.parent().unwrap_or(Path::new(""));
+    let add = |text: &mut String| {
+        if text.split(':').next().is_some_and(|file| request.files.contains_key(file)) {
+            *text = folder.join(text.as_str()).display().to_string();
+        }
+    };
+    match done {
+        Ok(done) => done.warnings.iter_mut().for_each(|it| add(&mut it.file)),
+        Err(CallError::ErrorReply(error)) => {
+            add(&mut error.message);
+            error.problems.iter_mut().for_each(|it| add(&mut it.file));
+        }
+        Err(_) => {}
     }
 }
 

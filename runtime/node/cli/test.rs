@@ -118,7 +118,9 @@ impl Test {
         };
         // A module that is refused matters only if the program needs it: its name may be in a comment.
         let refused = publish_modules(client, file, self.engine.asked).await;
-        let AgentInfo { warnings, .. } = match client.post("/v1/run", &run).await {
+        let mut ran = client.post::<AgentInfo>("/v1/run", &run).await;
+        name_tested_file(&mut ran, &run.program, &text(file));
+        let AgentInfo { warnings, .. } = match ran {
             Ok(info) => info,
             Err(error) => {
                 for failure in refused {
@@ -182,6 +184,24 @@ impl Test {
             out.line(format_args!("{passed} passed, {failed} failed, in {time} ms"))?;
         }
         Ok(if failed == 0 { Verdict::Yes } else { Verdict::No })
+    }
+}
+
+/// Names the tested file in place of the temporary program that loads it.
+fn name_tested_file(ran: &mut Result<AgentInfo, CallError>, program: &str, file: &str) {
+    let problems = match ran {
+        Ok(info) => &mut info.warnings,
+        Err(CallError::ErrorReply(error)) => {
+            if let Some(rest) = error.message.strip_prefix(program) {
+                let text = rest.trim_start_matches(|c: char| c == ':' || c.is_ascii_digit());
+                error.message = format!("{file}:{text}");
+            }
+            &mut error.problems
+        }
+        Err(_) => return,
+    };
+    for problem in problems.iter_mut().filter(|problem| problem.file == program) {
+        (problem.file, problem.line, problem.column) = (file.to_owned(), 0, 0);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::text::readable;
 use super::tree::{Kind, Tree};
-use crate::frame::Place;
+use crate::frame::{Place, Start};
 use std::path::Path;
 
 /// The most clauses that a place names, and the most calls among which they are looked for.
@@ -20,7 +20,7 @@ pub(crate) fn failed_call(tree: &Tree) -> Option<usize> {
 }
 
 /// Returns the place of a call, if it is in a clause. Files are named from the program's folder, and others without theirs.
-pub(crate) fn place(tree: &Tree, call: usize, program: &Path) -> Option<Place> {
+pub(crate) fn place(tree: &Tree, call: usize, start: &Start) -> Option<Place> {
     let mut clauses = Vec::new();
     for inner in tree.ancestors(call).take(MAX_CALLS) {
         let attempt = tree.attempt_at(tree.calls[inner].at);
@@ -28,17 +28,15 @@ pub(crate) fn place(tree: &Tree, call: usize, program: &Path) -> Option<Place> {
         clauses.extend(of.map(|it| (&it.predicate, &attempt.file, attempt.line)));
     }
     clauses.dedup();
-    let folder = program.parent()?;
+    let folder = Path::new(&start.program).parent()?;
     let named = clauses.into_iter().take(MAX_CLAUSES).map(|(predicate, file, line)| {
         let file = Path::new(&**file);
+        // The copies of published modules are in the data folder, which may be below the program's.
+        let own = file.strip_prefix(folder).ok().filter(|_| !file.starts_with(&start.modules));
+        let name = own.unwrap_or(file.file_name().map_or(file, Path::new));
         match line {
             0 => predicate.to_string(),
-            _ => format!(
-                "{predicate} ({}:{line})",
-                file.strip_prefix(folder)
-                    .unwrap_or(file.file_name().map_or(file, Path::new))
-                    .display()
-            ),
+            _ => format!("{predicate} ({}:{line})", name.display()),
         }
     });
     let (clauses, call): (Vec<_>, _) = (named.collect(), &tree.calls[call]);

@@ -17,7 +17,6 @@ use crate::terms::arguments::{arguments, chars, index};
 use crate::terms::errors::Ball;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::PipeWriter;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_core::transaction::Savepoint;
@@ -326,8 +325,7 @@ impl Host {
                 } else {
                     failed_call(&trial.tree)
                 };
-                let place =
-                    call.and_then(|it| place(&trial.tree, it, Path::new(&self.start.program)));
+                let place = call.and_then(|it| place(&trial.tree, it, &self.start));
                 trial.tell(&Finding::At { place });
             }
             (Purpose::Failure | Purpose::Overrun { .. }, _) => exit::success(),

@@ -287,14 +287,5 @@ async fn check(
     if is_new && checked.is_err() {
         drop(tokio::fs::remove_dir_all(&own).await);
     }
-    // The sender knows its files by these names.
-    let short = |text: &str| text.replace(&format!("{}/", own.display()), "");
-    let all = |problems: Vec<Problem>| {
-        problems.into_iter().map(|it| Problem { file: short(&it.file), ..it }).collect()
-    };
-    checked.map(all).map_err(|e| e.body()).map_err(|e| ErrorBody {
-        message: short(&e.message),
-        problems: all(e.problems),
-        ..e
-    })
+    checked.map_err(|e| e.body())
 }

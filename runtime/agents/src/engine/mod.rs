@@ -4,6 +4,7 @@ pub(crate) mod contention;
 pub(crate) mod outside_lock;
 pub(crate) mod side_engines;
 
+use crate::file_names::as_original;
 use crate::goal::Goal;
 use crate::goal::open_call::OpenCall;
 use crate::goal::rebuild_calls::CallingRebuild;
@@ -441,7 +442,7 @@ fn follow_stderr(stderr: std::process::ChildStderr, log: Arc<AgentLog>) {
             if synod_prolog::warns_of_order(&line) {
                 log.set_misordered(true);
             }
-            log.line("stderr", &line);
+            log.line("stderr", &as_original(&line));
         }
     });
 }

@@ -1,6 +1,7 @@
 //! Converts what engines send into types of the control API.
 
 use crate::errors::error_term;
+use crate::file_names::as_original;
 use std::collections::BTreeMap;
 use synod_api::{Code, ErrorBody, Problem, Reason, error, json};
 use synod_prolog::frame::{self, Severity, ToEngine};
@@ -13,10 +14,10 @@ pub(crate) fn problems(found: Vec<frame::Problem>) -> Vec<Problem> {
             Severity::Warning => "warning".to_owned(),
             Severity::Error => "error".to_owned(),
         },
-        file: p.file,
+        file: as_original(&p.file),
         line: p.line,
         column: p.column,
-        text: p.text,
+        text: as_original(&p.text),
     };
     found.into_iter().map(problem).collect()
 }

@@ -9,6 +9,7 @@ use crate::agent::request::{Reply, request, tell};
 use crate::agent::{missed, multicast};
 use crate::clients::udp;
 use crate::context::AgentHandle;
+use crate::file_names::as_original;
 use crate::load::beginning;
 use crate::log::AgentLog;
 use crate::program::definition::{Definition, definition_of};
@@ -419,7 +420,7 @@ fn is_open(agent: &AgentHandle) -> bool {
 }
 
 fn already_runs(name: &str, known: &AgentHandle) -> ErrorBody {
-    let program = known.definition.program.display();
+    let program = as_original(&known.definition.program.to_string_lossy());
     let text = format!(
         "an agent named {name} is already running ({program}): stop it with `synod agent stop \
          {name}`, or choose another name with --agent"

@@ -3,12 +3,13 @@
 
 use super::process::{EngineFailure, Process, plain_start};
 use super::scratch::{Files, PastGoalError};
-use super::{Answer, no_module};
+use super::{Answer, no_module, without};
 use crate::goal::frames::problems;
 use crate::program::choice::installation;
 use crate::program::modules::write_files;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::path::Path;
 use std::time::Duration;
 use synod_api::{EngineKind, Problem};
 use synod_prolog::Template;
@@ -35,9 +36,10 @@ pub fn module(
     let files = Files::create()?;
     let program = write_files(files.path(), name, text);
     let program = program.map_err(|e| PastGoalError::Io(files.path().join(name), e))?;
+    let modules = files.path().join("modules");
     let other = |name: &str| match others.get(name) {
         Some(text) => {
-            let path = write_files(&files.path().join("modules"), name, text);
+            let path = write_files(&modules, name, text);
             path.map_or_else(|_| no_module(name), |path| Ok(Term::string(&*path.to_string_lossy())))
         }
         None => no_module(name),
@@ -47,19 +49,20 @@ pub fn module(
         limits: Limits { time_ms: TIME_MS, memory_bytes: MEMORY_BYTES, inferences: 0 },
         evaluates: false,
         swi: installation(EngineKind::of(text, asked), &[]).map_err(EngineFailure::from)?,
-        ..plain_start(Role::Check, NAME, &program, &files.path().join("modules"))
+        ..plain_start(Role::Check, NAME, &program, &modules)
     };
     let spawned = null.and_then(|null| template.spawn_for(&start, null.into()));
     let mut engine = Process::start(spawned, start, Some(READ_TIMEOUT))?;
     loop {
         match engine.receive()? {
             FromEngine::NotLoaded { problems: found, .. } => {
-                let place = program.to_string_lossy();
                 let mut found = problems(found);
-                found
-                    .iter_mut()
-                    .filter(|p| p.file == place)
-                    .for_each(|p| name.clone_into(&mut p.file));
+                for problem in &mut found {
+                    problem.file = match Path::new(&problem.file) == program.as_path() {
+                        true => name.to_owned(),
+                        false => without(&problem.file, &[modules.as_path(), files.path()]),
+                    };
+                }
                 return Ok(found);
             }
             // The engine has read everything, and would load the program next.

@@ -8,6 +8,7 @@ pub mod scratch;
 use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::goal::open_call::no_answers;
+use std::path::Path;
 use synod_core::subject::KeyRing;
 use synod_http::Failure;
 use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, ToEngine};
@@ -73,6 +74,12 @@ pub(crate) fn answer(
 /// Returns the error for a module that does not exist.
 pub(crate) fn no_module(name: &str) -> Result<Term, Term> {
     Err(existence_error("module", Term::atom(name)))
+}
+
+/// Returns the name of a file without the first of the temporary folders that it is in.
+fn without(file: &str, folders: &[&Path]) -> String {
+    let name = folders.iter().find_map(|folder| Path::new(file).strip_prefix(folder).ok());
+    name.map_or_else(|| file.to_owned(), |name| name.display().to_string())
 }
 
 /// Encodes a term that is made here, which is small enough.

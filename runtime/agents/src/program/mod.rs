@@ -11,6 +11,7 @@ pub(crate) mod shapes;
 pub mod sources;
 pub mod versions;
 
+use crate::file_names::as_original;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -230,13 +231,9 @@ pub(crate) fn with_printed(
 ) -> Vec<Problem> {
     const MAX_BYTES: usize = 2048;
     let last = String::from_utf8_lossy(&output[output.len().saturating_sub(MAX_BYTES)..]);
-    problems.extend(last.lines().map(|line| Problem {
-        severity: "warning".to_owned(),
-        file: program.display().to_string(),
-        line: 0,
-        column: 0,
-        text: format!("the program printed: {line}"),
-    }));
+    let file = program.display().to_string();
+    let printed = |line: &str| warning(&file, format!("the program printed: {line}"));
+    problems.extend(last.lines().map(printed));
     problems
 }
 
@@ -257,5 +254,5 @@ pub(crate) fn describe(problem: &Problem) -> String {
 
 /// Returns a warning about a program as a whole.
 pub(crate) fn warning(file: &str, text: String) -> Problem {
-    Problem { severity: "warning".to_owned(), file: file.to_owned(), line: 0, column: 0, text }
+    Problem { severity: "warning".to_owned(), file: as_original(file), line: 0, column: 0, text }
 }

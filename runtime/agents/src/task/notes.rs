@@ -3,6 +3,7 @@
 use super::{Task, kept};
 use crate::agenda::activities;
 use crate::agent::missed;
+use crate::file_names::as_original;
 use crate::log::level_name;
 use crate::program::describe;
 use crate::program::rebuilder::overtaken;
@@ -26,7 +27,7 @@ impl Task {
             _ => {}
         }
         match note {
-            Note::Log(level, text) => self.log(level_name(level), &text),
+            Note::Log(level, text) => self.log(level_name(level), &as_original(&text)),
             Note::Held(epoch) => status.set_held(&self.name, epoch),
             Note::Engine => status.set_engine(pid),
             Note::Running => status.set_running(pid),

@@ -6,10 +6,9 @@ use crate::engine::explain::copy;
 use crate::engine::explain::place::place;
 use crate::engine::explain::text::shortened;
 use crate::engine::explain::tree::{Attempt, Exit, Kind};
-use crate::frame::{Explanation, Finding, StepKind};
+use crate::frame::{Explanation, Finding, Start, StepKind};
 use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
 use crate::terms::errors::Ball;
-use std::path::Path;
 use std::time::{Duration, Instant};
 use synod_term::Term;
 
@@ -30,7 +29,7 @@ impl Host {
         term: Option<&mut Term>,
     ) -> Result<Term, Ball> {
         let (term, is_tracing) = (term.map(take), trial.is_tracing());
-        let program = Path::new(&self.start.program);
+        let start = &self.start;
         let number = |n: usize| Term::integer(n as u64);
         let (call, reply) = match (step.functor().map_or("", |it| it.0), arguments(step)) {
             ("call", [at, kind, goal, name, arity]) => {
@@ -38,7 +37,7 @@ impl Host {
                 let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
                 let call = trial.tree.call(index(at)?, kind, goal, predicate.into());
                 let how = if trial.begin_call(call, term) { "native" } else { "interpreted" };
-                trial.note_place(call, program);
+                trial.note_place(call, start);
                 (call, Term::structure("-", [number(call), Term::atom(how)]))
             }
             ("enter", [call, file, line]) => {
@@ -87,7 +86,7 @@ impl Host {
                 match (name, index(of)?) {
                     ("answer", point) => trial.answer(point),
                     ("redo", call) if is_tracing => trial.trace.redo(&trial.tree, call),
-                    ("redo", call) => trial.note_place(call, program),
+                    ("redo", call) => trial.note_place(call, start),
                     (_, call) => trial.tree.thrower = trial.tree.thrower.or(Some(call)),
                 }
                 return Ok(Term::EMPTY);
@@ -95,7 +94,7 @@ impl Host {
             _ => return Err(unknown("step")),
         };
         trial.tree.thrower = None;
-        trial.check_size(call, program);
+        trial.check_size(call, start);
         Ok(reply)
     }
 }
@@ -147,7 +146,7 @@ impl Trial {
     }
 
     /// Tells where the run is, in case that it passes its limit there.
-    fn note_place(&mut self, call: usize, program: &Path) {
+    fn note_place(&mut self, call: usize, start: &Start) {
         let Purpose::Overrun { inferences, ref mut time, .. } = self.purpose else { return };
         if inferences == 0 {
             let taken =
@@ -156,7 +155,7 @@ impl Trial {
             copy::limit_time(*time);
         }
         let inside = self.native.iter().find(|it| it.0 == call).and_then(|it| it.1.clone());
-        if let place @ Some(_) = inside.or_else(|| place(&self.tree, call, program)) {
+        if let place @ Some(_) = inside.or_else(|| place(&self.tree, call, start)) {
             self.tell(&Finding::At { place });
         }
         if (1..call as u64).contains(&inferences) {
@@ -164,7 +163,7 @@ impl Trial {
         }
     }
 
-    fn check_size(&mut self, call: usize, program: &Path) {
+    fn check_size(&mut self, call: usize, start: &Start) {
         if self.tree.size() < if self.root.is_some() { MAX_SIZE_WITH_TABLES } else { MAX_SIZE } {
             return;
         }
@@ -173,7 +172,7 @@ impl Trial {
             let inside = inside
                 .filter(|it| !matches!(self.tree.calls[*it].kind, Kind::If | Kind::Or))
                 .last();
-            let place = inside.and_then(|it| place(&self.tree, it, program));
+            let place = inside.and_then(|it| place(&self.tree, it, start));
             self.tell(&Finding::Heavy { call: heavy as u64, place });
         }
         exit::success()

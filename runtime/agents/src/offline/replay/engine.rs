@@ -164,7 +164,11 @@ impl Engine {
                     self.records = records;
                     return Ok(());
                 }
-                FromEngine::NotLoaded { problems, .. } => {
+                FromEngine::NotLoaded { mut problems, .. } => {
+                    for problem in &mut problems {
+                        problem.file =
+                            offline::without(&problem.file, &[program.modules.as_path()]);
+                    }
                     return Err(EngineFailure::Program(problems));
                 }
                 FromEngine::Propose { proposal, .. } => {
