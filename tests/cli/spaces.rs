@@ -1,6 +1,6 @@
 //! Tests of which space a command uses on a node with several: the space of the agent it names.
 
-use crate::world::{World, children, wait_for};
+use crate::world::{World, children, differing_runs, wait_for};
 use serde_json::json;
 use std::process::Stdio;
 
@@ -41,7 +41,7 @@ fn a_goal_is_of_its_agent_s_space() {
     let program = world.path().join("loc.pl");
     let replayed = world.run_ok(["replay", "--agent", program.to_str().unwrap()]);
     let is_its = replayed.starts_with("loc: ") && !replayed.contains(" 0 triggers");
-    assert!(is_its && replayed.contains(" replayed; 0 of "), "{replayed}");
+    assert!(is_its && differing_runs(&replayed) == 0, "{replayed}");
 
     // Reads of the other space do not wait for an index of this one.
     let none = world.run(["facts", "f(X)"]);

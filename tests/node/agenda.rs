@@ -1,7 +1,7 @@
 //! Time in the log, schedules and activities, on a real node. The simulator and the contract test have the failovers.
 
 use crate::erasure::files_with;
-use crate::world::{World, json_lines, wait_for};
+use crate::world::{World, differing_runs, json_lines, wait_for};
 use serde_json::{Value, json};
 
 const PLANNER: &str = "
@@ -24,7 +24,7 @@ fn pending(world: &World, pattern: &str) -> Vec<Value> {
 
 fn assert_replays(world: &World, program: &str) {
     let runs = world.run(["replay", "--agent", program]);
-    assert!(runs.stdout.contains(" replayed; 0 of "), "{runs:?}");
+    assert_eq!(differing_runs(&runs.stdout), 0, "{runs:?}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests of events that an agent handles in one batch. Limits, and what other handlers use up or change, must not
 //! affect them.
 
-use crate::world::{Node, World};
+use crate::world::{Node, World, differing_runs};
 use serde_json::{Value, json};
 use std::net::TcpListener;
 use std::thread;
@@ -181,6 +181,6 @@ on(event(_, _, X)) :- assertz(told(X)).
     node.run_agent(&program, "w", json!({}));
     node.wait_query("w", "told(last)");
     let replayed = world.run(["replay", "--agent", &program]);
-    assert!(replayed.stdout.contains(" replayed; 0 of "), "{replayed:?}");
+    assert_eq!(differing_runs(&replayed.stdout), 0, "{replayed:?}");
     node.down();
 }

@@ -2,7 +2,7 @@
 
 use crate::group::{Group, Place, SPACE};
 use crate::observers::observer;
-use crate::world::{TIMEOUT, World, kill, wait_for};
+use crate::world::{TIMEOUT, World, differing_runs, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::json;
 use std::io::{BufRead, BufReader, Write};
@@ -76,7 +76,7 @@ fn a_subject_is_known_until_it_is_forgotten_and_stands_in_no_file() {
         let past = world.run_ok(["query", "person(P, N, _)", "--as-of", &before]);
         assert!(past.contains("Max") && past.contains("Erika") == is_known, "{past}");
         let runs = world.run(["replay", "--agent", &program]);
-        assert!(runs.stdout.contains(" replayed; 0 of "), "{runs:?}");
+        assert_eq!(differing_runs(&runs.stdout), 0, "{runs:?}");
     };
     replayed(true);
 
@@ -129,7 +129,7 @@ fn facts_that_are_there_are_sealed_when_a_program_says_that_they_name_subjects()
     // Its event is not sealed, so a rebuild handles it again.
     let again = world.program("again.pl", &text("person/2"));
     let swap = world.run(["rebuild", "registry", &again, "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("were forgotten: max;"), "{swap:?}");
+    assert!(swap.code == 2 && swap.stderr.contains("were forgotten: max. "), "{swap:?}");
     assert_eq!(node.query("registry", "person(P, _)"), ["P = erika", "P = jan"]);
     for verb in ["diff", "accept"] {
         let told = world.run(["rebuild", verb, "registry"]);

@@ -17,9 +17,10 @@ pub(crate) const LARGEST: usize = 65_507;
 
 /// Hosts with a node each.
 pub(crate) struct Hosts {
-    pub(crate) sites: Sites,
-    pub(crate) worlds: Vec<World>,
+    /// First, so that the nodes end while their folders and networks are there.
     pub(crate) nodes: Vec<Option<Node>>,
+    pub(crate) worlds: Vec<World>,
+    pub(crate) sites: Sites,
 }
 
 /// Returns hosts with connected nodes, or skips the test.

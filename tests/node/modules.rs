@@ -1,6 +1,6 @@
 //! Test of a space's modules: a new version takes effect at its position in the log.
 
-use crate::world::World;
+use crate::world::{World, differing_runs};
 use serde_json::json;
 
 const PROGRAM: &str = r#"
@@ -37,7 +37,7 @@ fn a_module_that_is_published_anew_is_every_handlers_and_every_querys_from_there
     assert_eq!(node.query("asks", "asked(N, R)"), expected);
     assert_eq!(node.agent("asks")["deaths"], 0);
     let ran = world.run(["replay", "--agent", &program]);
-    assert!(ran.code == 0 && ran.stdout.contains(" replayed; 0 of "), "{ran:?}");
+    assert!(ran.code == 0 && differing_runs(&ran.stdout) == 0, "{ran:?}");
     node.down();
 }
 

@@ -4,7 +4,7 @@
 use crate::hosts::sites::Sites;
 use crate::hosts::{Hosts, LARGEST, TO, hosts, hosts_on};
 use crate::support::{installed, skip};
-use crate::world::{Process, SetOnDrop, wait_for};
+use crate::world::{Process, SetOnDrop, differing_runs, wait_for};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::UdpSocket;
@@ -218,7 +218,7 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
     let replayed =
         world.run_ok(["replay", &file, "--agent", &program, "--name", "heard@n0", "--all"]);
     assert!(replayed.contains("  on datagram("), "{replayed}");
-    assert!(replayed.contains(" replayed; 0 of "), "{replayed}");
+    assert_eq!(differing_runs(&replayed), 0, "{replayed}");
 
     // A node that stops orders what it has captured first.
     send(&sockets[1], 1, 200..400, Duration::ZERO);

@@ -2,7 +2,7 @@
 //! each call adds a line.
 
 use crate::group::{Group, SPACE};
-use crate::world::{Node, World, wait_for};
+use crate::world::{Node, World, differing_runs, wait_for};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::path::Path;
@@ -41,7 +41,7 @@ fn a_call_outside_is_done_once_whatever_becomes_of_its_handler() {
     // A replay calls nobody, and comes to the same.
     wait_for("the shop to be idle", || node.agent("shop")["lag"] == 0);
     let replayed = world.run(["replay", "--agent", &program]);
-    assert!(replayed.stdout.contains(" replayed; 0 of "), "{replayed:?}");
+    assert_eq!(differing_runs(&replayed.stdout), 0, "{replayed:?}");
     assert_eq!(payments(), "1\n");
     // A goal that may only read could not keep the answer, and calls nobody.
     let live = world.run(["query", "--live", "once_outside(other, charge(9, _))"]);

@@ -1,6 +1,6 @@
 //! Tests of `synod replay --agent`, which shows what another program would have done with past events.
 
-use crate::world::{Node, World, json_lines, wait_for};
+use crate::world::{Node, World, differing_runs, json_lines, wait_for};
 
 const BANK: &str = r#"
 :- use_module(library(synod)).
@@ -39,7 +39,7 @@ fn a_program_that_does_the_same_differs_in_nothing_and_another_where_it_does() {
     let same = world.path().join("bank.pl").to_string_lossy().into_owned();
     let ran = world.run(["replay", "--agent", &same]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.stdout.contains(" replayed; 0 of "), "{ran:?}");
+    assert_eq!(differing_runs(&ran.stdout), 0, "{ran:?}");
     let all = world.run_ok(["replay", "--agent", &same, "--all"]);
     for line in [
         "  on start",
@@ -63,7 +63,7 @@ fn a_program_that_does_the_same_differs_in_nothing_and_another_where_it_does() {
     assert_eq!(ran.code, 1, "{ran:?}");
     assert!(ran.stdout.contains("-   assertz(account(ann,1780))\n"), "{ran:?}");
     assert!(ran.stdout.contains("+   assertz(account(ann,1781))\n"), "{ran:?}");
-    assert!(ran.stdout.contains(" replayed; 1 of "), "{ran:?}");
+    assert_eq!(differing_runs(&ran.stdout), 1, "{ran:?}");
 
     // The same from an export, without a node and as JSON.
     let export = world.path().join("yesterday.log").to_string_lossy().into_owned();

@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 
 /// The timeout for everything that a test waits for. It is generous, since the machine may be busy.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
-/// The interval at which a condition is checked.
+/// The interval at which a condition is checked at first.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The program under test.
 pub(crate) const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
@@ -250,8 +251,13 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
+        // A node's monitor outlives a killed node until it has undone its changes to the kernel, which can take seconds.
+        let monitor = matches!(self.child.try_wait(), Ok(None)).then(|| monitor(self.pid()));
         drop(self.child.kill());
         drop(self.child.wait());
+        if let Some(monitor) = monitor.flatten().filter(|_| !std::thread::panicking()) {
+            wait_for("the monitor to end", || !is_running(monitor));
+        }
     }
 }
 
@@ -430,7 +436,7 @@ impl Node {
                 return agent;
             }
             assert!(started.elapsed() < TIMEOUT, "it stays {agent}\n{:#?}", self.log(name));
-            std::thread::sleep(POLL_INTERVAL);
+            pause(started);
         }
     }
 
@@ -508,8 +514,13 @@ pub(crate) fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     let started = Instant::now();
     while !is_so() {
         assert!(started.elapsed() < TIMEOUT, "waited too long for {what}");
-        std::thread::sleep(POLL_INTERVAL);
+        pause(started);
     }
+}
+
+/// Sleeps for a twentieth of the wait so far. A check costs a request or a process, and other tests need the processors.
+fn pause(started: Instant) {
+    std::thread::sleep((started.elapsed() / 20).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL));
 }
 
 /// Returns the running engines of a node.
@@ -554,6 +565,13 @@ pub(crate) fn cpu_ticks(pid: u32) -> u64 {
 /// Parses one JSON value a line.
 pub(crate) fn json_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Returns how many runs give a different result, by the last line of `synod replay --agent`.
+pub(crate) fn differing_runs(output: &str) -> u64 {
+    let summary = output.lines().last().and_then(|line| line.split_once(" replayed; "));
+    let count = summary.and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+    count.unwrap_or_else(|| panic!("no summary ends {output}"))
 }
 
 /// Whether a process is there and has not ended.
