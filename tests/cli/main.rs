@@ -15,6 +15,7 @@ mod modules;
 mod pengines;
 mod propose;
 mod pty;
+mod readme;
 mod repl;
 mod requests;
 mod run;

@@ -41,6 +41,7 @@ mod erasure_keys;
 mod erasure_left;
 mod examples;
 mod exports;
+mod first_events;
 mod founding;
 mod full_disk;
 mod group;

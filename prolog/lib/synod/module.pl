@@ -58,8 +58,8 @@ regardless of module. Declare them in each module that uses them.
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. Writes of an earlier clause that failed
   are kept, unless its body is a `transaction/1`.
 - Define `on/1` in the program's main file, or in a file that it includes with `include/1`.
-- A new agent receives only later events, unless started with `synod run --from`. A stopped agent resumes where it
-  stopped.
+- A new agent receives the events that are committed after its `synod run` or `synod deploy` began. `synod run --from`
+  includes earlier ones. A stopped agent resumes where it stopped.
 - Facts, schedules, activities, dead letters and the agent's log position survive crashes. Timers, watches and
   subscriptions do not survive a restart, so set them up in `on(start)`. Guard one-time setup with a fact.
 - After a gap, only events are missing; the facts are complete. Without a `gap/2` clause, the agent logs an error.

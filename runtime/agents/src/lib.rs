@@ -7,6 +7,7 @@ mod agenda;
 mod agent;
 mod ask;
 pub mod autostart;
+mod begun;
 mod clients;
 mod context;
 pub mod deploy;
@@ -40,6 +41,7 @@ mod why;
 pub use agenda::pending;
 pub use agenda::schedules::fire_schedules;
 pub use agent::missed::FILE as MISSED_FILE;
+pub use begun::Expected;
 pub use clients::goals::{Goals, SolveKind};
 pub use clients::rpc::{Answered, Rpc};
 pub use clients::term_goal::TermGoal;
@@ -57,6 +59,7 @@ pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings
 pub use live::is_cut_off;
 pub use offline::{check, replay, scratch};
 pub use program::alias::is_of_rebuild;
+use program::definition::name_of;
 pub use program::{choice, sources, versions};
 use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
@@ -66,7 +69,7 @@ pub use service::place::{hand_over, place};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::available_parallelism;
-use synod_api::{Code, ErrorBody, error};
+use synod_api::{Code, ErrorBody, RunRequest, error};
 use synod_prolog::Template;
 use synod_prolog::frame::Trigger;
 use synod_term::Term;
@@ -128,6 +131,11 @@ impl Agents {
             context,
             monitor,
         }
+    }
+
+    /// Has senders that wait for a reply wait for an agent that is about to be run, until the result is dropped.
+    pub fn expect_agent(&self, run: &RunRequest) -> Arc<Expected> {
+        self.context.expected.add(&name_of(run), None, 0)
     }
 
     /// Returns what engines are copied from.

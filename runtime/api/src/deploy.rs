@@ -79,6 +79,9 @@ pub struct Version {
     /// The version that it repeats, if it is a rollback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeats: Option<u64>,
+    /// The index at which its deployment began. A new agent handles the events after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub begun: Option<u64>,
     /// The index at which the agent has switched to it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<u64>,

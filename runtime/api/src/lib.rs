@@ -199,9 +199,13 @@ pub struct RunRequest {
     /// Whether the agent is started again with the node.
     #[serde(default)]
     pub keep: bool,
-    /// Where in the log a new agent begins: `beginning`, an index or a time. The default is behind its start.
+    /// Where in the log a new agent begins: `beginning`, an index or a time. The default is the time of this request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
+    /// How long ago the caller began, if it has since started the node, or created or joined the space. A new agent also
+    /// handles the events of that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elapsed_ms: Option<u64>,
 }
 
 /// The result of reloading an agent's program.

@@ -187,6 +187,7 @@ impl BenchNode {
             name: Some(name.to_owned()),
             space: space.map(str::to_owned),
             from: None,
+            elapsed_ms: None,
             options: AgentOptions {
                 engine: Some(self.engine),
                 max_time_ms: u64::try_from(MAX_TIME.as_millis()).unwrap_or(u64::MAX),

@@ -9,6 +9,7 @@ use super::ticket::Ticket;
 use super::{Net, peer_address};
 use crate::framing::{receive_json, send_json};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,13 +140,13 @@ pub enum JoinError {
 }
 
 /// Joins a space as a member.
-pub async fn join(
-    net: &Net,
-    ticket: &Ticket,
-    node: &str,
+pub fn join<'a>(
+    net: &'a Net,
+    ticket: &'a Ticket,
+    node: &'a str,
     nonce: [u8; 16],
-) -> Result<Joined, JoinError> {
-    joined(request(net, ticket, node, nonce, STREAM).await?)
+) -> BoxFuture<'a, Result<Joined, JoinError>> {
+    Box::pin(async move { joined(request(net, ticket, node, nonce, STREAM).await?) })
 }
 
 /// Joins a space as an observer.

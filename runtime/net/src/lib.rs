@@ -36,6 +36,7 @@ use bytes::Bytes;
 use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use framing::{receive_json, send_json};
+use futures_util::future::BoxFuture;
 pub use join::{Joined, follow, join};
 pub use listen::{listening, remembered_listen};
 use listen::{save_addresses, save_flags, saved_addresses};
@@ -184,80 +185,88 @@ impl Deliver for EventHandler {
 
 impl Net {
     /// Starts the bridge and the services.
-    pub async fn start(
-        folder: &Folder,
-        config: &NetConfig,
+    pub fn start<'a>(
+        folder: &'a Folder,
+        config: &'a NetConfig,
         services: Vec<Arc<dyn Service>>,
-    ) -> Result<Arc<Self>, NetError> {
-        let identity = Identity::of_folder(folder.root())?;
-        let me = identity.id();
-        let private = config.private.as_deref().map(PrivateKey::read).transpose()?;
-        let network = private.as_ref().map(PrivateKey::fingerprint);
-        let is_tcp_only = private.is_some();
-        let (given, moved) = listen::flags(folder.root(), config);
-        let asked = match given.is_empty() {
-            true => DEFAULT_LISTEN.map(str::to_owned).to_vec(),
-            false => given.clone(),
-        };
-        let listen =
-            addresses(&saved_addresses(folder.root(), &asked).unwrap_or_else(|| asked.clone()))?;
-        let is_udp = |address: &Multiaddr| address.to_string().contains("/udp/");
-        let is_supported =
-            |address: &Multiaddr| !(is_tcp_only && given.is_empty() && is_udp(address));
-        let allow =
-            config.allow.iter().map(|id| peer_id(id)).collect::<Result<BTreeSet<_>, _>>()?;
-        let flags = listen.iter().cloned().zip(given.iter().cloned()).collect();
-        let files = config.certificate.as_ref();
-        let bridge_config = Config {
-            certificate: files.map(|(chain, key)| listen::certificate(chain, key)).transpose()?,
-            is_hidden: config.is_hidden.unwrap_or(|_| false),
-            relay: config.relay,
-            is_hub: services.iter().any(|service| service.is_hub()),
-            guest_topics: AGENT_TOPICS.to_owned(),
-            raw_protocols: services.iter().flat_map(|service| service.raw_protocols()).collect(),
-            listen: listen.into_iter().filter(is_supported).collect(),
-            peers: addresses(&config.peers)?,
-            private,
-            allow: (!allow.is_empty()).then_some(allow),
-            mdns: !config.no_mdns,
-            ..Config::new(identity.clone(), folder.root().to_path_buf())
-        };
-        let net = Arc::new(Self {
-            bridge: OnceLock::new(),
-            me,
-            identity: identity.clone(),
-            routes: Routes::new(me),
-            listeners: Listeners::new(folder.root(), flags),
-            moved,
-            observed: ObservedSpaces::default(),
-            node: folder.name.clone(),
-            services,
-            started: Instant::now(),
-            directory: Mutex::default(),
-            announced: Arc::default(),
-            refusals: Mutex::default(),
-            runtime: tokio::runtime::Handle::current(),
-            duplicate_ids: Mutex::default(),
-            rejected: watch::Sender::new(None),
-            last_head_time: AtomicU64::new(0),
-            is_relay: config.relay,
-            network,
-        });
-        let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
-        let bridge = synod_bridge::start_with(bridge_config, handler)?;
-        save_flags(folder.root(), &config.listen);
-        save_addresses(folder.root(), &asked, &bridge).await;
-        if let Some(warning) = &net.moved {
-            tracing::warn!("{warning}");
-        }
-        // It cannot fail: this is the only place that sets it.
-        drop(net.bridge.set(bridge.clone()));
-        net.listeners.reopen(&bridge).await;
-        tokio::spawn(reconnect::run(Arc::downgrade(&net)));
-        tokio::spawn(keys::run(Arc::downgrade(&net)));
-        net.services.iter().for_each(|service| service.start(&net));
-        tokio::spawn(gossip::publish_records(Arc::downgrade(&net)));
-        Ok(net)
+    ) -> BoxFuture<'a, Result<Arc<Self>, NetError>> {
+        Box::pin(async move {
+            let identity = Identity::of_folder(folder.root())?;
+            let me = identity.id();
+            let private = config.private.as_deref().map(PrivateKey::read).transpose()?;
+            let network = private.as_ref().map(PrivateKey::fingerprint);
+            let is_tcp_only = private.is_some();
+            let (given, moved) = listen::flags(folder.root(), config);
+            let asked = match given.is_empty() {
+                true => DEFAULT_LISTEN.map(str::to_owned).to_vec(),
+                false => given.clone(),
+            };
+            let listen = addresses(
+                &saved_addresses(folder.root(), &asked).unwrap_or_else(|| asked.clone()),
+            )?;
+            let is_udp = |address: &Multiaddr| address.to_string().contains("/udp/");
+            let is_supported =
+                |address: &Multiaddr| !(is_tcp_only && given.is_empty() && is_udp(address));
+            let allow =
+                config.allow.iter().map(|id| peer_id(id)).collect::<Result<BTreeSet<_>, _>>()?;
+            let flags = listen.iter().cloned().zip(given.iter().cloned()).collect();
+            let files = config.certificate.as_ref();
+            let bridge_config = Config {
+                certificate: files
+                    .map(|(chain, key)| listen::certificate(chain, key))
+                    .transpose()?,
+                is_hidden: config.is_hidden.unwrap_or(|_| false),
+                relay: config.relay,
+                is_hub: services.iter().any(|service| service.is_hub()),
+                guest_topics: AGENT_TOPICS.to_owned(),
+                raw_protocols: services
+                    .iter()
+                    .flat_map(|service| service.raw_protocols())
+                    .collect(),
+                listen: listen.into_iter().filter(is_supported).collect(),
+                peers: addresses(&config.peers)?,
+                private,
+                allow: (!allow.is_empty()).then_some(allow),
+                mdns: !config.no_mdns,
+                ..Config::new(identity.clone(), folder.root().to_path_buf())
+            };
+            let net = Arc::new(Self {
+                bridge: OnceLock::new(),
+                me,
+                identity: identity.clone(),
+                routes: Routes::new(me),
+                listeners: Listeners::new(folder.root(), flags),
+                moved,
+                observed: ObservedSpaces::default(),
+                node: folder.name.clone(),
+                services,
+                started: Instant::now(),
+                directory: Mutex::default(),
+                announced: Arc::default(),
+                refusals: Mutex::default(),
+                runtime: tokio::runtime::Handle::current(),
+                duplicate_ids: Mutex::default(),
+                rejected: watch::Sender::new(None),
+                last_head_time: AtomicU64::new(0),
+                is_relay: config.relay,
+                network,
+            });
+            let handler = Arc::new(EventHandler(Arc::downgrade(&net)));
+            let bridge = synod_bridge::start_with(bridge_config, handler)?;
+            save_flags(folder.root(), &config.listen);
+            save_addresses(folder.root(), &asked, &bridge).await;
+            if let Some(warning) = &net.moved {
+                tracing::warn!("{warning}");
+            }
+            // It cannot fail: this is the only place that sets it.
+            drop(net.bridge.set(bridge.clone()));
+            net.listeners.reopen(&bridge).await;
+            tokio::spawn(reconnect::run(Arc::downgrade(&net)));
+            tokio::spawn(keys::run(Arc::downgrade(&net)));
+            net.services.iter().for_each(|service| service.start(&net));
+            tokio::spawn(gossip::publish_records(Arc::downgrade(&net)));
+            Ok(net)
+        })
     }
 
     /// The bridge.

@@ -10,9 +10,10 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 use synod::api::{AgentInfo, ErrorBody, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod::node::{JOINING, Node};
+use synod_agents::Expected;
 use synod_api::clock::unix_micros;
 use synod_api::{Code, SOCKET_NAME};
 use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, client, encode, say, units};
@@ -110,7 +111,7 @@ impl Run {
         }
         let data = global.data()?;
         let request = self.request()?;
-        let setup = SpaceSetup { create: self.create, join: self.join };
+        let setup = SpaceSetup { create: self.create, join: self.join, began: Instant::now() };
         let client = Client::new(&data);
         let is_up = client::block_on(client.is_up())?;
         if self.on.is_some() || self.standby > 0 {
@@ -170,6 +171,7 @@ impl Run {
             space: self.space.space.clone().or_else(|| self.node.cluster.cluster.clone()),
             keep: self.detach,
             from: self.from.clone(),
+            elapsed_ms: None,
             options: self.options.options()?,
         })
     }
@@ -188,6 +190,9 @@ async fn run_detached(
     let mut runs_already = false;
     let ran = async {
         setup.apply(client, &mut request).await?;
+        if is_node_new {
+            setup.date(&mut request);
+        }
         let ran = client.post::<AgentInfo>("/v1/run", &request).await;
         runs_already = matches!(&ran, Err(CallError::ErrorReply(why)) if why.code == Code::Exists);
         Ok::<_, Failure>(ran?)
@@ -326,11 +331,12 @@ async fn run_as_node(
     let watch = watch(&request, is_watched)?;
     args.awaits_agent = true;
     let mut foreground = Foreground::start(data, args, monitor).await?;
+    let expected = foreground.node.agents.expect_agent(&request);
     if let Err(failure) = setup.apply_here(&foreground.node, &mut request).await {
         foreground.stop().await?;
         return Err(failure);
     }
-    let ended = run_here(global, data, &mut foreground, request, watch).await;
+    let ended = run_here(global, data, &mut foreground, (request, setup, expected), watch).await;
     let is_interrupted = foreground.is_interrupted;
     foreground.stop().await?;
     let verdict = match ended? {
@@ -361,7 +367,7 @@ async fn run_here(
     global: &Global,
     data: &Path,
     foreground: &mut Foreground,
-    request: RunRequest,
+    (mut request, setup, expected): (RunRequest, SpaceSetup, Arc<Expected>),
     watch: Option<Watch>,
 ) -> Result<Ended, Failure> {
     let mut begins = unix_micros();
@@ -379,7 +385,7 @@ async fn run_here(
     }
     let mut is_reported = false;
     let AgentInfo { name, space, state, .. } = loop {
-        match run_agent(&node, &request).await {
+        match run_agent(&node, &mut request, &setup).await {
             // This may be the first node of a cluster that is being restarted.
             Err(why) if why.code == Code::NoQuorum => {
                 if !std::mem::replace(&mut is_reported, true) {
@@ -403,6 +409,7 @@ async fn run_here(
             ran => break ran?,
         }
     };
+    drop(expected);
     node.awaits_agent.store(false, std::sync::atomic::Ordering::Relaxed);
     if state != "stopped" {
         let socket = data.join(SOCKET_NAME);
@@ -440,10 +447,16 @@ async fn run_here(
 
 /// Runs the agent on the node. If its space is rejoined meanwhile, the outcome of the claim is unknown, and the new
 /// member claims the agent again.
-async fn run_agent(node: &Node, request: &RunRequest) -> Result<AgentInfo, ErrorBody> {
-    let space = request.space.as_deref();
+async fn run_agent(
+    node: &Node,
+    request: &mut RunRequest,
+    setup: &SpaceSetup,
+) -> Result<AgentInfo, ErrorBody> {
+    let space = request.space.clone();
+    let space = space.as_deref();
     loop {
         let before = member(node, space).await;
+        setup.date(request);
         let ran = synod::node::run_agent(&node.spaces, &node.agents, request.clone()).await;
         if !ran.as_ref().is_err_and(|why| why.code == Code::NotClaimed) {
             return ran;

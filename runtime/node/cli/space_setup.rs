@@ -1,5 +1,6 @@
 //! What `synod run` sets in a space before it starts an agent there.
 
+use std::time::Instant;
 use synod::api::{CreateSpace, JoinSpace, Members, RunRequest, SpaceInfo};
 use synod::node::Node;
 use synod_cli::{Client, Failure};
@@ -8,12 +9,14 @@ use synod_cli::{Client, Failure};
 pub(super) struct SpaceSetup {
     pub(super) create: bool,
     pub(super) join: Option<String>,
+    /// When the command began.
+    pub(super) began: Instant,
 }
 
 impl SpaceSetup {
     /// Creates or joins the space on a running node.
     pub(super) async fn apply(
-        self,
+        &self,
         client: &Client,
         request: &mut RunRequest,
     ) -> Result<(), Failure> {
@@ -24,17 +27,26 @@ impl SpaceSetup {
                 let _: Members = client.post("/v1/spaces", &create).await?;
             }
         }
-        if let Some(ticket) = self.join {
+        if let Some(ticket) = self.join.clone() {
             let join = JoinSpace { ticket, name: request.space.clone(), observe: false };
             let joined: Members = client.post("/v1/spaces/join", &join).await?;
             request.space = Some(joined.space);
         }
+        if self.create || self.join.is_some() {
+            self.date(request);
+        }
         Ok(())
+    }
+
+    /// Tells the node how long ago the command began, just before the request is made. The space may have accepted
+    /// events meanwhile.
+    pub(super) fn date(&self, request: &mut RunRequest) {
+        request.elapsed_ms = Some(self.began.elapsed().as_millis() as u64 + 1);
     }
 
     /// Creates or joins the space on the node in this process.
     pub(super) async fn apply_here(
-        self,
+        &self,
         node: &Node,
         request: &mut RunRequest,
     ) -> Result<(), Failure> {
@@ -43,8 +55,8 @@ impl SpaceSetup {
         {
             node.memberships.create(name, false).await?;
         }
-        if let Some(ticket) = self.join {
-            let joined = node.memberships.join(&ticket, request.space.as_deref()).await?;
+        if let Some(ticket) = &self.join {
+            let joined = node.memberships.join(ticket, request.space.as_deref()).await?;
             request.space = Some(joined.space);
         }
         Ok(())

@@ -109,6 +109,7 @@ impl Test {
             space: None,
             keep: false,
             from: None,
+            elapsed_ms: None,
             options: AgentOptions {
                 engine: self.engine.asked,
                 allow_pack: self.packs.allow_pack.clone(),

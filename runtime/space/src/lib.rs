@@ -151,6 +151,8 @@ struct Inner {
     /// The voters that its cluster is to have.
     expected_voters: std::sync::OnceLock<usize>,
     was_sole_voter: bool,
+    /// When it was opened, and its index then.
+    opened: (Instant, u64),
     /// Whether the space is this node's alone, whatever members its log names.
     is_alone: bool,
 }
@@ -169,6 +171,11 @@ impl Space {
     /// The newest changes.
     pub fn feed(&self) -> &Arc<Feed> {
         &self.inner.feed
+    }
+
+    /// When this node opened the space, and the index that it had applied then.
+    pub fn opened(&self) -> (Instant, u64) {
+        self.inner.opened
     }
 
     /// The subjects of which the space knows.

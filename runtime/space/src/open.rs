@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use stored::Stored;
 use synod_core::agenda::SENDER;
 use synod_core::apply::State;
@@ -379,6 +379,7 @@ impl OpenSpace {
             scrubber: Arc::new(Scrubber::new(Arc::clone(&snapshots), apply.clone())),
             apply,
             replica: Arc::downgrade(&apply_thread.replica),
+            opened: (Instant::now(), feed.applied()),
             feed,
             subjects,
             shared,

@@ -10,6 +10,7 @@ use crate::agent::partitions::Partitions;
 use crate::agent::request::TaskRequest;
 use crate::agent::status::Status;
 use crate::agent::udp_group::{Group, Groups};
+use crate::begun::{Begun, ExpectedAgents};
 use crate::engine::outside_lock::OutsideLocks;
 use crate::engine::side_engines::SideEngines;
 use crate::log::{AgentLog, level_name};
@@ -52,6 +53,7 @@ pub(crate) struct Context {
     pub(crate) template: Arc<Template>,
     pub(crate) folders: Folders,
     pub(crate) deployed: deployed::Deployed,
+    pub(crate) expected: ExpectedAgents,
     pub(crate) outside_locks: OutsideLocks,
     /// Connections to other systems, from the first request on.
     pub(crate) http: OnceCell<synod_http::Client>,
@@ -87,6 +89,8 @@ pub(crate) struct AgentHandle {
     pub(crate) partitions: Arc<Partitions>,
     /// If it stands for a partition: its number, and the whole agent. Only its task has such a handle.
     pub(crate) partition: Option<(u32, Arc<Self>)>,
+    /// When its start here began, unless it was told where in the log to begin.
+    pub(crate) begun: Option<Begun>,
     topics: Arc<Mutex<BTreeSet<String>>>,
     topics_changed: Arc<Notify>,
     groups: Arc<OnceLock<Groups>>,
@@ -100,6 +104,7 @@ impl Context {
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
             deployed: Default::default(),
+            expected: ExpectedAgents::default(),
             outside_locks: OutsideLocks::default(),
             http: OnceCell::new(),
             listeners: Listeners::default(),
@@ -270,6 +275,7 @@ impl AgentHandle {
             requests,
             partitions: Arc::default(),
             partition: None,
+            begun: None,
             topics: Arc::default(),
             topics_changed: Arc::clone(&context.topics_changed),
             groups: Arc::default(),

@@ -176,6 +176,7 @@ async fn take(
                 options,
                 keep: false,
                 from: None,
+                elapsed_ms: None,
             }
         }
     };

@@ -12,6 +12,7 @@ use crate::program::deployment::{Seen, retire, text_name, update};
 use crate::program::{NO_EXPORTS, versions, warning};
 use crate::{Agents, stopping};
 pub use follow::{Follower, missing};
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_api::hex::{fixed, hex};
 use synod_api::{
@@ -49,7 +50,7 @@ pub async fn deploy(
         error(Code::BadRequest, "`main` must name one of the `files`, without a folder")
     })?;
     let text = module_text::join(&text, &files.into_iter().collect::<Vec<_>>());
-    catch_up(space).await?;
+    let begun = Some(catch_up(space).await?);
     check_files(space, name, &text).await?;
     let agent = name.to_owned();
     let before = space.read_state(move |state| {
@@ -58,7 +59,8 @@ pub async fn deploy(
         claims.max_by_key(|(_, it)| it.epoch).map(|(_, it)| engine_in(&it.program))
     });
     let hash = hex(&identity(&text, engine.or(before.await.flatten())));
-    switch(agents, space, name, Version { hash, main, author, ..Version::default() }, text).await
+    let new = Version { hash, main, author, begun, ..Version::default() };
+    switch(agents, space, name, new, text).await
 }
 
 /// Refuses a version that names a data file which only the current one has: nothing would fail before it is read.
@@ -96,7 +98,7 @@ pub async fn roll_back(
     to: Option<u64>,
     author: String,
 ) -> Result<Deployed, ErrorBody> {
-    catch_up(space).await?;
+    let begun = Some(catch_up(space).await?);
     let all = history(space, name).await?;
     let old = match to {
         Some(to) => all.versions.iter().find(|it| it.version == to),
@@ -113,6 +115,7 @@ pub async fn roll_back(
     let new = Version {
         author,
         repeats: old.repeats.or(Some(old.version)),
+        begun,
         index: None,
         failed: None,
         ..old.clone()
@@ -153,75 +156,84 @@ pub async fn remove(agents: &Agents, space: &Space, name: &str) -> Result<(), Er
     retire(space, name).await
 }
 
-async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+/// Waits until this node has applied all that is committed. Returns that index.
+async fn catch_up(space: &Space) -> Result<u64, ErrorBody> {
     space.check_writes().map_err(|why| why.body())?;
-    space.read_index().await.map(drop).ok_or_else(|| proposal_error(&NotProposed::NoQuorum))
+    space.read_index().await.ok_or_else(|| proposal_error(&NotProposed::NoQuorum))
 }
 
-async fn switch(
-    agents: &Agents,
-    space: &Space,
-    name: &str,
+fn switch<'a>(
+    agents: &'a Agents,
+    space: &'a Space,
+    name: &'a str,
     new: Version,
     text: String,
-) -> Result<Deployed, ErrorBody> {
-    check_name(name)?;
-    let seen = Seen::read(space, name).await?;
-    let is_tried = seen.holder.is_some()
-        || agents.context.agent(name).is_some_and(|it| it.status.held().is_some());
-    if let Some(pending) = seen.deployment.pending().filter(|it| is_tried && it.hash != new.hash) {
-        let text = format!(
-            "{name} is still switching to version {}: wait for the switch, or run `synod agent \
+) -> BoxFuture<'a, Result<Deployed, ErrorBody>> {
+    Box::pin(async move {
+        check_name(name)?;
+        let _expected = agents.context.expected.add(name, Some(space), new.begun.unwrap_or(0));
+        let seen = Seen::read(space, name).await?;
+        let is_tried = seen.holder.is_some()
+            || agents.context.agent(name).is_some_and(|it| it.status.held().is_some());
+        if let Some(pending) =
+            seen.deployment.pending().filter(|it| is_tried && it.hash != new.hash)
+        {
+            let text = format!(
+                "{name} is still switching to version {}: wait for the switch, or run `synod agent \
              stop` on the node that runs the agent",
-            pending.version
-        );
-        return Err(error(Code::Exists, text));
-    }
-    let warnings = check(agents, space, name, &new, &text).await?;
-    if deployed::text_of(space, name, &new).await.is_err() {
-        versions::record_program(space, &text_name(name, &new.hash), &text, &new.author).await?;
-    }
-    let new = Version { at: rfc3339::now(), ..new };
-    let (before, version) =
-        update(space, name, |it| (it.current().map(|it| it.version), it.add(new.clone()))).await?;
-    if let Some(stopped) = agents.context.agent(name).filter(|it| !it.status.is_alive()) {
-        // As one that has failed, it is tried again.
-        stopped.status.set_failed("the agent is restarting with the deployed program");
-    }
-    let end = Instant::now() + SWITCH_TIMEOUT;
-    while Instant::now() < end && !agents.context.is_stopping() {
-        match history(space, name).await?.versions.into_iter().find(|it| it.version == version) {
-            Some(Version { index: Some(_), .. }) => {
-                return Ok(Deployed {
-                    space: space.name().to_owned(),
-                    version,
-                    is_new: before != Some(version),
-                    warnings,
-                });
-            }
-            Some(Version { failed: Some(why), .. }) => {
-                // An agent that has never switched is not deployed.
-                drop(
-                    update(space, name, |it| {
-                        if it.target(true).is_none() {
-                            it.versions.clear()
-                        }
-                    })
-                    .await,
-                );
-                return Err(error(
-                    Code::Refused,
-                    format!("{name} has not switched to version {version}: {why}"),
-                ));
-            }
-            _ => sleep(INTERVAL).await,
+                pending.version
+            );
+            return Err(error(Code::Exists, text));
         }
-    }
-    let text = format!(
-        "version {version} is stored, but {name} has not switched to it yet: see `synod deploy \
+        let warnings = check(agents, space, name, &new, &text).await?;
+        if deployed::text_of(space, name, &new).await.is_err() {
+            versions::record_program(space, &text_name(name, &new.hash), &text, &new.author)
+                .await?;
+        }
+        let new = Version { at: rfc3339::now(), ..new };
+        let (before, version) =
+            update(space, name, |it| (it.current().map(|it| it.version), it.add(new.clone())))
+                .await?;
+        if let Some(stopped) = agents.context.agent(name).filter(|it| !it.status.is_alive()) {
+            // As one that has failed, it is tried again.
+            stopped.status.set_failed("the agent is restarting with the deployed program");
+        }
+        let end = Instant::now() + SWITCH_TIMEOUT;
+        while Instant::now() < end && !agents.context.is_stopping() {
+            match history(space, name).await?.versions.into_iter().find(|it| it.version == version)
+            {
+                Some(Version { index: Some(_), .. }) => {
+                    return Ok(Deployed {
+                        space: space.name().to_owned(),
+                        version,
+                        is_new: before != Some(version),
+                        warnings,
+                    });
+                }
+                Some(Version { failed: Some(why), .. }) => {
+                    // An agent that has never switched is not deployed.
+                    drop(
+                        update(space, name, |it| {
+                            if it.target(true).is_none() {
+                                it.versions.clear()
+                            }
+                        })
+                        .await,
+                    );
+                    return Err(error(
+                        Code::Refused,
+                        format!("{name} has not switched to version {version}: {why}"),
+                    ));
+                }
+                _ => sleep(INTERVAL).await,
+            }
+        }
+        let text = format!(
+            "version {version} is stored, but {name} has not switched to it yet: see `synod deploy \
          history {name}`"
-    );
-    Err(error(Code::Unknown, text))
+        );
+        Err(error(Code::Unknown, text))
+    })
 }
 
 /// Loads a version without running it, with the permissions that the agent has here. Returns its warnings.

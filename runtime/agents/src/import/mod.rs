@@ -9,6 +9,7 @@ use crate::draft::{Committed, commit_draft};
 use crate::invariants::catch_up;
 use crate::stopping;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use guard::Guard;
 use record::Record;
@@ -36,47 +37,50 @@ const MAX_ID_BYTES: usize = 64;
 const MAX_NAMED: usize = 10;
 
 /// Adds those facts of a body that no earlier import of them has added.
-pub async fn import(
-    space: &Space,
+pub fn import<'a>(
+    space: &'a Space,
     query: ImportQuery,
     body: BoxStream<'static, Bytes>,
-) -> Result<ImportedFacts, ErrorBody> {
-    let is_id = (1..=MAX_ID_BYTES).contains(&query.id.len())
-        && query.id.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    if !is_id || i64::try_from(query.count).is_err() {
-        let why = format!("id has 1 to {MAX_ID_BYTES} letters and digits, and count is below 2^63");
-        return Err(error(Code::BadRequest, why));
-    }
-    catch_up(space).await?;
-    let mut rows = Rows::new(body, query.count);
-    let first = rows.peek(START_BYTES).await?.len();
-    let mut import = Import {
-        space,
-        start: rows.hash_with(first),
-        starts: (1..=first).map(|len| rows.hash_with(len)).collect(),
-        query,
-        rows,
-        guard: Guard::default(),
-        seen: 0,
-        began: space.feed().applied(),
-        batch_bytes: BATCH_BYTES,
-        is_contended: false,
-        has_lost_spellings: false,
-        added: 0,
-    };
-    let look = space.read_state(|state| {
-        state.kb().predicates().map(|(of, it)| (of.clone(), it.len())).collect::<Vec<_>>()
-    });
-    let mut before = look.await.ok_or_else(stopping)?;
-    import.run().await?;
-    let (added, skipped) = (import.added, import.query.count - import.added);
-    let mut warnings = if added > 0 { import.warnings().await? } else { Vec::new() };
-    // A file whose beginning has changed passes for a new one.
-    before.retain(|(of, len)| skipped == 0 && *len > 0 && import.rows.predicates.contains(of));
-    warnings.extend(before.iter().take(MAX_NAMED).map(|(of, len)| {
+) -> BoxFuture<'a, Result<ImportedFacts, ErrorBody>> {
+    Box::pin(async move {
+        let is_id = (1..=MAX_ID_BYTES).contains(&query.id.len())
+            && query.id.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        if !is_id || i64::try_from(query.count).is_err() {
+            let why =
+                format!("id has 1 to {MAX_ID_BYTES} letters and digits, and count is below 2^63");
+            return Err(error(Code::BadRequest, why));
+        }
+        catch_up(space).await?;
+        let mut rows = Rows::new(body, query.count);
+        let first = rows.peek(START_BYTES).await?.len();
+        let mut import = Import {
+            space,
+            start: rows.hash_with(first),
+            starts: (1..=first).map(|len| rows.hash_with(len)).collect(),
+            query,
+            rows,
+            guard: Guard::default(),
+            seen: 0,
+            began: space.feed().applied(),
+            batch_bytes: BATCH_BYTES,
+            is_contended: false,
+            has_lost_spellings: false,
+            added: 0,
+        };
+        let look = space.read_state(|state| {
+            state.kb().predicates().map(|(of, it)| (of.clone(), it.len())).collect::<Vec<_>>()
+        });
+        let mut before = look.await.ok_or_else(stopping)?;
+        import.run().await?;
+        let (added, skipped) = (import.added, import.query.count - import.added);
+        let mut warnings = if added > 0 { import.warnings().await? } else { Vec::new() };
+        // A file whose beginning has changed passes for a new one.
+        before.retain(|(of, len)| skipped == 0 && *len > 0 && import.rows.predicates.contains(of));
+        warnings.extend(before.iter().take(MAX_NAMED).map(|(of, len)| {
         format!("{of} also keeps the facts that it had ({len}): an import replaces none, not even equal ones")
     }));
-    Ok(ImportedFacts { added, skipped, index: space.feed().applied(), warnings })
+        Ok(ImportedFacts { added, skipped, index: space.feed().applied(), warnings })
+    })
 }
 
 struct Import<'a> {

@@ -7,6 +7,7 @@ pub(crate) mod retention;
 
 use crate::agent::request::{Reply, request, tell};
 use crate::agent::{missed, multicast};
+use crate::begun::Begun;
 use crate::clients::udp;
 use crate::context::AgentHandle;
 use crate::file_names::as_original;
@@ -46,8 +47,21 @@ impl Agents {
         run: RunRequest,
         reason: StartReason,
     ) -> Result<AgentInfo, ErrorBody> {
+        let begun = Begun::of(&space, &run);
+        self.start_since(space, run, reason, begun).await
+    }
+
+    /// Starts an agent that handles the events since `begun` if it is new.
+    pub(crate) async fn start_since(
+        &self,
+        space: Space,
+        run: RunRequest,
+        reason: StartReason,
+        begun: Begun,
+    ) -> Result<AgentInfo, ErrorBody> {
         let definition = Arc::new(definition_of(&space, &run)?);
         let name = definition.name.clone();
+        let _expected = self.context.expected.add(&name, Some(&space), begun.after);
         let known = self.context.agent(&name).filter(|agent| agent.status.is_alive());
         // So the node's owner gives a deployed agent its limits and permissions.
         let gives_way = |it: &AgentHandle| {
@@ -81,8 +95,9 @@ impl Agents {
         let captures = self.groups_of(&definition.options.multicast).await?;
         let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
         let log = AgentLog::open_in(&folder, &space);
-        let handle =
+        let mut handle =
             AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
+        handle.begun = begins_at.is_none().then_some(begun);
         let before = self.context.agent(&name);
         if let Err(known) = self.context.register(&handle) {
             return Err(already_runs(&name, &known));
@@ -330,6 +345,7 @@ impl Agents {
             options: definition.options.clone(),
             keep: self.context.folders.has_autostart(&definition.name),
             from: None,
+            elapsed_ms: None,
         }
     }
 

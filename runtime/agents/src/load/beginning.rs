@@ -149,14 +149,14 @@ pub(crate) fn check_members(context: &Context, space: &Space) -> Result<(), Erro
     Err(error(Code::Unreachable, text))
 }
 
-/// Moves the cursor of an agent that was claimed just now. This is the first command of its epoch.
+/// Moves the cursor of an agent that was claimed just now. The command precedes those that the agent numbers from 1.
 pub(crate) async fn rewind(
     space: &Space,
     agent: &str,
     epoch: u64,
     (from, to): (Position, Position),
 ) -> Result<(), LoadError> {
-    let (name, seq) = (agent.to_owned(), 1);
+    let (name, seq) = (agent.to_owned(), 0);
     // A rebuild has the cursor of the one before it, which may have ended earlier than this one begins.
     let command = if to > from {
         let record = Record::default();

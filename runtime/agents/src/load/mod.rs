@@ -1,6 +1,7 @@
 //! Starts an engine and waits until it has loaded its program.
 
 pub(crate) mod beginning;
+pub(crate) mod first_events;
 mod fit;
 pub(crate) mod subjects;
 

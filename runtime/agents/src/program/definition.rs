@@ -1,7 +1,7 @@
 //! The definition of an agent: its program, space and options.
 
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use synod_api::{AgentOptions, Code, ErrorBody, RunRequest, error};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_space::Space;
@@ -21,12 +21,16 @@ pub(crate) struct Definition {
 
 /// Returns the definition of an agent that is to run, which is named after its program unless it has another name.
 pub(crate) fn definition_of(space: &Space, run: &RunRequest) -> Result<Definition, ErrorBody> {
-    let program = PathBuf::from(&run.program);
-    let stem = program.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-    let name = run.name.clone().or(stem).unwrap_or_default();
+    let (name, program) = (name_of(run), PathBuf::from(&run.program));
     check_name(&name)?;
     let space = space.name().to_owned();
     Ok(Definition { name, space, program, options: run.options.clone() })
+}
+
+/// Returns the name of the agent that a request starts. The default is that of its file.
+pub(crate) fn name_of(run: &RunRequest) -> String {
+    let stem = || Some(Path::new(&run.program).file_stem()?.to_string_lossy().into_owned());
+    run.name.clone().or_else(stem).unwrap_or_default()
 }
 
 pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {

@@ -36,6 +36,7 @@ use crate::{Agents, stopping};
 use difference::Difference;
 pub use difference::was_forgotten;
 pub(crate) use exchange::Exchanges;
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 pub use swap::{accept, take_back};
 use synod_api::{
@@ -51,51 +52,54 @@ use synod_space::Space;
 const MAX_REMOVED: usize = 4096;
 
 /// Begins to rebuild an agent.
-pub async fn begin(
-    agents: &Agents,
-    name: &str,
+pub fn begin<'a>(
+    agents: &'a Agents,
+    name: &'a str,
     request: RebuildRequest,
-) -> Result<AgentInfo, ErrorBody> {
-    let agent = rebuildable(&agents.context, name).await?;
-    beginning::check_members(&agents.context, &agent.space)?;
-    if agent.side_engines.is_deployed.load(std::sync::atomic::Ordering::Relaxed) {
-        let text = format!(
-            "{name} is deployed, and a deployed agent cannot be rebuilt: run `synod deploy remove \
+) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
+    Box::pin(async move {
+        let agent = rebuildable(&agents.context, name).await?;
+        beginning::check_members(&agents.context, &agent.space)?;
+        if agent.side_engines.is_deployed.load(std::sync::atomic::Ordering::Relaxed) {
+            let text = format!(
+                "{name} is deployed, and a deployed agent cannot be rebuilt: run `synod deploy remove \
              {name}`, run and rebuild the agent on one node, then deploy the new program"
-        );
-        return Err(error(Code::Refused, text));
-    }
-    if rebuild_of(&agents.context, name).is_some() {
-        let text = format!(
-            "{name} is already being rebuilt: switch to the new program with `synod rebuild \
+            );
+            return Err(error(Code::Refused, text));
+        }
+        if rebuild_of(&agents.context, name).is_some() {
+            let text = format!(
+                "{name} is already being rebuilt: switch to the new program with `synod rebuild \
              accept {name}`, or discard the rebuild with `synod rebuild drop {name}`"
-        );
-        return Err(error(Code::Exists, text));
-    }
-    nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
-    let from = match request.from {
-        Some(from) => from,
-        None => history::beginning_of(&agent.space, name).await?,
-    };
-    let shared = predicates::shared(&agent.space, name).await?;
-    let rebuild = Some(RebuildOf { agent: name.to_owned(), shared });
-    let options = AgentOptions {
-        rebuild,
-        // Its multicast groups are the old program's.
-        multicast: Vec::new(),
-        ..agent.definition.options.clone()
-    };
-    let run = RunRequest {
-        program: request.program,
-        name: Some(format!("{name}{REBUILD_SUFFIX}")),
-        space: Some(agent.space.name().to_owned()),
-        options,
-        keep: true,
-        from: Some(from),
-    };
-    try_program(&agents.context, &agent, &run).await?;
-    forget_rebuild(&agents.context, &agent.space, name).await?;
-    agents.run(agent.space.clone(), run).await
+            );
+            return Err(error(Code::Exists, text));
+        }
+        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        let from = match request.from {
+            Some(from) => from,
+            None => history::beginning_of(&agent.space, name).await?,
+        };
+        let shared = predicates::shared(&agent.space, name).await?;
+        let rebuild = Some(RebuildOf { agent: name.to_owned(), shared });
+        let options = AgentOptions {
+            rebuild,
+            // Its multicast groups are the old program's.
+            multicast: Vec::new(),
+            ..agent.definition.options.clone()
+        };
+        let run = RunRequest {
+            program: request.program,
+            name: Some(format!("{name}{REBUILD_SUFFIX}")),
+            space: Some(agent.space.name().to_owned()),
+            options,
+            keep: true,
+            from: Some(from),
+            elapsed_ms: None,
+        };
+        try_program(&agents.context, &agent, &run).await?;
+        forget_rebuild(&agents.context, &agent.space, name).await?;
+        agents.run(agent.space.clone(), run).await
+    })
 }
 
 /// Loads a program without running it, so that a wrong one does not cost the way back from the last rebuild.
@@ -120,24 +124,29 @@ async fn try_program(
 }
 
 /// Returns how far a rebuild is, and how its facts differ from the agent's.
-pub async fn compare(agents: &Agents, name: &str) -> Result<RebuildInfo, ErrorBody> {
-    agents.context.wait_for_start(name).await?;
-    let agent = agents.context.find_in_open_space(name)?;
-    let rebuild = rebuild_of(&agents.context, name);
-    let shared = match &rebuild {
-        Some(rebuild) => predicates::shared_by(&rebuild.definition),
-        None => predicates::shared(&agent.space, name).await?,
-    };
-    let read_now = predicates::declared_among(&agent.space, name, shared.clone()).await?;
-    let difference = difference::of(&agent, rebuild.as_ref(), shared).await?;
-    let mut told = RebuildInfo { agent: name.to_owned(), read_now, ..RebuildInfo::default() };
-    match &rebuild {
-        Some(rebuild) => describe(agents, &agent, rebuild, &difference, &mut told).await?,
-        None if difference.predicates.iter().any(|predicate| predicate.new > 0) => {}
-        None => return Err(not_rebuilt(name)),
-    }
-    let Difference { predicates, revived, recounted, .. } = difference;
-    Ok(RebuildInfo { predicates, revived, recounted, ..told })
+pub fn compare<'a>(
+    agents: &'a Agents,
+    name: &'a str,
+) -> BoxFuture<'a, Result<RebuildInfo, ErrorBody>> {
+    Box::pin(async move {
+        agents.context.wait_for_start(name).await?;
+        let agent = agents.context.find_in_open_space(name)?;
+        let rebuild = rebuild_of(&agents.context, name);
+        let shared = match &rebuild {
+            Some(rebuild) => predicates::shared_by(&rebuild.definition),
+            None => predicates::shared(&agent.space, name).await?,
+        };
+        let read_now = predicates::declared_among(&agent.space, name, shared.clone()).await?;
+        let difference = difference::of(&agent, rebuild.as_ref(), shared).await?;
+        let mut told = RebuildInfo { agent: name.to_owned(), read_now, ..RebuildInfo::default() };
+        match &rebuild {
+            Some(rebuild) => describe(agents, &agent, rebuild, &difference, &mut told).await?,
+            None if difference.predicates.iter().any(|predicate| predicate.new > 0) => {}
+            None => return Err(not_rebuilt(name)),
+        }
+        let Difference { predicates, revived, recounted, .. } = difference;
+        Ok(RebuildInfo { predicates, revived, recounted, ..told })
+    })
 }
 
 /// Adds what is known only of a rebuild that runs.

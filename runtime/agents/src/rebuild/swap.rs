@@ -15,6 +15,7 @@ use crate::letters::opened;
 use crate::program::definition::Definition;
 use crate::program::rebuilt;
 use crate::{Agents, stopping};
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_agent_core::{Release, Request};
 use synod_api::{AgentInfo, Code, ErrorBody, FactsDifference, REBUILD_SUFFIX, RunRequest, error};
@@ -30,21 +31,30 @@ const MAX_LAG: u64 = 2000;
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Has a rebuild take the place of its agent, with its facts. Returns the agent.
-pub async fn accept(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBody> {
-    let agent = rebuildable(&agents.context, name).await?;
-    nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
-    let rebuild = rebuild_of(&agents.context, name).ok_or_else(|| not_rebuilt(name))?;
-    nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
-    swap(agents, agent, rebuild).await
+pub fn accept<'a>(
+    agents: &'a Agents,
+    name: &'a str,
+) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
+    Box::pin(async move {
+        let agent = rebuildable(&agents.context, name).await?;
+        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        let rebuild = rebuild_of(&agents.context, name).ok_or_else(|| not_rebuilt(name))?;
+        nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
+        swap(agents, agent, rebuild).await
+    })
 }
 
 /// Has the program and the facts from before the last exchange take the agent's place again. They handle first what has
 /// come since.
-pub async fn take_back(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBody> {
-    let agent = rebuildable(&agents.context, name).await?;
-    // A rebuild that runs without this file is a new one, and no way back.
-    let folder = agents.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
-    let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
+pub fn take_back<'a>(
+    agents: &'a Agents,
+    name: &'a str,
+) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
+    Box::pin(async move {
+        let agent = rebuildable(&agents.context, name).await?;
+        // A rebuild that runs without this file is a new one, and no way back.
+        let folder = agents.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
+        let previous = std::fs::read(folder.join(PREVIOUS_FILE)).map_err(|_| {
         let text = format!(
             "{name} has no previous program to go back to: only the node that did the swap keeps \
              it, and backups do not. To recompute the previous facts, run `synod rebuild {name} \
@@ -52,28 +62,29 @@ pub async fn take_back(agents: &Agents, name: &str) -> Result<AgentInfo, ErrorBo
         );
         error(Code::NotFound, text)
     })?;
-    nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
-    nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
-    let running = rebuild_of(&agents.context, name);
-    let is_fresh = running.is_none();
-    let rebuild = match running {
-        Some(rebuild) => rebuild,
-        None => {
-            let previous: Definition = serde_json::from_slice(&previous)
-                .map_err(|e| error(Code::Damaged, format!("{PREVIOUS_FILE}: {e}")))?;
-            let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
-            let files = synod_store::json::decode(&files).unwrap_or_default();
-            check_way_back(&agent.space, name, &previous, files).await?;
-            let run = agents.run_request(&previous);
-            let run = RunRequest { keep: true, ..run };
-            agents.run(agent.space.clone(), run).await?;
-            rebuild_of(&agents.context, name).ok_or_else(stopping)?
-        }
-    };
-    catch_up(&agents.context, &rebuild).await?;
-    unsent::check_all_sent(agents, &agent, &rebuild, is_fresh).await?;
-    check_all_repeated(&agent, &rebuild).await?;
-    swap(agents, agent, rebuild).await
+        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
+        let running = rebuild_of(&agents.context, name);
+        let is_fresh = running.is_none();
+        let rebuild = match running {
+            Some(rebuild) => rebuild,
+            None => {
+                let previous: Definition = serde_json::from_slice(&previous)
+                    .map_err(|e| error(Code::Damaged, format!("{PREVIOUS_FILE}: {e}")))?;
+                let files = std::fs::read(folder.join(PREVIOUS_FILES)).unwrap_or_default();
+                let files = synod_store::json::decode(&files).unwrap_or_default();
+                check_way_back(&agent.space, name, &previous, files).await?;
+                let run = agents.run_request(&previous);
+                let run = RunRequest { keep: true, ..run };
+                agents.run(agent.space.clone(), run).await?;
+                rebuild_of(&agents.context, name).ok_or_else(stopping)?
+            }
+        };
+        catch_up(&agents.context, &rebuild).await?;
+        unsent::check_all_sent(agents, &agent, &rebuild, is_fresh).await?;
+        check_all_repeated(&agent, &rebuild).await?;
+        swap(agents, agent, rebuild).await
+    })
 }
 
 /// Waits until a rebuild has handled all that is there now, and has nearly caught up with what comes meanwhile.

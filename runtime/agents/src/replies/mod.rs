@@ -23,6 +23,7 @@ use verdict::{Awaited, has_name};
 /// The senders that wait on this node.
 #[derive(Clone)]
 pub struct Replies {
+    context: Arc<Context>,
     followers: Followers,
     /// Held while reports are read from the log, which takes a whole state in memory.
     past: Arc<Mutex<()>>,
@@ -30,7 +31,7 @@ pub struct Replies {
 
 impl Replies {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { followers: Followers::new(context), past: Arc::default() }
+        Self { followers: Followers::new(Arc::clone(&context)), context, past: Arc::default() }
     }
 
     /// Refuses a wait that cannot work, before its event is committed.
@@ -43,9 +44,10 @@ impl Replies {
         }
         let Some(name) = &wait.agent else { return Ok(()) };
         let is_known = async || {
-            let name = name.clone();
+            let (name, expected) = (name.clone(), self.context.expected.of(space));
             let look = space.read_state(move |state| {
                 state.agents().keys().any(|it| has_name(whole_name(it), &name))
+                    || roster::coming(state, expected, 0).iter().any(|it| it.name == name)
             });
             look.await.ok_or_else(stopping)
         };

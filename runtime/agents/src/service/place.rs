@@ -4,15 +4,18 @@
 //! told to start it; its owner decides whether it does (`synod up --accept`).
 
 use super::place_wire::{Request, decode, encode, read_reply};
-use crate::Agents;
+use crate::begun::Begun;
 use crate::lifecycle::info::info;
+use crate::program::definition::name_of;
 use crate::program::modules::write_files;
 use crate::program::versions;
 use crate::program::{choice, sources};
 use crate::remote::with_timeout;
+use crate::{Agents, StartReason};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_agent_core::Release;
@@ -48,59 +51,68 @@ struct Program {
 
 /// Starts a program as an agent of a member: on `on`, on the first that accepts it if that is `any`, and on this node
 /// without it. It then stands by on `standby` further members, on this one last.
-pub async fn place(
-    agents: &Agents,
-    space: &Space,
+pub fn place<'a>(
+    agents: &'a Agents,
+    space: &'a Space,
     mut run: RunRequest,
-    on: Option<&str>,
+    on: Option<&'a str>,
     standby: usize,
-    author: &str,
-) -> Result<Placed, ErrorBody> {
-    let inherited = choice::inherit(space, &mut run).await;
-    let program = publish_program(space, &run, author).await?;
-    let others = others(agents, space);
-    let mut refused = Vec::new();
-    let (node, mut info) = match on {
-        None => (agents.context.node.clone(), run_here(agents, space, &run).await?),
-        Some("any") => {
-            let first = start_at_first(agents, &program, others.values(), &mut refused).await;
-            first.ok_or_else(|| {
-                let text = format!("the space {} has no other member", space.name());
-                refused.pop().unwrap_or_else(|| error(Code::NotFound, text))
-            })?
-        }
-        Some(node) => {
-            let place = others.get(node).ok_or_else(|| no_member(space, node, &others))?;
-            (place.node.clone(), start_at(agents, &program, place).await?.0)
-        }
-    };
-    let mut left: Vec<&Place> = others.values().filter(|place| place.node != node).collect();
-    let mut copies = Vec::new();
-    while copies.len() < standby {
-        let Some((copy, _)) =
-            start_at_first(agents, &program, left.iter().copied(), &mut refused).await
-        else {
-            break;
+    author: &'a str,
+) -> BoxFuture<'a, Result<Placed, ErrorBody>> {
+    Box::pin(async move {
+        let begun = Begun::of(space, &run);
+        let _expected = agents.context.expected.add(&name_of(&run), Some(space), begun.after);
+        let inherited = choice::inherit(space, &mut run).await;
+        let program = publish_program(space, &run, author).await?;
+        let others = others(agents, space);
+        let mut refused = Vec::new();
+        let (node, mut info) = match on {
+            None => {
+                let (run, reason) =
+                    (RunRequest { keep: true, ..run.clone() }, StartReason::Requested);
+                let info = agents.start_since(space.clone(), run, reason, begun).await?;
+                (agents.context.node.clone(), info)
+            }
+            Some("any") => {
+                let first = start_at_first(agents, &program, others.values(), &mut refused).await;
+                first.ok_or_else(|| {
+                    let text = format!("the space {} has no other member", space.name());
+                    refused.pop().unwrap_or_else(|| error(Code::NotFound, text))
+                })?
+            }
+            Some(node) => {
+                let place = others.get(node).ok_or_else(|| no_member(space, node, &others))?;
+                (place.node.clone(), start_at(agents, &program, place).await?.0)
+            }
         };
-        // Those before it have refused.
-        left.retain(|place| place.node > copy);
-        copies.push(copy);
-    }
-    if copies.len() < standby && node != agents.context.node {
-        run_here(agents, space, &run).await?;
-        copies.push(agents.context.node.clone());
-    }
-    if copies.len() < standby {
-        let why = refused.pop().map(|why| format!(": {}", why.message)).unwrap_or_default();
-        let text = format!(
-            "{} is running on {node}, but has standbys on only {} of {standby} nodes{why}",
-            program.agent,
-            copies.len()
-        );
-        return Err(error(Code::Refused, text));
-    }
-    info.warnings.extend(inherited);
-    Ok(Placed { node, agent: info, standby: copies })
+        let mut left: Vec<&Place> = others.values().filter(|place| place.node != node).collect();
+        let mut copies = Vec::new();
+        while copies.len() < standby {
+            let Some((copy, _)) =
+                start_at_first(agents, &program, left.iter().copied(), &mut refused).await
+            else {
+                break;
+            };
+            // Those before it have refused.
+            left.retain(|place| place.node > copy);
+            copies.push(copy);
+        }
+        if copies.len() < standby && node != agents.context.node {
+            run_here(agents, space, &run).await?;
+            copies.push(agents.context.node.clone());
+        }
+        if copies.len() < standby {
+            let why = refused.pop().map(|why| format!(": {}", why.message)).unwrap_or_default();
+            let text = format!(
+                "{} is running on {node}, but has standbys on only {} of {standby} nodes{why}",
+                program.agent,
+                copies.len()
+            );
+            return Err(error(Code::Refused, text));
+        }
+        info.warnings.extend(inherited);
+        Ok(Placed { node, agent: info, standby: copies })
+    })
 }
 
 /// Hands an agent of this node over to another member, between two events. If it stood by there, it then stands by
@@ -167,11 +179,8 @@ async fn publish_program(
     run: &RunRequest,
     author: &str,
 ) -> Result<Program, ErrorBody> {
-    let path = Path::new(&run.program);
-    let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-    let agent = run.name.clone().or(stem).unwrap_or_default();
+    let (agent, owned) = (name_of(run), PathBuf::from(&run.program));
     check_options(&run.options)?;
-    let owned = path.to_owned();
     let text = tokio::task::spawn_blocking(move || sources::bundle(&owned)).await;
     let text = text.map_err(|e| error(Code::Internal, e.to_string()))??;
     let index =
@@ -292,10 +301,11 @@ async fn start_for_peer(
         options,
         keep: true,
         from: None,
+        elapsed_ms: None,
     };
     let name = run.name.as_deref().unwrap_or_default();
     tracing::info!("{peer} starts the agent {name} on this node");
-    Ok((agents.run(space, run).await?, false))
+    Ok((agents.start_since(space, run, StartReason::Requested, Begun::after(index)).await?, false))
 }
 
 /// Starts an agent on another member. Returns also whether it was there before.

@@ -2,6 +2,7 @@
 
 use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
+use crate::program::deployment::Seen;
 use std::time::Duration;
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
@@ -80,8 +81,17 @@ async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
         return false;
     }
     let names = [format!("{}@{}", definition.name, context.node), definition.name.clone()];
-    let look =
-        space.read_state(move |state| names.iter().filter_map(|name| state.cursor_of(name)).max());
+    let started = agent.begun.filter(|_| status.is_starting()).map(|it| it.after);
+    let look = space.read_state(move |state| {
+        let cursor = names.iter().filter_map(|name| state.cursor_of(name)).max();
+        if names.iter().any(|name| state.has_begun(name)) {
+            return cursor;
+        }
+        // A new agent has yet to go back to where its start began.
+        let deployed = Seen::of(state, &names[1]).deployment.target(true).and_then(|it| it.begun);
+        let first = started.into_iter().chain(deployed).map(|at| Position { index: at + 1, n: 0 });
+        first.chain(cursor).min()
+    });
     let Some(cursor) = look.await.flatten().filter(|cursor| cursor.index <= index) else {
         return false;
     };

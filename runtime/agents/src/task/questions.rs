@@ -4,6 +4,7 @@ use super::Task;
 use super::unmigrated::Unmigrated;
 use crate::agent::request::Client;
 use crate::context::{AgentHandle, Context};
+use crate::load::first_events::FirstEvents;
 use crate::load::{check_shapes, next_hash};
 use crate::program::deployment::{Seen, give_up};
 use crate::program::rebuilt::is_outdated;
@@ -189,6 +190,19 @@ pub(super) async fn standing(
 
 /// Claims an agent for a program, once the facts fit it. `ending` gives up their migration.
 pub(super) async fn claim_with(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    it: Claim,
+    loaded: &Loaded,
+    ending: impl Future<Output = ()>,
+) -> Result<(u64, Position), LoadError> {
+    let first_events = FirstEvents::before(handle, &it).await;
+    let (epoch, cursor) = claim_deployed(context, handle, it, loaded, ending).await?;
+    Ok((epoch, first_events.include(context, handle, (epoch, cursor)).await?))
+}
+
+/// Claims an agent unless another program is deployed.
+async fn claim_deployed(
     context: &Arc<Context>,
     handle: &AgentHandle,
     it: Claim,

@@ -11,6 +11,7 @@ use crate::program::alias::prefix;
 use crate::program::choice::engine_in;
 use crate::program::definition::too_long;
 use crate::program::{LoadError, Loaded};
+use futures_util::future::BoxFuture;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,77 +35,81 @@ struct Start<'a> {
 }
 
 /// Returns the warnings about the program, once the node that holds the agent is known.
-pub(crate) async fn start(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+///
+/// The future is boxed, since each crate that awaits it would otherwise compile the agent's whole task again.
+pub(crate) fn start<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     requests: mpsc::Receiver<TaskRequest>,
     (reason, keep, begins_at): (StartReason, bool, Option<Position>),
-) -> Result<Vec<Problem>, LoadError> {
-    let AgentHandle { definition, space, status, .. } = handle;
-    let name = definition.name.clone();
-    let options =
-        AgentOptions { max_memory: definition.max_memory(), ..definition.options.clone() };
-    let folder = context.folders.of(&name);
-    status.set_next_index(match begins_at {
-        Some(first) => first.index,
-        None => beginning::cursor_index(&context.node, &name, space).await,
-    });
-    let (is_requested, permit) = match reason {
-        StartReason::Requested => (true, None),
-        StartReason::Deployed => (false, None),
-        StartReason::Autostart(permit) => (false, Some(permit)),
-    };
-    let is_new = begins_at.is_some() && options.rebuild.is_none();
-    let mut shared = kept::read(&folder.join(kept::SHARED_PROGRAM)).flatten();
-    let start = Start { context, handle, is_requested, is_new, shared };
-    let (engine, loaded, mut tenure) = tokio::select! {
-        loaded = start.load() => loaded?,
-        () = context.wait_for_stop() => return Err(LoadError::given_up()),
-    };
-    handle.side_engines.is_instance.store(loaded.mode == Mode::Each, Ordering::Relaxed);
-    // The next agent may load its program.
-    drop(permit);
-    let (program, mut warnings) = (loaded.for_core(), loaded.warnings.clone());
-    warnings.extend(beginning::warning_of_twin(space, definition, &loaded).await);
-    let before = start.claim(&mut tenure, &loaded, engine.pid).await?;
-    let is_held = tenure.epoch > 0;
-    status.doubts().is_resumed = !is_requested;
-    let mut task = Task::new(context, handle, &tenure, requests, (engine, loaded));
-    // Who is asked to stand by has the holder's program.
-    if is_held || is_requested {
-        task.note(Note::Shared(*shared.insert(program.hash))).await;
-    }
-    if let Some(to) = begins_at.filter(|_| is_held) {
-        beginning::rewind(space, &tenure.agent, tenure.epoch, (tenure.cursor, to)).await?;
-        status.begin_catch_up(to.index);
-        status.doubts().begins_at = Some(to.index);
-        (tenure.cursor, tenure.seq) = (to, 1);
-    }
-    task.show_program();
-    let is_edited = before.is_some_and(|hash| hash != program.hash)
-        || kept::read(&folder.join(kept::LAST_FILES))
-            .is_some_and(|it| it != Some(task.loaded.files_hash()));
-    if is_held && program.letters {
-        let first = if is_edited { LettersFirst::Due } else { LettersFirst::Done };
-        task.note(Note::LettersFirst(first)).await;
-    }
-    if is_held {
-        task.note(Note::Running).await;
-        tracing::info!("agent {name}: runs in epoch {}, from {}", tenure.epoch, tenure.cursor);
-    } else {
-        tracing::info!("agent {name}: stands by");
-    }
-    // Done before the task can be stopped, which undoes it.
-    if keep && let Err(why) = context.folders.enable_autostart(definition) {
-        tracing::error!("{name} will not start with the node: {why}");
-    }
-    let rebuild_prefix = options.rebuild.as_ref().map(|of| prefix(&of.agent));
-    let is_mended = is_held && program.letters && is_edited;
-    let settings = Settings { name, options, rebuild_prefix, shared, is_mended };
-    let agent = Agent::new(settings, program, tenure, task.now());
-    tokio::spawn(task.run(agent));
-    context.live.solve_again(&definition.name);
-    Ok(warnings)
+) -> BoxFuture<'a, Result<Vec<Problem>, LoadError>> {
+    Box::pin(async move {
+        let AgentHandle { definition, space, status, .. } = handle;
+        let name = definition.name.clone();
+        let options =
+            AgentOptions { max_memory: definition.max_memory(), ..definition.options.clone() };
+        let folder = context.folders.of(&name);
+        status.set_next_index(match begins_at {
+            Some(first) => first.index,
+            None => beginning::cursor_index(&context.node, &name, space).await,
+        });
+        let (is_requested, permit) = match reason {
+            StartReason::Requested => (true, None),
+            StartReason::Deployed => (false, None),
+            StartReason::Autostart(permit) => (false, Some(permit)),
+        };
+        let is_new = begins_at.is_some() && options.rebuild.is_none();
+        let mut shared = kept::read(&folder.join(kept::SHARED_PROGRAM)).flatten();
+        let start = Start { context, handle, is_requested, is_new, shared };
+        let (engine, loaded, mut tenure) = tokio::select! {
+            loaded = start.load() => loaded?,
+            () = context.wait_for_stop() => return Err(LoadError::given_up()),
+        };
+        handle.side_engines.is_instance.store(loaded.mode == Mode::Each, Ordering::Relaxed);
+        // The next agent may load its program.
+        drop(permit);
+        let (program, mut warnings) = (loaded.for_core(), loaded.warnings.clone());
+        warnings.extend(beginning::warning_of_twin(space, definition, &loaded).await);
+        let before = start.claim(&mut tenure, &loaded, engine.pid).await?;
+        let is_held = tenure.epoch > 0;
+        status.doubts().is_resumed = !is_requested;
+        let mut task = Task::new(context, handle, &tenure, requests, (engine, loaded));
+        // Who is asked to stand by has the holder's program.
+        if is_held || is_requested {
+            task.note(Note::Shared(*shared.insert(program.hash))).await;
+        }
+        if let Some(to) = begins_at.filter(|_| is_held) {
+            beginning::rewind(space, &tenure.agent, tenure.epoch, (tenure.cursor, to)).await?;
+            status.begin_catch_up(to.index);
+            status.doubts().begins_at = Some(to.index);
+            tenure.cursor = to;
+        }
+        task.show_program();
+        let is_edited = before.is_some_and(|hash| hash != program.hash)
+            || kept::read(&folder.join(kept::LAST_FILES))
+                .is_some_and(|it| it != Some(task.loaded.files_hash()));
+        if is_held && program.letters {
+            let first = if is_edited { LettersFirst::Due } else { LettersFirst::Done };
+            task.note(Note::LettersFirst(first)).await;
+        }
+        if is_held {
+            task.note(Note::Running).await;
+            tracing::info!("agent {name}: runs in epoch {}, from {}", tenure.epoch, tenure.cursor);
+        } else {
+            tracing::info!("agent {name}: stands by");
+        }
+        // Done before the task can be stopped, which undoes it.
+        if keep && let Err(why) = context.folders.enable_autostart(definition) {
+            tracing::error!("{name} will not start with the node: {why}");
+        }
+        let rebuild_prefix = options.rebuild.as_ref().map(|of| prefix(&of.agent));
+        let is_mended = is_held && program.letters && is_edited;
+        let settings = Settings { name, options, rebuild_prefix, shared, is_mended };
+        let agent = Agent::new(settings, program, tenure, task.now());
+        tokio::spawn(task.run(agent));
+        context.live.solve_again(&definition.name);
+        Ok(warnings)
+    })
 }
 
 impl Start<'_> {

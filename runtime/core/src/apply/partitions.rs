@@ -23,6 +23,12 @@ impl State {
         self.parts_of(agent).map(|it| it.cursor).min()
     }
 
+    /// Whether an agent has got beyond its first claim, by a command of its own or by another claim.
+    pub fn has_begun(&self, agent: &str) -> bool {
+        let first = self.agents.get(agent).and_then(Agent::first_epoch);
+        self.parts_of(agent).any(|it| it.last.is_some() || Some(it.cursor.index) != first)
+    }
+
     /// Whether one cursor does not tell what an agent has handled.
     pub fn is_partitioned(&self, agent: &str) -> bool {
         self.agents.get(whole_name(agent)).is_some_and(|it| {

@@ -1,4 +1,4 @@
-//! Tests beyond the simulation in `tests/sim/tests/apply.rs`: limits, long distances in the log, and large snapshots.
+//! Tests beyond the simulation in `tests/sim/tests/storage/apply.rs`: limits, long distances in the log, and large snapshots.
 
 mod agenda;
 mod history;

@@ -95,6 +95,7 @@ impl Scratch {
             space,
             keep: false,
             from: None,
+            elapsed_ms: None,
             options: AgentOptions {
                 // It may do what its user may, as any other program that is typed at a terminal.
                 sandbox: false,

@@ -69,6 +69,21 @@ fn a_cursor_goes_back_once_and_never_ahead() {
 }
 
 #[test]
+fn an_agent_has_begun_once_it_is_rewound_or_claimed_again() {
+    let mut space = Space::new();
+    assert!(!space.state.has_begun("a"));
+    AGENTS.iter().for_each(|name| space.expect(&claim(name, 0)));
+    let [a, b] = AGENTS.map(|name| space.state.agents()[name].epoch);
+    // The next holder must still go back to the first events if this one dies now.
+    space.expect(&Command::Release { agent: "b".to_owned(), epoch: b });
+    assert_eq!(AGENTS.map(|name| space.state.has_begun(name)), [false, false]);
+    space.expect(&rewind(a, 0, position(a, 0), position(1, 0)));
+    space.expect(&claim("b", b));
+    assert_eq!(AGENTS.map(|name| space.state.has_begun(name)), [true, true]);
+    assert_eq!(space.state.agents()["a"].next_seq(), 1);
+}
+
+#[test]
 fn agents_take_each_others_place_in_one_step() {
     let mut space = with_facts();
     let (old, new) = (space.state.agents()["a"].clone(), space.state.agents()["b"].clone());

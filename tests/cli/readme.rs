@@ -1,0 +1,41 @@
+//! Runs the README's commands as one script, without a pause between them.
+
+use crate::world::{RunOutput, SYNOD, World};
+use std::path::Path;
+
+/// Commands that build Synod or need other hosts.
+const ELSEWHERE: [&str; 3] = ["cargo install", "tests/run", "synod tunnel"];
+
+#[test]
+fn the_readme_runs_as_one_script() {
+    let world = World::on_loopback();
+    let (mut script, mut shown) = (String::from("trap 'synod down' EXIT\n"), Vec::new());
+    let parts: Vec<&str> = include_str!("../../README.md").split("```").collect();
+    for pair in parts.chunks_exact(2) {
+        let (kind, block) = pair[1].split_once('\n').unwrap();
+        match kind {
+            "prolog" => {
+                let name = pair[0].rsplit('`').find(|word| word.ends_with(".pl")).unwrap();
+                world.program(name, block);
+            }
+            "sh" if !ELSEWHERE.iter().any(|it| block.contains(it)) => {
+                script += &format!("{{\n{block}}} >&2\n");
+            }
+            "console" => {
+                for line in block.lines() {
+                    match line.strip_prefix("$ ") {
+                        Some(command) => script += &format!("{command}\n"),
+                        None => shown.push(line),
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    let folder = Path::new(SYNOD).parent().unwrap().display();
+    let mut shell = world.command_of("sh", ["-c", &script]);
+    shell.env("PATH", format!("{folder}:{}", std::env::var("PATH").unwrap()));
+    let ran = RunOutput::from(shell.current_dir(world.path()).output().unwrap());
+    assert!(shown.len() > 5 && ran.stdout.starts_with(&shown.join("\n")), "{shown:#?} {ran:#?}");
+    assert!(!ran.stderr.contains("synod: "), "{}", ran.stderr);
+}
