@@ -1,8 +1,11 @@
-//! Tests of compatibility with releases: this build reads what they stored, and still has their verbs and flags.
+//! Tests of compatibility with releases: this build reads what they stored, and still has their verbs, flags and API.
 //!
 //! For each release whose formats must be readable, `tests/released/` has data folders that use every feature that
 //! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and the release's
-//! verbs and flags (`surface`).
+//! verbs and flags (`surface`). From 0.3.0 on it also has the OpenAPI document.
+
+#[cfg(feature = "web")]
+mod api;
 
 use crate::support::{cannot_run, installed, skip};
 use crate::world::SYNOD;
@@ -28,29 +31,34 @@ fn of_releases(ending: &str) -> Vec<(String, PathBuf)> {
     found
 }
 
-#[test]
-fn all_that_a_release_stored_is_there() {
+/// Runs the check of a release on its archive.
+fn check_stored(release: &str) {
     if !installed("curl") {
         return skip("what releases stored", "there is no curl");
     }
-    for (release, archive) in of_releases(".tar.gz") {
-        let folder = tempfile::tempdir().unwrap();
-        let mut unpack = Command::new("tar");
-        unpack.arg("-xzf").arg(archive).arg("-C").arg(folder.path());
-        assert!(unpack.status().unwrap().success());
-        let mut check = Command::new(fixtures().join(format!("check-{release}")));
-        check.env("PATIENCE", "120");
-        let check = check.arg(SYNOD).arg(folder.path().join("synod-released")).output().unwrap();
-        if check.status.code() == Some(CANNOT_RUN) {
-            cannot_run(
-                &format!("what {release} stored"),
-                String::from_utf8_lossy(&check.stderr).trim(),
-            );
-            continue;
-        }
-        let message = String::from_utf8_lossy(&check.stdout);
-        assert!(check.status.success(), "{release}: {message}{check:?}");
+    let folder = tempfile::tempdir().unwrap();
+    let mut unpack = Command::new("tar");
+    unpack.arg("-xzf").arg(fixtures().join(format!("{release}.tar.gz")));
+    assert!(unpack.arg("-C").arg(folder.path()).status().unwrap().success());
+    let mut check = Command::new(fixtures().join(format!("check-{release}")));
+    check.env("PATIENCE", "120");
+    let check = check.arg(SYNOD).arg(folder.path().join("synod-released")).output().unwrap();
+    if check.status.code() == Some(CANNOT_RUN) {
+        let why = String::from_utf8_lossy(&check.stderr);
+        return cannot_run(&format!("what {release} stored"), why.trim());
     }
+    let message = String::from_utf8_lossy(&check.stdout);
+    assert!(check.status.success(), "{release}: {message}{check:?}");
+}
+
+#[test]
+fn all_that_a_release_stored_is_there() {
+    // They mostly wait for nodes, each in its own network namespace.
+    std::thread::scope(|scope| {
+        for (release, _) in of_releases(".tar.gz") {
+            scope.spawn(move || check_stored(&release));
+        }
+    });
 }
 
 #[test]
@@ -69,5 +77,18 @@ fn every_verb_and_flag_of_a_release_is_there() {
         let then = std::fs::read_to_string(file).unwrap();
         let gone: Vec<&str> = then.lines().filter(|line| !is_there(line)).collect();
         assert!(gone.is_empty(), "{release} had: {gone:#?}");
+    }
+}
+
+#[cfg(feature = "web")]
+#[test]
+fn every_operation_and_field_of_a_release_is_there() {
+    let world = crate::world::World::on_loopback();
+    let now = api::Surface::of(&world.up(&["--web", "127.0.0.1:0"]).get("/v1/openapi.json"));
+    for (release, file) in of_releases(".openapi.json") {
+        let then =
+            api::Surface::of(&serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap());
+        let broken = then.broken_by(&now);
+        assert!(broken.is_empty(), "clients of {release} would notice: {broken:#?}");
     }
 }
