@@ -52,7 +52,7 @@ use synod_cli::client::block_on;
 use synod_cli::{Failure, Global, Signals, Verb, Verdict};
 
 /// The verb `bench`.
-pub const BENCH: Verb = Verb {
+pub static BENCH: Verb = Verb {
     path: &["bench"],
     command: || Bench::augment_subcommands(Verb::with_subcommands("bench")),
     run: |matches, global| block_on(measure(matches, global)),

@@ -7,7 +7,7 @@ use synod_capability::{Capability, Checks, Host, Part, Routes};
 use synod_net::Service;
 
 /// Backups, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, _| Arc::new(Backups::new(folder)),
     flags: &[],
     verbs: &[verbs::BACKUP, verbs::RESTORE],

@@ -7,7 +7,7 @@ use synod_net::Service;
 use synod_space::Space;
 
 /// Erasure, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |_, _| Arc::new(Erasure::default()),
     flags: &[],
     verbs: &[verb::FORGET],

@@ -16,7 +16,7 @@ use synod_net::{Net, Record, Service, Serving};
 use synod_term::Term;
 
 /// Files, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, _| Arc::new(Files::new(folder)),
     flags: &[],
     verbs: &[cli::FILE],

@@ -16,7 +16,7 @@ use synod_capability::{
 use synod_net::{Net, Service};
 
 /// The gateway, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |_, _| Arc::new(Gateway::default()),
     flags: &[Flag {
         name: "gateway",

@@ -14,7 +14,7 @@ use synod_net::{Net, Service};
 use synod_term::Term;
 
 /// Groups, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, _| Arc::new(Registered(Arc::new(Groups::new(folder)))),
     flags: &[],
     verbs: &[verbs::GROUP],

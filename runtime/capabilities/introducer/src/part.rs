@@ -23,7 +23,7 @@ const FLAG: Flag = Flag {
 };
 
 /// The introducer, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, _| {
         let file = folder.join(store::FILE);
         Arc::new(Introducer { file, server: OnceLock::new(), registrar: Registrar::default() })

@@ -11,7 +11,7 @@ use synod_capability::{Capability, Host, Metrics, Part, PrivateNetwork, Routes, 
 use synod_net::{Net, Service, Serving};
 
 /// Private networks, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, monitor| Arc::new(Networks::new(folder, monitor)),
     flags: &[],
     verbs: &[verbs::NET],

@@ -7,7 +7,7 @@ use synod_capability::{Capability, Checks, Host, Part, Routes};
 use synod_net::Service;
 
 /// The pengines, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |_, _| Arc::new(Pengines::default()),
     flags: &[],
     verbs: &[],

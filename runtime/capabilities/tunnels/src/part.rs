@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
 
 /// The tunnels, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, monitor| Arc::new(Tunnels::new(folder, monitor)),
     flags: &[],
     verbs: &[verbs::TUNNEL],

@@ -13,7 +13,7 @@ use synod_net::Service;
 use tokio::sync::watch;
 
 /// The API over the network, for the node's list of capabilities.
-pub const CAPABILITY: Capability = Capability {
+pub static CAPABILITY: Capability = Capability {
     part: |folder, _| Arc::new(Web::new(folder)),
     flags: FLAGS,
     verbs: &[verbs::WEB, verbs::CONSOLE],
