@@ -27,7 +27,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "agents api backup bench bridge capability cli core erasure files gateway groups \
          introducer mesh net pengines prolog space store term tunnels udp-shim verbs web",
     ),
-    ("synod-agent-core", "runtime/agent-core", "api calendar core prolog term"),
+    ("synod-agent-core", "runtime/agent-core", "api calendar core engine-api term"),
     (
         "synod-agents",
         "runtime/agents",
@@ -49,6 +49,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-capability", "runtime/capability", "api cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api http store"),
     ("synod-core", "runtime/core", "term"),
+    ("synod-engine-api", "runtime/engine-api", "core term"),
     (
         "synod-erasure",
         "runtime/capabilities/erasure",
@@ -71,8 +72,8 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-net", "runtime/net", "api bridge core space store term"),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
-    ("synod-prolog", "prolog", "calendar core http json term"),
-    ("synod-sim", "tests/sim", "agent-core api core prolog term"),
+    ("synod-prolog", "prolog", "calendar core engine-api http json term"),
+    ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
     ("synod-space", "runtime/space", "api core store term"),
     ("synod-store", "runtime/store", "api core term"),
     ("synod-term", "runtime/term", ""),

@@ -5,7 +5,7 @@
 //! `SYNOD_WRITE_DOCS=1 cargo nextest run --workspace --test docs` writes the generated parts.
 #![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-#[path = "sim/tests/support/cddl.rs"]
+#[path = "sim/tests/storage/cddl.rs"]
 mod cddl;
 mod support;
 

@@ -3,25 +3,20 @@
 //! proposals has the same items however it is cut into chunks.
 #![no_main]
 
-// The engine's crate would bring Scryer with it.
-extern crate self as synod_prolog;
+// The files below name the engine's crate, which would bring Scryer with it.
+extern crate synod_engine_api as synod_prolog;
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use std::fmt::Debug;
+use synod_prolog::frame;
 
-#[path = "../../prolog/src/frame/mod.rs"]
-#[allow(dead_code, unused_imports)]
-mod frame;
 #[path = "../../runtime/agents/src/peers/messages.rs"]
 #[allow(dead_code)]
 mod messages;
 #[path = "../../runtime/node/control/propose/wire.rs"]
 #[allow(dead_code)]
 mod propose;
-#[path = "../../prolog/src/terms/mod.rs"]
-#[allow(dead_code)]
-mod terms;
 
 #[path = "../../runtime/agents/src/peers"]
 #[allow(dead_code)]

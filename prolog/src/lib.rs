@@ -8,12 +8,9 @@
 //! A crash, an abort, a goal without end or leaked memory costs one agent a restart, and never ends the node. This
 //! crate uses no Raft, network or disk. The engine requests what needs them from the node.
 
-pub mod activity;
 pub mod engine;
 mod entry;
-pub mod frame;
-mod installation;
-pub mod invariant;
+pub mod installation;
 pub mod library;
 mod near;
 mod passing;
@@ -23,13 +20,14 @@ mod source;
 mod spawn;
 mod swi;
 mod template;
-mod terms;
 
 pub use entry::main;
-pub use frame::trigger_term;
 pub use installation::NoSwi;
 pub use library::warns_of_order;
 pub use process::Process;
+pub use scryer::prepared;
 pub use source::decoded as decoded_source;
-pub use spawn::{Death, Spawned, spawn};
+pub use spawn::{Spawned, spawn};
+use synod_engine_api::terms;
+pub use synod_engine_api::{Death, activity, frame, invariant, trigger_term};
 pub use template::Template;

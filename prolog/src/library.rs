@@ -61,7 +61,7 @@ pub(crate) const SWI: &str = text!(
 
 /// Synod's libraries, each after those that it imports, since `use_module(library(N))` finds a module that was loaded
 /// under that name. A library's hooks in the loader apply to all that follow it.
-pub(crate) const AT_BOOT: &[(&str, &str)] = &[
+pub const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_normal"),
     module!("scryer", "synod_program"),
     module!("scryer/workarounds", "synod_rules"),

@@ -10,6 +10,7 @@ use std::process::Command;
 pub(crate) struct File {
     pub(crate) path: String,
     pub(crate) text: String,
+    /// Its text without comments and literals, if it comes from [`rust`].
     pub(crate) code: String,
 }
 
@@ -45,8 +46,7 @@ pub(crate) fn text_files() -> Vec<File> {
         .filter_map(|path| {
             let text = fs::read_to_string(root().join(&path)).ok()?;
             let path = path.to_str()?.to_owned();
-            let code = if path.ends_with(".rs") { code(&text) } else { String::new() };
-            Some(File { path, text, code })
+            Some(File { path, text, code: String::new() })
         })
         .collect()
 }
@@ -54,6 +54,7 @@ pub(crate) fn text_files() -> Vec<File> {
 pub(crate) fn rust() -> Vec<File> {
     let mut files = text_files();
     files.retain(|file| file.path.ends_with(".rs"));
+    files.iter_mut().for_each(|file| file.code = code(&file.text));
     assert!(!files.is_empty(), "a rule that looks at no file holds for nothing");
     files
 }
@@ -168,17 +169,20 @@ fn starts_a_word(line: &str, at: usize) -> bool {
 fn code(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(c) = rest.chars().next() {
+    // Only these can begin a comment or a literal.
+    while let Some(at) = rest.bytes().position(|byte| matches!(byte, b'/' | b'r' | b'"' | b'\'')) {
+        out.push_str(&rest[..at]);
+        rest = &rest[at..];
         let len = literal(rest).unwrap_or(0);
         if len > 0 {
             out.extend(rest[..len].chars().map(|c| if c == '\n' { c } else { ' ' }));
             rest = &rest[len..];
         } else {
-            out.push(c);
-            rest = &rest[c.len_utf8()..];
+            out.push_str(&rest[..1]);
+            rest = &rest[1..];
         }
     }
-    out
+    out + rest
 }
 
 /// Returns the length of the comment or literal at the beginning of a text, if there is one.

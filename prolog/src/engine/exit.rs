@@ -1,21 +1,7 @@
-//! Exit statuses of an engine's process, which tell the node why it ended.
+//! Ends an engine's process, with a status that tells the node why.
 
 use super::diagnostics;
-
-/// A handler, a goal or the load passed the time limit.
-pub const TIME: i32 = 71;
-/// The process passed the memory limit.
-pub const MEMORY: i32 = 72;
-/// A handler or a goal passed the inference limit.
-pub const INFERENCES: i32 = 73;
-/// The process could not be set up, or received a frame that it did not expect.
-pub const SETUP: i32 = 74;
-/// Earlier events have left too few file descriptors for the next one, which needs a new engine.
-pub const FILES: i32 = 75;
-/// A forked child has solved its goal. Only its parent sees this status.
-pub(crate) const SOLVED: i32 = 76;
-/// The machine panicked: Rust's own status.
-pub const PANIC: i32 = 101;
+pub use synod_engine_api::death::{FILES, INFERENCES, MEMORY, PANIC, SETUP, SOLVED, TIME};
 
 /// Logs the reason and ends the process.
 pub(crate) fn fail(status: i32, why: &str) -> ! {

@@ -1,9 +1,9 @@
 //! The Scryer machine: its streams, its libraries and the one query that it runs.
 
 use super::adapter::Adapter;
+use super::prepared;
 use crate::engine::host::Host;
 use crate::engine::{exit, output};
-use crate::library::AT_BOOT;
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
 use std::io::{Read, Write};
 
@@ -54,7 +54,7 @@ pub(super) fn run(host: impl FnOnce() -> Host + 'static) {
         .with_user_output(OutputStreamConfig::stdout())
         .with_user_error(user_error);
     let mut machine = MachineBuilder::default().with_streams(streams).build();
-    for &(name, text) in AT_BOOT {
+    for (name, text) in prepared::libraries() {
         let mut load = || machine.load_module_string(name, text.replace("@KEY@", &key));
         if name != REPAIRS {
             load();

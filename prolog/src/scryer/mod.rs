@@ -10,6 +10,7 @@ mod machine;
 mod near;
 mod notation;
 mod plain;
+pub mod prepared;
 mod problem_text;
 mod simple_goal;
 mod source;

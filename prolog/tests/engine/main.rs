@@ -32,6 +32,7 @@ mod native;
 mod node;
 mod oracle;
 mod own_names;
+mod prepared;
 mod queries;
 mod sandbox;
 mod speed;
@@ -99,6 +100,7 @@ fn main() -> ExitCode {
         loading::TESTS,
         oracle::TESTS,
         own_names::TESTS,
+        prepared::TESTS,
         queries::TESTS,
         sandbox::TESTS,
         speed::TESTS,

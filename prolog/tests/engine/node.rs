@@ -228,7 +228,7 @@ impl Node {
             letters: options.letters,
             alias: options.alias,
             subjects: None,
-            swi: is_swi().then(|| Swi::find().unwrap()),
+            swi: is_swi().then(|| synod_prolog::installation::find().unwrap()),
             sandbox: options.sandbox,
         };
         node.send(&ToEngine::Start { start: Box::new(start) });

@@ -10,7 +10,7 @@ use synod_core::command::{Claim, Draft, Op};
 use synod_core::kb::Position;
 use synod_core::subject::KeyId;
 use synod_core::time::Time;
-use synod_prolog::frame::{self, Effect, FromEngine, Level, Trigger};
+use synod_engine_api::frame::{self, Effect, FromEngine, Level, Trigger};
 
 /// Something to be done. `C` stands for a client.
 #[derive(Debug)]

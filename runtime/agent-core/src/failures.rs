@@ -2,7 +2,7 @@
 
 use crate::triggers::Item;
 use synod_api::AgentOptions;
-use synod_prolog::frame::{Failed, Trigger};
+use synod_engine_api::frame::{Failed, Trigger};
 
 /// The default of [`AgentOptions::pause_after`] if errors make letters. A space keeps no more than ten times as many.
 const PAUSE_AFTER: u64 = 100;

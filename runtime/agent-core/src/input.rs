@@ -10,8 +10,8 @@ use synod_core::apply::Outcome;
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::time::Time;
-use synod_prolog::Death;
-use synod_prolog::frame::{self, FromEngine};
+use synod_engine_api::Death;
+use synod_engine_api::frame::{self, FromEngine};
 
 /// What happens to an agent. `C` stands for a client, and is dropped when its request is over.
 #[derive(Debug)]

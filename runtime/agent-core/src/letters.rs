@@ -6,8 +6,8 @@ use synod_core::apply::{DeadLetter, MAX_LETTER_BYTES, MAX_LETTERS, State};
 use synod_core::command::{MAX_COMMAND_BYTES, MAX_NAME_BYTES, MAX_REASON_BYTES, whole_name};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
-use synod_prolog::frame::{Place, Trigger};
-use synod_prolog::trigger_term;
+use synod_engine_api::frame::{Place, Trigger};
+use synod_engine_api::trigger_term;
 use synod_term::Term;
 
 /// Replaces a term that is too large for a letter or a record.

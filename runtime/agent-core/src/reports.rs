@@ -7,7 +7,7 @@ use synod_core::command::{MAX_REASON_BYTES, Op};
 use synod_core::kb::Position;
 use synod_core::replies::{Ending, Report};
 use synod_core::subject::Subjects;
-use synod_prolog::frame::{Failed, Trigger};
+use synod_engine_api::frame::{Failed, Trigger};
 use synod_term::Term;
 use synod_term::text::{Dialect, read_as_written};
 

@@ -7,7 +7,7 @@ use synod_core::command::{
 };
 use synod_core::kb::Position;
 use synod_core::migration::Migration;
-use synod_prolog::frame::SourceFile;
+use synod_engine_api::frame::SourceFile;
 
 /// What decisions depend on of a program.
 #[derive(Clone, Debug)]

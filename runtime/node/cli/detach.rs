@@ -87,7 +87,7 @@ fn last_error(log: &mut File, begins: u64) -> Option<String> {
 
 /// Returns the variable that names `swipl` with an absolute path, unless it is a name to look up in `PATH`.
 fn swipl_path() -> Option<(&'static str, std::path::PathBuf)> {
-    let name = synod_prolog::frame::Swi::VARIABLE;
+    let name = synod_prolog::installation::VARIABLE;
     let path = std::env::var(name).ok().filter(|path| path.contains('/'))?;
     Some((name, std::path::absolute(path).ok()?))
 }

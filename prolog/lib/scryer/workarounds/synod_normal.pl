@@ -455,6 +455,23 @@ compile(Original, Term, Load) :-
 compile_own(Term, Load) :-
     compile(list([]), Term, Load).
 
+% A term of a boot library may be a list of clauses that were expanded and normalised ahead of time.
+compile_at_boot(Term, Load) :-
+    (   Term = '$prepared'(Items) -> compile_prepared(Items, Load)
+    ;   compile_own(Term, Load)
+    ).
+
+compile_prepared([], _).
+compile_prepared([Clause-Goals|Items], Load) :-
+    \+ \+ ( with_addresses(Goals), ensure_index(Clause, Load), compile_as_it_is(list([]), Clause, Load) ),
+    compile_prepared(Items, Load).
+
+% An expansion gives each goal that is an argument the address of its predicate, which holds only in one machine.
+with_addresses([]).
+with_addresses([goal(Argument, Goal, Added, Module)|Goals]) :-
+    '$compile_inline_or_expanded_goal'(Goal, Added, Argument, Module, Goal),
+    with_addresses(Goals).
+
 % Only neighbours whose keys are at the same place get an index. So a clause that fails precedes those with text.
 ensure_index(Clause, Load) :-
     (   companion(Clause, Head) -> compile_companion(Head, Load)
@@ -489,4 +506,4 @@ head(Head, Head).
 %%%% This comes last. It serves Synod's libraries, until synod_loader takes its place.
 
 loader:compile_dispatch_or_clause(_, Term, Load) :-
-    synod_normal:compile_own(Term, Load).
+    synod_normal:compile_at_boot(Term, Load).

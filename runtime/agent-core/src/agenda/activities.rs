@@ -10,7 +10,7 @@ use synod_core::agenda::{self, Entry};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::subject::Subjects;
-use synod_prolog::activity::{MAX_REQUESTS, Policy, Progress};
+use synod_engine_api::activity::{MAX_REQUESTS, Policy, Progress};
 use synod_term::Term;
 
 /// The most bytes that are kept of the error of an attempt.

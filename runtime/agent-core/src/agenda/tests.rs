@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::agenda::{Entry, result_in};
-use synod_prolog::activity::{Policy, Progress};
+use synod_engine_api::activity::{Policy, Progress};
 
 const SECOND: u64 = 1_000_000;
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::Command;
 use synod_core::time::Time;
-use synod_prolog::frame::Level;
+use synod_engine_api::frame::Level;
 
 /// Delay before a command that could not be proposed is proposed again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);

@@ -9,8 +9,8 @@ use std::time::Duration;
 use synod_core::command::Command;
 use synod_core::kb::Position;
 use synod_core::time::Time;
-use synod_prolog::Death;
-use synod_prolog::frame::{Level, Place, Trigger};
+use synod_engine_api::Death;
+use synod_engine_api::frame::{Level, Place, Trigger};
 
 /// Deaths of engines on one trigger, after which it becomes a letter.
 const MAX_DEATHS: u32 = 3;

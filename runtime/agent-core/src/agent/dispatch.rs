@@ -12,8 +12,8 @@ use std::time::Duration;
 use synod_core::command::{Command, Record, Transaction};
 use synod_core::spellings::MARK;
 use synod_core::time::Time;
-use synod_prolog::frame::{Level, Trigger};
-use synod_prolog::trigger_term;
+use synod_engine_api::frame::{Level, Trigger};
+use synod_engine_api::trigger_term;
 
 /// While other triggers wait, one batch in so many may be a letter.
 const BATCHES_PER_RETRY: u64 = 4;

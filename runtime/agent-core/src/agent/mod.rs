@@ -30,7 +30,7 @@ use synod_api::AgentOptions;
 use synod_core::command::Claim;
 use synod_core::kb::Position;
 use synod_core::time::Time;
-use synod_prolog::frame::Level;
+use synod_engine_api::frame::Level;
 use takeover::NextEngine;
 
 /// How an agent was started.

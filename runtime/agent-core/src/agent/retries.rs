@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use synod_core::apply::MAX_LETTERS;
 use synod_core::kb::Position;
 use synod_core::subject::Opened;
-use synod_prolog::frame::{Level, Trigger};
+use synod_engine_api::frame::{Level, Trigger};
 
 /// The letters to be retried, each with the client that waits for its result.
 pub(super) struct Retries<C> {

@@ -17,8 +17,8 @@ use synod_core::command::{
 };
 use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
-use synod_prolog::frame::{self, Effect, Failed, FromEngine, Level, Renewal, Run, Trigger};
-use synod_prolog::trigger_term;
+use synod_engine_api::frame::{self, Effect, Failed, FromEngine, Level, Renewal, Run, Trigger};
+use synod_engine_api::trigger_term;
 
 /// Bytes of a trigger's text in a log line, at most.
 const MAX_TEXT_BYTES: usize = 200;

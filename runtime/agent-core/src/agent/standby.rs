@@ -11,7 +11,7 @@ use crate::input::{Answer, LoadReason, View};
 use crate::standing::{Holder, Outdated, Standing};
 use std::time::Duration;
 use synod_core::time::Time;
-use synod_prolog::frame::{Level, Source};
+use synod_engine_api::frame::{Level, Source};
 
 /// The shortest interval between two checks of the holder: the state is not read for each command.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -18,7 +18,7 @@ use crate::input::{LoadReason, View};
 use crate::tenure::Program;
 use synod_api::ErrorBody;
 use synod_core::kb::Position;
-use synod_prolog::frame::Level;
+use synod_engine_api::frame::Level;
 
 /// An engine that loads the program, or waits to take over.
 pub(super) struct NextEngine<C> {

@@ -9,7 +9,7 @@ use synod_core::command::{Draft, Mode};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::time::Time;
-use synod_prolog::frame::{Effect, FromEngine, Run, Trigger};
+use synod_engine_api::frame::{Effect, FromEngine, Run, Trigger};
 use synod_term::{Term, cbor::Writer};
 
 /// A space whose log has one event.

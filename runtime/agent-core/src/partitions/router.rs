@@ -6,8 +6,8 @@ use synod_core::apply::{Change, Effect, Partitioning, State};
 use synod_core::command::Layout;
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
-use synod_prolog::invariant::KeyRule;
-use synod_prolog::{frame, trigger_term};
+use synod_engine_api::invariant::KeyRule;
+use synod_engine_api::{frame, trigger_term};
 use synod_term::Term;
 
 /// The default is that of an agent without partitions.

@@ -1,7 +1,7 @@
 //! A trigger on its way to an engine, and the room that it takes.
 
 use synod_core::kb::Position;
-use synod_prolog::frame::Trigger;
+use synod_engine_api::frame::Trigger;
 
 /// Triggers of one batch, at most, unless commits are slow.
 pub(super) const USUAL_BATCH: usize = 256;

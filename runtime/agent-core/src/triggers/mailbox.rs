@@ -3,7 +3,7 @@
 
 use super::item::{USUAL_BATCH, batch_len, size};
 use std::collections::{HashMap, VecDeque};
-use synod_prolog::frame::{Effect, Source, Trigger};
+use synod_engine_api::frame::{Effect, Source, Trigger};
 
 /// Bytes of triggers that may wait, with the overhead of each. Timers have as many of their own, so that what others send
 /// does not cost an agent its deadlines.

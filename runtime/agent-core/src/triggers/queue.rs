@@ -6,7 +6,7 @@ use super::scan::Scan;
 use std::collections::{BTreeSet, VecDeque};
 use synod_core::kb::Position;
 use synod_core::subject::KeyId;
-use synod_prolog::frame::{Source, Trigger};
+use synod_engine_api::frame::{Source, Trigger};
 
 /// Triggers that were sent to an engine together.
 #[derive(Debug, Default)]

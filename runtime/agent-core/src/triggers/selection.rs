@@ -5,7 +5,7 @@ use synod_core::agenda::result_in;
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Indicator;
-use synod_prolog::frame::{self, Trigger, What};
+use synod_engine_api::frame::{self, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
 use synod_term::text::{self, Dialect};
 

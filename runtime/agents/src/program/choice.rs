@@ -10,6 +10,7 @@ use std::path::Path;
 use synod_api::{AgentOptions, EngineKind, ErrorBody, Problem, RunRequest};
 use synod_prolog::NoSwi;
 use synod_prolog::frame::Swi;
+use synod_prolog::installation::{find, with_packs};
 use synod_space::Space;
 
 const SWI_MARK: [u8; 8] = *b"\0\0\0\0\0swi";
@@ -63,7 +64,7 @@ pub fn is_text_of(program: &Path, known: &[u8; 32]) -> bool {
 
 /// Returns the SWI-Prolog that an engine is to load, if any. Blocks.
 pub(crate) fn installation(engine: EngineKind, packs: &[String]) -> Result<Option<Swi>, NoSwi> {
-    (engine == EngineKind::Swi).then(|| Swi::find()?.with_packs(packs)).transpose()
+    (engine == EngineKind::Swi).then(|| with_packs(find()?, packs)).transpose()
 }
 
 /// As [`installation`], for an agent.

@@ -72,7 +72,7 @@ impl Doctor {
             report(&mut out, privileges())?;
         }
         report(&mut out, ports())?;
-        report(&mut out, findings::engines(synod_prolog::frame::Swi::find()))?;
+        report(&mut out, findings::engines(synod_prolog::installation::find()))?;
         for finding in CAPABILITIES.iter().flat_map(|one| (one.checks.host)(&data, is_up)) {
             report(&mut out, finding)?;
         }

@@ -13,7 +13,7 @@ use synod_core::apply::Outcome;
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::Position;
 use synod_core::order::Role;
-use synod_prolog::activity::{Policy, Progress};
+use synod_engine_api::activity::{Policy, Progress};
 use synod_term::{Term, shape};
 
 const POLICY: Policy = Policy { timeout: 1, retries: 2, backoff: (20_000, 50_000), concurrency: 2 };

@@ -23,8 +23,8 @@ use synod_core::command::{Command, Mode, partition_name};
 use synod_core::kb::Position;
 use synod_core::subject::Subjects;
 use synod_core::time::Time;
-use synod_prolog::Death;
-use synod_prolog::frame::{self, Trigger};
+use synod_engine_api::Death;
+use synod_engine_api::frame::{self, Trigger};
 
 pub(super) const AGENT: &str = "counter";
 /// An engine whose replica is so many commands behind is ageing.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use synod_agent_core::{Input, LoadReason, Release, Request};
 use synod_core::command::{Command, partition_name};
 use synod_core::order::Role;
-use synod_prolog::Death;
+use synod_engine_api::Death;
 
 #[derive(Default)]
 pub(crate) struct Agents {

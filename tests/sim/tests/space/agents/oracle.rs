@@ -12,7 +12,7 @@ use synod_core::apply::{Change, Effect, Outcome, Partitioning};
 use synod_core::command::{Command, Letter, Op, Origin, Transaction, split_name};
 use synod_core::kb::Position;
 use synod_core::time::Time;
-use synod_prolog::frame::Trigger;
+use synod_engine_api::frame::Trigger;
 
 #[derive(Debug)]
 struct Due {

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use synod_agent_core::partitions::{Placement, Progress, Seats};
 use synod_agent_core::{Input, LoadReason, Request};
 use synod_core::command::Layout;
-use synod_prolog::Death;
-use synod_prolog::invariant::Source;
+use synod_engine_api::Death;
+use synod_engine_api::invariant::Source;
 use synod_term::text::{Dialect, read};
 
 /// The number of partitions and the rule, by the version of the program.

@@ -1,0 +1,228 @@
+//! What a run does beside writing facts, and the node carries out.
+
+use super::shared::Level;
+use super::wire::wire_enum;
+use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Trigger};
+use crate::terms::arguments::{
+    arity_of, chars, encoded, encoded_within, indicator, is_true, number, unknown,
+};
+use crate::terms::errors::Ball;
+use synod_term::Term;
+use synod_term::spelling::normal;
+
+wire_enum! {
+    /// A side effect of a run.
+    pub enum Effect {
+        /// Gossip a term.
+        0 => Publish {
+            /// On this topic.
+            topic: String,
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// Send a term to an agent.
+        1 => Send {
+            /// Its name.
+            agent: String,
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// Call `on(timer(Term))` once.
+        2 => After {
+            /// Microseconds from now.
+            micros: u64,
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// Call `on(timer(Term))` periodically.
+        3 => Every {
+            /// Microseconds between two calls.
+            micros: u64,
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// End the timers with this term.
+        4 => Cancel {
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// Call `on(changed(_))` for changes of a predicate.
+        5 => Watch {
+            /// Its name.
+            name: String,
+            /// Its arity.
+            arity: u32,
+            /// Whether the agent's own changes are left out.
+            others: bool,
+        },
+        /// End a watch.
+        6 => Unwatch {
+            /// Its name.
+            name: String,
+            /// Its arity.
+            arity: u32,
+        },
+        /// Call `on(message(Topic, _, _))` for messages on a topic.
+        7 => Subscribe {
+            /// The topic.
+            topic: String,
+        },
+        /// End a subscription.
+        8 => Unsubscribe {
+            /// The topic.
+            topic: String,
+        },
+        /// Write a line to the agent's log.
+        9 => Log {
+            /// The line's level.
+            level: Level,
+            /// The line.
+            text: String,
+        },
+        /// Forward what the program has printed.
+        10 => Output {
+            /// The output.
+            bytes: Vec<u8>,
+        },
+        /// Send a term to the programs that listen to a multicast group.
+        11 => UdpSend {
+            /// The group.
+            scope: String,
+            /// The encoded term.
+            term: Vec<u8>,
+        },
+        /// Call `on(live(Goal, Change))` for the answers of a goal that come and go.
+        12 => WatchGoal {
+            /// The encoded goal.
+            goal: Vec<u8>,
+        },
+        /// End such a watch.
+        13 => UnwatchGoal {
+            /// The encoded goal.
+            goal: Vec<u8>,
+        },
+        /// Have a capability of the node carry out a goal, such as `group_join/2`.
+        14 => Capability {
+            /// The encoded goal.
+            goal: Vec<u8>,
+        },
+    }
+}
+
+impl Effect {
+    /// Returns the effect that a host call requests.
+    pub fn requested(name: &str, arguments: &[Term]) -> Result<Self, Ball> {
+        let bytes = |term| encoded(term).map(Vec::from);
+        let sent = |term, max| encoded_within(term, max, "sent_term_bytes");
+        Ok(match (name, arguments) {
+            ("publish", [topic, term]) => {
+                let term = encoded_within(term, MAX_PUBLISHED_BYTES, "published_term_bytes")?;
+                Self::Publish { topic: chars(topic), term }
+            }
+            ("send", [agent, term]) => {
+                Self::Send { agent: chars(agent), term: sent(term, MAX_SENT_BYTES)? }
+            }
+            ("udp_send", [scope, term]) => {
+                Self::UdpSend { scope: chars(scope), term: sent(term, MAX_UDP_BYTES)? }
+            }
+            ("after", [time, term]) => Self::After { micros: number(time)?, term: bytes(term)? },
+            ("every", [time, term]) => Self::Every { micros: number(time)?, term: bytes(term)? },
+            ("cancel", [term]) => Self::Cancel { term: bytes(term)? },
+            ("watch", [name, arity, others]) => {
+                Self::Watch { name: chars(name), arity: arity_of(arity)?, others: is_true(others) }
+            }
+            ("unwatch", [name, arity]) => {
+                Self::Unwatch { name: chars(name), arity: arity_of(arity)? }
+            }
+            ("watch_goal", [goal]) => Self::WatchGoal { goal: bytes(goal)? },
+            ("unwatch_goal", [goal]) => Self::UnwatchGoal { goal: bytes(goal)? },
+            ("subscribe", [topic]) => Self::Subscribe { topic: chars(topic) },
+            ("unsubscribe", [topic]) => Self::Unsubscribe { topic: chars(topic) },
+            ("capability_later", [goal]) => Self::Capability { goal: bytes(goal)? },
+            ("log", [level, line]) => {
+                let level = match &*chars(level) {
+                    "debug" => Level::Debug,
+                    "info" => Level::Info,
+                    "warning" => Level::Warning,
+                    _ => Level::Error,
+                };
+                Self::Log { level, text: chars(line) }
+            }
+            _ => return Err(unknown(name)),
+        })
+    }
+
+    /// Returns the goal that has caused it; none for output and lines of the log.
+    pub fn goal(&self) -> Option<Term> {
+        let term = |bytes: &[u8]| Term::decode_spelled(bytes).ok();
+        let atom = |name: &String| Term::atom(name.as_str());
+        let (name, args) = match self {
+            Self::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
+            Self::Send { agent, term: bytes } => ("send", vec![atom(agent), term(bytes)?]),
+            Self::UdpSend { scope, term: bytes } => ("udp_send", vec![atom(scope), term(bytes)?]),
+            Self::After { micros, term: bytes } => ("after", vec![seconds(*micros), term(bytes)?]),
+            Self::Every { micros, term: bytes } => ("every", vec![seconds(*micros), term(bytes)?]),
+            Self::Cancel { term: bytes } => ("cancel", vec![term(bytes)?]),
+            Self::Watch { name, arity, .. } => ("watch", vec![indicator((&**name, *arity))]),
+            Self::Unwatch { name, arity } => ("unwatch", vec![indicator((&**name, *arity))]),
+            Self::WatchGoal { goal } => ("watch", vec![Term::structure("live", [term(goal)?])]),
+            Self::UnwatchGoal { goal } => ("unwatch", vec![Term::structure("live", [term(goal)?])]),
+            Self::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
+            Self::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
+            Self::Capability { goal } => return term(goal),
+            Self::Log { .. } | Self::Output { .. } => return None,
+        };
+        Some(Term::Compound(name.into(), args))
+    }
+
+    /// Returns what it sends as an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope, Term)`. The
+    /// inner `None` is a term that cannot be encoded.
+    pub fn sent_term(&self) -> Option<Option<Vec<u8>>> {
+        let sends = matches!(self, Self::Publish { .. } | Self::Send { .. } | Self::UdpSend { .. });
+        sends.then(|| self.goal()?.encode().ok())
+    }
+
+    /// Whether there are triggers that it [cancels](Self::cancels).
+    pub fn is_cancellation(&self) -> bool {
+        matches!(self, Self::Cancel { .. } | Self::UnwatchGoal { .. } | Self::Unsubscribe { .. })
+    }
+
+    /// Whether it takes back a trigger without a position that waits.
+    pub fn cancels(&self, trigger: &Trigger) -> bool {
+        match (self, trigger) {
+            (Self::Cancel { term }, Trigger::Timer { term: due }) => normal(term) == normal(due),
+            (Self::UnwatchGoal { goal }, Trigger::Live { goal: due, .. }) => goal == due,
+            (Self::Unsubscribe { topic }, Trigger::Message { topic: due, .. }) => topic == due,
+            _ => false,
+        }
+    }
+
+    /// Whether it belongs to the agent itself. Goals that are solved beside it have no timers, watches or subscriptions.
+    pub fn is_of_agent(&self) -> bool {
+        match self {
+            Self::After { .. }
+            | Self::Every { .. }
+            | Self::Cancel { .. }
+            | Self::Watch { .. }
+            | Self::Unwatch { .. }
+            | Self::WatchGoal { .. }
+            | Self::UnwatchGoal { .. }
+            | Self::Subscribe { .. }
+            | Self::Unsubscribe { .. } => true,
+            Self::Output { .. }
+            | Self::Log { .. }
+            | Self::Publish { .. }
+            | Self::Send { .. }
+            | Self::UdpSend { .. }
+            | Self::Capability { .. } => false,
+        }
+    }
+}
+
+/// A whole number of seconds is an integer, as people write it.
+fn seconds(micros: u64) -> Term {
+    match micros % 1_000_000 {
+        0 => Term::integer(micros / 1_000_000),
+        _ => Term::Float(micros as f64 / 1e6),
+    }
+}

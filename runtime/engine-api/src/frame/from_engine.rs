@@ -1,0 +1,558 @@
+//! Frames from an engine to the node.
+
+use super::effect::Effect;
+use super::wire::{wire_enum, wire_struct};
+use synod_core::kb::{Range, Sorting};
+
+wire_enum! {
+    /// A frame from an engine to the node.
+    pub enum FromEngine {
+        /// The program is loaded.
+        0 => Loaded {
+            /// Its replicated predicates.
+            declared: Vec<Declaration>,
+            /// The facts and events whose arguments name subjects. The keys are these arguments.
+            subjects: Vec<Declaration>,
+            /// Its invariants, as encoded facts without an owner.
+            invariants: Vec<Vec<u8>>,
+            /// The number of its partitions, or 0.
+            partitions: u32,
+            /// The clauses for the keys of events, as an encoded list.
+            key_rule: Vec<u8>,
+            /// Its migrations, as encoded terms.
+            migrations: Vec<Vec<u8>>,
+            /// Whether one node or each node runs an instance.
+            mode: Mode,
+            /// Whether the log records all that the agent handles and sends.
+            records: bool,
+            /// Whether an event becomes a letter if its handler throws or fails.
+            letters: bool,
+            /// Whether there may be a clause for datagrams that are events.
+            datagrams: bool,
+            /// The events that it has clauses for, each as `name/arity`; none if there may be others.
+            events: Option<Vec<String>>,
+            /// The predicates that its text asserts or retracts, each as `name/arity`.
+            written: Vec<String>,
+            /// The predicates for the time and for chance that it calls.
+            impure: Vec<String>,
+            /// The predicates that can be called from elsewhere; none if all can be.
+            exports: Vec<Export>,
+            /// The files that an agent's engine has read.
+            files: Vec<super::SourceFile>,
+            /// Warnings of the check pass and the loader.
+            warnings: Vec<Problem>,
+            /// What the program has printed meanwhile.
+            output: Vec<u8>,
+        },
+        /// The program cannot be loaded. The engine ends.
+        1 => NotLoaded {
+            /// The problems.
+            problems: Vec<Problem>,
+            /// What the program has printed meanwhile.
+            output: Vec<u8>,
+        },
+        /// Requests the changes since a version.
+        2 => Pull {
+            /// The version of the replica.
+            since: u64,
+        },
+        /// Requests the next batch of triggers.
+        3 => Next,
+        /// Proposes what a run has read and written, and its effects.
+        4 => Propose {
+            /// Repeated in `Outcome`.
+            proposal: u64,
+            /// What has run.
+            run: Run,
+            /// An encoded `synod_core::transaction::Draft`.
+            draft: Vec<u8>,
+            /// Side effects to carry out after the commit, in order.
+            effects: Vec<Effect>,
+            /// What the clients of a transaction or a group are told if it commits; none for an answer that is too large.
+            answers: Vec<Option<Answer>>,
+        },
+        /// The effects of a run without writes, whose triggers have no position. There is no reply.
+        5 => Effects {
+            /// What has run.
+            run: Run,
+            /// Side effects to carry out at once, in order.
+            effects: Vec<Effect>,
+        },
+        /// Answers of a goal.
+        6 => Answers {
+            /// The goal.
+            id: u64,
+            /// The answers, in order.
+            answers: Vec<Answer>,
+            /// What follows them.
+            end: End,
+            /// What the goal has printed since the last frame.
+            output: Vec<u8>,
+            /// The version of the replica.
+            at: u64,
+        },
+        /// Requests answers of a goal from another agent.
+        7 => Call {
+            /// The number of the call.
+            call: u64,
+            /// The agent's name.
+            agent: String,
+            /// The encoded goal.
+            goal: Vec<u8>,
+            /// The most answers in one `CallAnswers`.
+            chunk: u32,
+            /// Milliseconds to wait for a reply; 0 for the node's default.
+            timeout_ms: u64,
+        },
+        /// Requests further answers of a call.
+        8 => CallMore {
+            /// The call.
+            call: u64,
+        },
+        /// Ends a call. There is no reply.
+        9 => CallClose {
+            /// The call.
+            call: u64,
+        },
+        /// Requests something from the node, which sends a `Reply`.
+        10 => Ask {
+            /// The request.
+            ask: Ask,
+        },
+        /// Requests to be replaced before the next batch.
+        11 => Renew {
+            /// The reason.
+            why: Renewal,
+        },
+        /// The program has called `halt`. Its transaction is not committed, and the engine ends.
+        12 => Halted {
+            /// The argument, or 0.
+            status: i64,
+            /// Those of the program, if it was being loaded.
+            warnings: Vec<Problem>,
+        },
+        /// The predicates that the replica needs, as far as they are known. Sent before the first `Pull`, and again
+        /// when there are more. There is no reply.
+        13 => Wants {
+            /// All of them.
+            predicates: Vec<Declaration>,
+        },
+        /// Sends a request to the programs that listen to a multicast group. The replies arrive as those to `Call` do.
+        14 => UdpRequest {
+            /// The number of the call, as in `Call`.
+            call: u64,
+            /// The group.
+            scope: String,
+            /// The encoded term.
+            term: Vec<u8>,
+            /// Milliseconds for which replies are accepted.
+            timeout_ms: u64,
+        },
+        /// Has the node make an HTTP request. The `Reply` is `Response-FinalUrl`.
+        19 => Http {
+            /// The encoded URL.
+            url: Vec<u8>,
+            /// The encoded options.
+            options: Vec<u8>,
+            /// How long the engine can wait, if it has a time limit.
+            max_micros: Option<u64>,
+        },
+        /// Calls several agents at once. The reply is `AllAnswers`.
+        15 => CallAll {
+            /// The calls.
+            calls: Vec<Called>,
+            /// How many answers are wanted.
+            wanted: Wanted,
+            /// Milliseconds for all of them; 0 for the node's default.
+            timeout_ms: u64,
+        },
+        /// What a goal of [`super::GoalKind::Live`] has read, before its last `Answers`. There is no reply.
+        16 => Reads {
+            /// The goal.
+            id: u64,
+            /// What it has read of each predicate.
+            reads: Vec<Reading>,
+        },
+        /// The reply to `Group`.
+        17 => Group {
+            /// What came of each goal, in their order.
+            results: Vec<GroupResult>,
+            /// The version of the replica.
+            at: u64,
+        },
+        /// The reply to `Locate`.
+        20 => Located {
+            /// None if it was not found.
+            place: Option<super::Place>,
+        },
+        /// The reply to `Solve`.
+        18 => Solved {
+            /// What came of each goal, in their order; none for one that needs the machine or takes too long.
+            results: Vec<Option<Solved>>,
+            /// The version of the replica.
+            at: u64,
+        },
+    }
+}
+
+wire_enum! {
+    /// What came of a goal in a group.
+    pub enum GroupResult {
+        /// Its writes are committed.
+        0 => Answered {
+            /// Its first answer.
+            answer: Answer,
+            /// What it has printed.
+            output: Vec<u8>,
+        },
+        /// It has no answer.
+        1 => Failed {
+            /// What it has printed.
+            output: Vec<u8>,
+        },
+        /// It cannot be solved in a group, and has done nothing.
+        2 => Alone,
+        /// The group was not committed, for this reason.
+        3 => Threw {
+            /// The error as text.
+            text: String,
+            /// The encoded error.
+            term: Vec<u8>,
+        },
+    }
+}
+
+wire_struct! {
+    /// All answers of a goal.
+    pub struct Solved {
+        /// The answers.
+        pub answers: Vec<Answer>,
+        /// What it has read of each predicate.
+        pub reads: Vec<Reading>,
+        /// Whether it has called another agent.
+        pub has_called: bool,
+    }
+}
+
+wire_struct! {
+    /// What was read of a predicate.
+    pub struct Reading {
+        /// Its name.
+        pub name: String,
+        /// Its arity.
+        pub arity: u32,
+        /// The keys by which its facts were looked up.
+        pub keys: Vec<u64>,
+        /// The ranges. If there are neither, all facts were read.
+        pub ranges: Vec<ReadRange>,
+    }
+}
+
+wire_struct! {
+    /// A [`Range`].
+    pub struct ReadRange {
+        /// The number of its sorting.
+        pub sorting: u32,
+        /// The first bytes within it.
+        pub low: Vec<u8>,
+        /// The first bytes beyond it.
+        pub high: Vec<u8>,
+    }
+}
+
+impl From<Range> for ReadRange {
+    fn from(Range { sorting, low, high }: Range) -> Self {
+        Self { sorting: sorting.number(), low, high }
+    }
+}
+
+impl From<ReadRange> for Range {
+    fn from(ReadRange { sorting, low, high }: ReadRange) -> Self {
+        Self { sorting: Sorting::numbered(sorting), low, high }
+    }
+}
+
+wire_struct! {
+    /// One of several calls.
+    pub struct Called {
+        /// The agent's name.
+        pub agent: String,
+        /// The encoded goal.
+        pub goal: Vec<u8>,
+    }
+}
+
+wire_enum! {
+    /// The answers of several calls that are wanted.
+    pub enum Wanted {
+        /// All answers of each.
+        0 => All,
+        /// The first answer of each.
+        1 => One,
+        /// The first answer of any.
+        2 => First,
+    }
+}
+
+wire_struct! {
+    /// A replicated predicate.
+    pub struct Declaration {
+        /// Its name.
+        pub name: String,
+        /// Its arity.
+        pub arity: u32,
+        /// The arguments, counted from 1, that are keys in addition to the first.
+        pub keys: Vec<u32>,
+    }
+}
+
+wire_enum! {
+    /// Where an agent runs.
+    pub enum Mode {
+        /// On one node of the space.
+        0 => One,
+        /// On every node that has started it.
+        1 => Each,
+    }
+}
+
+wire_struct! {
+    /// A predicate that can be called from elsewhere.
+    pub struct Export {
+        /// `name/arity`.
+        pub predicate: String,
+        /// What the program says about it.
+        pub about: String,
+        /// Who may call it, as in the program's `to(…)`.
+        pub to: Vec<String>,
+        /// Whether it is exported with `writes`.
+        pub writes: bool,
+        /// Its encoded signature, if it has one.
+        pub signature: Option<Vec<u8>>,
+    }
+}
+
+wire_struct! {
+    /// A problem in a program or a goal.
+    pub struct Problem {
+        /// Whether it prevents loading.
+        pub severity: Severity,
+        /// The file; empty for a goal's text.
+        pub file: String,
+        /// The line, from 1; 0 if there is none.
+        pub line: u32,
+        /// The column, from 1; 0 if there is none.
+        pub column: u32,
+        /// A message in lower case, without a full stop.
+        pub text: String,
+    }
+}
+
+wire_enum! {
+    /// The severity of a problem.
+    pub enum Severity {
+        /// The program or goal can run.
+        0 => Warning,
+        /// It cannot run.
+        1 => Error,
+    }
+}
+
+wire_enum! {
+    /// What has run.
+    pub enum Run {
+        /// Handlers: items `first..first + done` of a batch.
+        0 => Batch {
+            /// The batch.
+            batch: u64,
+            /// The first item, counted from 0.
+            first: u32,
+            /// The number of items.
+            done: u32,
+            /// The handlers that have failed or thrown. They have written nothing.
+            failed: Vec<Failed>,
+            /// The items for which the program has no clause, ascending.
+            skipped: Vec<u32>,
+        },
+        /// A transaction outside of handlers.
+        1 => Transaction,
+        /// Those of a group of goals that have an answer.
+        2 => Group {
+            /// Their places in the group, ascending.
+            done: Vec<u32>,
+        },
+    }
+}
+
+wire_struct! {
+    /// A handler that has failed.
+    pub struct Failed {
+        /// The item of the batch, counted from 0.
+        pub item: u32,
+        /// `failed`, or the text of the error.
+        pub text: String,
+        /// Whether its event becomes a letter: it has passed a limit although it ran alone, or all errors make letters.
+        pub is_letter: bool,
+        /// Where it has failed, if that was found.
+        pub place: Option<super::Place>,
+    }
+}
+
+wire_struct! {
+    /// One answer of a goal.
+    pub struct Answer {
+        /// The text that Scryer's toplevel prints, without the full stop: `X = 100, Y = f(X)`, `true`.
+        pub text: String,
+        /// The named variables that are bound, in the goal's order, for [`super::GoalKind::Query`].
+        pub bindings: Vec<Binding>,
+        /// The constraints on unbound variables, as text.
+        pub residuals: Vec<String>,
+        /// The encoded `answer(Goal, Residuals)`, for [`super::GoalKind::Call`].
+        pub term: Option<Vec<u8>>,
+    }
+}
+
+wire_struct! {
+    /// A variable of a goal and its value.
+    pub struct Binding {
+        /// The variable's name.
+        pub name: String,
+        /// Its value as text.
+        pub text: String,
+        /// The encoded value; none when it cannot be encoded (it is cyclic or too large).
+        pub term: Option<Vec<u8>>,
+    }
+}
+
+wire_enum! {
+    /// What follows some answers of a goal.
+    pub enum End {
+        /// Perhaps further answers, which `More` requests.
+        0 => More,
+        /// Nothing, because the last answer has left no choice point.
+        1 => Done,
+        /// No (further) answer.
+        2 => False,
+        /// The goal has syntax errors, or writes to unknown predicates.
+        3 => Syntax {
+            /// The problems.
+            problems: Vec<Problem>,
+        },
+        /// The goal has thrown an error.
+        4 => Error {
+            /// The error as text.
+            text: String,
+            /// The encoded error; none if it cannot be encoded.
+            term: Option<Vec<u8>>,
+        },
+        /// The goal has called `halt`. The engine ends.
+        5 => Halted {
+            /// The argument.
+            status: i64,
+        },
+        /// The goal continues, and the next frame needs no request.
+        6 => Running,
+    }
+}
+
+wire_enum! {
+    /// What an engine requests from the node while it runs something.
+    pub enum Ask {
+        /// The space's newest version (a Raft read index): an integer.
+        0 => ReadIndex,
+        /// The path of a base file for an index: a string.
+        1 => AsOf {
+            /// The index.
+            index: u64,
+        },
+        /// What the node knows at present, such as `members` or `instances(Agent)`; the empty list where there is no node.
+        2 => About {
+            /// The encoded question.
+            what: Vec<u8>,
+        },
+        /// The path of a module's file in the agent's folder: a string.
+        3 => Module {
+            /// Its name.
+            name: String,
+        },
+        /// The outcome of a proposal that was reported as unknown: `committed(Index)`, `refused` or `unknown`.
+        4 => Fate {
+            /// The command's id.
+            id: String,
+        },
+        /// What an agent exports, as far as it can be asked: a list of `Name/Arity`; an empty one if it exports nothing, or
+        /// is not known.
+        6 => Exports {
+            /// The agent.
+            agent: String,
+        },
+        /// What is known of a goal that is to be solved outside of the space only once: `done(Goal)` or `none`.
+        7 => Outside {
+            /// The encoded term under which its answer is kept.
+            key: Vec<u8>,
+        },
+        /// To keep the answer of such a goal: `true` when it is in the space.
+        8 => DoneOutside {
+            /// The encoded term.
+            key: Vec<u8>,
+            /// The encoded goal, with its answer.
+            goal: Vec<u8>,
+        },
+        /// To note that the answer which is kept for such a goal is that of another one: `true`.
+        11 => OtherOutside,
+        /// To note that the innermost such goal has failed or thrown: `true`.
+        12 => FailedOutside,
+        /// The keys of subjects, to read the facts in a base: a string in base64url of the bytes of a
+        /// `synod_core::subject::KeyRing`. It lacks those of forgotten subjects.
+        9 => SubjectKeys {
+            /// The numbers of the keys.
+            ids: Vec<u64>,
+        },
+        /// The answer of a capability of the node to a goal; the empty list where there is no node.
+        10 => Capability {
+            /// The encoded goal.
+            goal: Vec<u8>,
+            /// The name of a file that it is about.
+            file: Option<String>,
+        },
+    }
+}
+
+wire_enum! {
+    /// Why an engine requests to be replaced.
+    pub enum Renewal {
+        /// Its memory exceeds three quarters of the limit.
+        0 => Memory {
+            /// Resident bytes.
+            bytes: u64,
+        },
+        /// It has received too many new atoms, each of which slows down the next one.
+        1 => Atoms {
+            /// How many.
+            count: u64,
+        },
+        /// Its handlers take more than twice as long as at their fastest.
+        2 => Slow {
+            /// Mean microseconds of a handler when they were fastest.
+            best: u64,
+            /// Mean microseconds of the last handlers.
+            last: u64,
+        },
+        /// More than half of the file descriptors are open, because the machine keeps those of closed sockets.
+        3 => Files {
+            /// How many.
+            open: u64,
+        },
+    }
+}
+
+impl Answer {
+    /// The bytes of its text and values.
+    pub fn size(&self) -> usize {
+        let of_binding =
+            |it: &Binding| it.name.len() + it.text.len() + it.term.as_ref().map_or(0, Vec::len);
+        let parts =
+            self.bindings.iter().map(of_binding).chain(self.residuals.iter().map(String::len));
+        self.text.len() + parts.sum::<usize>()
+    }
+}

@@ -1,0 +1,389 @@
+//! The table of triggers. A row has a trigger's fields, the term that `on/1` is called with, its [`Source`], and the
+//! [`Properties`] in which it differs from the default. The name `_` stands for the only argument itself.
+
+use super::shared::Position;
+use super::wire::wire_enum;
+use crate::terms::value::Value::{self, Encoded};
+use Letter::{AtError, AtLimit};
+use std::any::Any;
+use std::net::Ipv4Addr;
+use synod_term::Term;
+
+/// Where a trigger comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The life of the agent and its engines.
+    Agent,
+    /// The log. Handling it moves the agent's cursor.
+    Log,
+    /// A letter or a recorded run.
+    Record,
+    /// Something that the agent has asked for, which ends when it restarts or stands by.
+    Asked,
+    /// A sender to everyone: the holder of the agent and its standbys get it.
+    Everyone,
+    /// A sender to this agent.
+    Direct,
+}
+
+/// How a trigger is handled.
+#[derive(Default)]
+pub struct Properties<'a> {
+    letter: Letter,
+    /// Whether its handler is committed by itself.
+    pub is_alone: bool,
+    /// The encoded term by whose name and arity handlers are told apart.
+    pub about: Option<&'a [u8]>,
+    /// Whether it pays to try its handler without the machine.
+    pub is_frequent: bool,
+}
+
+/// When a trigger becomes a letter.
+#[derive(Default, PartialEq)]
+enum Letter {
+    #[default]
+    Never,
+    /// If its handler passes a limit or ends the engine.
+    AtLimit,
+    /// Also if its handler throws or fails, in a program that wants letters.
+    AtError,
+}
+
+macro_rules! triggers {
+    ($($(#[$meta:meta])* $code:literal => $variant:ident
+        $({ $($(#[$field_meta:meta])* $field:ident: $type:ty,)* })?
+        is $name:tt($($argument:expr),*) from $source:ident $(, $property:ident: $value:expr)*;
+    )*) => {
+        wire_enum! {
+            /// A call of an agent's `on/1`.
+            pub enum Trigger {
+                $($(#[$meta])* $code => $variant $({ $($(#[$field_meta])* $field: $type,)* })?,)*
+            }
+        }
+
+        /// The name and the arguments of each row.
+        const TERMS: &[(&str, &[&str])] = &[$((stringify!($name), &[$(stringify!($argument)),*])),*];
+
+        #[expect(unused_variables, reason = "a row may use any of its fields")]
+        impl Trigger {
+            /// Returns where it comes from.
+            pub fn source(&self) -> Source {
+                match self { $(Self::$variant { .. } => Source::$source,)* }
+            }
+
+            /// Returns the position of the log's entry that it stands for. A gap stands for several.
+            pub fn position(&self) -> Option<&Position> {
+                match self {
+                    $(Self::$variant { $($($field),*)? } => None $($(.or(<dyn Any>::downcast_ref($field)))*)?,)*
+                }
+            }
+
+            /// Returns the argument of `on/1`.
+            pub fn value(&self) -> Value<'_> {
+                match self {
+                    $(Self::$variant { $($($field),*)? } => named(stringify!($name), vec![$($argument.into()),*]),)*
+                }
+            }
+
+            /// Returns how it is handled.
+            pub fn properties(&self) -> Properties<'_> {
+                match self {
+                    $(Self::$variant { $($($field),*)? } => Properties { $($property: $value,)* ..Default::default() },)*
+                }
+            }
+        }
+    };
+}
+
+triggers! {
+    /// `start`: in the first engine of an epoch. It must not be undone because of later handlers.
+    0 => Start is start() from Agent, letter: AtLimit, is_alone: true;
+    /// `engine`: in each new engine. It may not write.
+    1 => Engine is engine() from Agent, is_alone: true;
+    /// `event(Index-N, From, Term)`.
+    2 => Event {
+        /// Its position.
+        position: Position,
+        /// The agent or client that has broadcast it.
+        from: String,
+        /// The encoded term.
+        term: Vec<u8>,
+    } is event(place(position), atom(from), Encoded(term))
+      from Log, letter: AtError, about: Some(term), is_frequent: true;
+    /// `changed(What)`, of a watched predicate.
+    3 => Changed {
+        /// The position of the change.
+        position: Position,
+        /// The kind of change.
+        what: What,
+        /// The encoded fact.
+        fact: Vec<u8>,
+    } is changed(tagged(what.name(), fact))
+      from Log, letter: AtError, about: Some(fact), is_frequent: true;
+    /// `activity(Key, Result)`: an activity of the agent has ended.
+    15 => Activity {
+        /// The position of its result.
+        position: Position,
+        /// Its encoded key.
+        key: Vec<u8>,
+        /// `ok(Value)` or `error(Why)`, encoded.
+        result: Vec<u8>,
+    } is activity(Encoded(key), Encoded(result))
+      from Log, letter: AtError, about: Some(key), is_frequent: true;
+    /// `live(Goal, added(Answer))` or `live(Goal, removed(Answer))`.
+    13 => Live {
+        /// The encoded goal.
+        goal: Vec<u8>,
+        /// Whether the answer has come.
+        is_added: bool,
+        /// The goal with the values of the answer, encoded.
+        answer: Vec<u8>,
+    } is live(Encoded(goal), tagged(if *is_added { "added" } else { "removed" }, answer))
+      from Asked;
+    /// `timer(Term)`.
+    6 => Timer {
+        /// The encoded term.
+        term: Vec<u8>,
+    } is timer(Encoded(term))
+      from Asked, letter: AtError, about: Some(term), is_frequent: true;
+    /// `message(Topic, From, Term)`.
+    4 => Message {
+        /// The topic.
+        topic: String,
+        /// The agent or node that published it.
+        from: String,
+        /// The encoded term.
+        term: Vec<u8>,
+    } is message(atom(topic), atom(from), Encoded(term))
+      from Everyone, about: Some(term), is_frequent: true;
+    /// `sent(From, Term)`.
+    5 => Sent {
+        /// The agent that sent it.
+        from: String,
+        /// The encoded term.
+        term: Vec<u8>,
+    } is sent(atom(from), Encoded(term))
+      from Direct, about: Some(term), is_frequent: true;
+    /// `udp(Scope, From, Term)`: SWI-Prolog's udp_broadcast.
+    8 => Udp {
+        /// The scope.
+        scope: String,
+        /// The source as `Address:Port` text.
+        from: String,
+        /// The encoded term.
+        term: Vec<u8>,
+    } is udp(atom(scope), endpoint(from), Encoded(term))
+      from Everyone, about: Some(term);
+    /// `datagram(Group:Port, From, bytes(Bytes))`.
+    7 => Datagram {
+        /// The group's address.
+        group: String,
+        /// The port.
+        port: u16,
+        /// The source as `Address:Port` text.
+        from: String,
+        /// Its contents.
+        bytes: Vec<u8>,
+    } is datagram(socket(group, *port), endpoint(from), octets(bytes)) from Everyone;
+    /// `udp(Position, Scope, From, Term)`: a udp_broadcast that a tunnel has put into the order of the space.
+    12 => OrderedUdp {
+        /// Its position.
+        position: Position,
+        /// The scope.
+        scope: String,
+        /// The source as `Address:Port` text.
+        from: String,
+        /// The encoded term.
+        term: Vec<u8>,
+    } is udp(place(position), atom(scope), endpoint(from), Encoded(term))
+      from Log, letter: AtError, about: Some(term);
+    /// `datagram(Position, Group:Port, From, bytes(Bytes))`: the same for any datagram.
+    11 => OrderedDatagram {
+        /// Its position.
+        position: Position,
+        /// The group's address.
+        group: String,
+        /// The port.
+        port: u16,
+        /// The source as `Address:Port` text.
+        from: String,
+        /// Its contents.
+        bytes: Vec<u8>,
+    } is datagram(place(position), socket(group, *port), endpoint(from), octets(bytes))
+      from Log, letter: AtError;
+    /// `gap(From, To)`: the log between was removed before the agent had handled it.
+    9 => Gap {
+        /// The first removed index.
+        from: u64,
+        /// The last removed index.
+        to: u64,
+    } is gap(Term::integer(*from), Term::integer(*to))
+      from Log, letter: AtLimit;
+    /// A recorded trigger, for a replay.
+    10 => Recorded {
+        /// The argument of `on/1`, encoded.
+        term: Vec<u8>,
+        /// The time of a letter's event, if that was kept.
+        time: Option<u64>,
+    } is _(Encoded(term)) from Record;
+    /// What a capability of the node tells, such as `group(Name, Change)`.
+    14 => Capability {
+        /// The argument of `on/1`, encoded.
+        term: Vec<u8>,
+    } is _(Encoded(term)) from Asked;
+}
+
+/// The terms that capabilities tell by [`Trigger::Capability`].
+const OF_CAPABILITIES: &[(&str, u32)] = &[("group", 2)];
+
+impl Trigger {
+    /// Returns the names and arities of all terms that `on/1` is called with.
+    pub fn indicators() -> impl Iterator<Item = (&'static str, u32)> {
+        let own = TERMS.iter().map(|(name, arguments)| (*name, arguments.len() as u32));
+        own.filter(|(name, _)| *name != "_").chain(OF_CAPABILITIES.iter().copied())
+    }
+
+    /// Whether it is kept as a letter if it cannot be handled.
+    pub fn can_be_letter(&self) -> bool {
+        self.properties().letter != Letter::Never
+    }
+
+    /// Whether it becomes a letter if its handler throws or fails, in a program that wants letters.
+    pub fn makes_letter(&self) -> bool {
+        self.properties().letter == AtError
+    }
+
+    /// Whether it has a place in the log, so that handling it moves the agent's cursor.
+    pub fn has_position(&self) -> bool {
+        self.source() == Source::Log
+    }
+}
+
+/// Returns the encoded argument of `on/1` for a trigger; none if it is too large or too deep to be stored.
+pub fn trigger_term(trigger: &Trigger) -> Option<Vec<u8>> {
+    trigger.value().decode()?.encode().ok()
+}
+
+wire_enum! {
+    /// How a watched predicate has changed.
+    pub enum What {
+        /// A fact was added at the end.
+        0 => Assertz,
+        /// A fact was added at the front.
+        1 => Asserta,
+        /// A fact was removed.
+        2 => Retract,
+    }
+}
+
+impl What {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Assertz => "assertz",
+            Self::Asserta => "asserta",
+            Self::Retract => "retract",
+        }
+    }
+}
+
+fn named<'a>(name: &'static str, mut arguments: Vec<Value<'a>>) -> Value<'a> {
+    match (name, arguments.len()) {
+        (_, 0) => atom(name).into(),
+        ("_", 1) => arguments.remove(0),
+        _ => Value::Compound(name, arguments),
+    }
+}
+
+fn tagged<'a>(name: &'static str, term: &'a [u8]) -> Value<'a> {
+    Value::Compound(name, vec![Encoded(term)])
+}
+
+fn atom(name: &str) -> Term {
+    Term::atom(name)
+}
+
+fn place(position: &Position) -> Term {
+    Term::structure("-", [Term::integer(position.index), Term::integer(position.n)])
+}
+
+/// Returns `bytes(String)`, of the characters 0 to 255.
+fn octets(bytes: &[u8]) -> Term {
+    let chars: String = bytes.iter().map(|byte| char::from(*byte)).collect();
+    Term::structure("bytes", [Term::String(chars.into())])
+}
+
+/// Returns `ip(A,B,C,D)`, as in SWI-Prolog, or `ip6(Text)`. Text is no atom, since addresses are an open set.
+fn address(text: &str) -> Term {
+    match text.parse::<Ipv4Addr>() {
+        Ok(ip) => Term::structure("ip", ip.octets().map(|n| Term::Integer(n.into()))),
+        Err(_) => Term::structure("ip6", [Term::string(text.trim_matches(['[', ']']))]),
+    }
+}
+
+fn socket(host: &str, port: u16) -> Term {
+    Term::structure(":", [address(host), Term::Integer(port.into())])
+}
+
+fn endpoint(text: &str) -> Term {
+    match text.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
+        Some((host, Ok(port))) => socket(host, port),
+        _ => address(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(trigger: &Trigger) -> String {
+        let term = Term::decode(&trigger_term(trigger).unwrap()).unwrap();
+        let mut people = String::new();
+        synod_term::text::write(
+            &term,
+            &mut people,
+            synod_term::text::WriteOptions { operators: true, ..Default::default() },
+        );
+        people
+    }
+
+    #[test]
+    fn a_goal_and_its_answer_share_no_variables() {
+        let goal = Term::structure("p", [Term::Var(0), Term::Var(0)]).encode().unwrap();
+        let trigger = Trigger::Live { goal: goal.clone(), is_added: false, answer: goal.clone() };
+        assert_eq!(text(&trigger), "live(p(_0,_0),removed(p(_1,_1)))");
+        assert_eq!((trigger.size(), trigger.position()), (2 * goal.len(), None));
+    }
+
+    #[test]
+    fn a_datagram_has_addresses_without_atoms_and_bytes_as_a_string() {
+        let trigger = Trigger::Datagram {
+            group: "239.0.0.2".into(),
+            port: 20005,
+            from: "10.1.2.3:999".into(),
+            bytes: vec![0, b'a', 255],
+        };
+        assert_eq!(
+            text(&trigger),
+            r#"datagram(ip(239,0,0,2):20005,ip(10,1,2,3):999,bytes("\x0\aÿ"))"#
+        );
+    }
+
+    #[test]
+    fn one_that_is_an_event_has_its_place_before_all_else() {
+        let position = Position { index: 17, n: 3, time: 0 };
+        let (group, port, from) = ("239.0.0.2".to_owned(), 20005, "127.64.2.3:999".to_owned());
+        let trigger = Trigger::OrderedDatagram {
+            position: position.clone(),
+            group,
+            port,
+            from: from.clone(),
+            bytes: vec![],
+        };
+        let expected = r#"datagram(17-3,ip(239,0,0,2):20005,ip(127,64,2,3):999,bytes([]))"#;
+        assert_eq!(text(&trigger), expected);
+        let scope = "239.0.0.2:20005".to_owned();
+        let term = Term::structure("p", [Term::Var(0), Term::Var(0)]).encode().unwrap();
+        let trigger = Trigger::OrderedUdp { position, scope, from, term };
+        assert_eq!(text(&trigger), "udp(17-3,'239.0.0.2:20005',ip(127,64,2,3):999,p(_0,_0))");
+    }
+}

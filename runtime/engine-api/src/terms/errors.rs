@@ -1,0 +1,108 @@
+//! Error terms: `error(Formal, Context)`, as in ISO/IEC 13211-1, 7.12.2.
+
+use synod_core::transaction::WriteError;
+use synod_term::{Term, TermError};
+
+/// A term that the program throws.
+pub type Ball = Term;
+
+/// `error(Formal, synod)`.
+pub fn error(formal: Term) -> Ball {
+    Term::structure("error", [formal, Term::atom("synod")])
+}
+
+/// `permission_error(Action, Type, Culprit)`.
+pub fn permission(action: &str, kind: &str, culprit: Term) -> Ball {
+    let args = [Term::atom(action), Term::atom(kind), culprit];
+    error(Term::structure("permission_error", args))
+}
+
+/// `existence_error(Type, Culprit)`.
+pub fn existence(kind: &str, culprit: Term) -> Ball {
+    error(Term::structure("existence_error", [Term::atom(kind), culprit]))
+}
+
+/// `resource_error(What)`.
+pub fn resource(what: &str) -> Ball {
+    error(Term::structure("resource_error", [Term::atom(what)]))
+}
+
+/// Returns whether the error of a call is the node's, which has not found or reached the agent or got no answer in time.
+pub fn is_of_lost_call(ball: &Ball) -> bool {
+    let Term::Compound(_, args) = ball else { return false };
+    let [Term::Compound(name, what), Term::Atom(by)] = args.as_slice() else { return false };
+    let what = if let Some(Term::Atom(what)) = what.first() { &**what } else { "" };
+    &**by == "synod"
+        && matches!(
+            (&**name, what),
+            ("existence_error", "agent") | ("resource_error", "call_time") | ("system_error", _)
+        )
+}
+
+/// Returns whether an error is about one of the limits that [`resource`] is called with in an engine.
+pub fn is_limit(ball: &Ball) -> bool {
+    const LIMITS: [&str; 6] = [
+        "transaction_size",
+        "effects",
+        "term_size",
+        "term_depth",
+        "published_term_bytes",
+        "sent_term_bytes",
+    ];
+    let Term::Compound(_, args) = ball else { return false };
+    let [Term::Compound(name, what), _] = args.as_slice() else { return false };
+    let [Term::Atom(what)] = what.as_slice() else { return false };
+    &**name == "resource_error" && LIMITS.contains(&&**what)
+}
+
+/// `representation_error(What)`.
+pub fn representation(what: &str) -> Ball {
+    error(Term::structure("representation_error", [Term::atom(what)]))
+}
+
+/// `domain_error(Domain, Culprit)`.
+pub fn domain(domain: &str, culprit: Term) -> Ball {
+    error(Term::structure("domain_error", [Term::atom(domain), culprit]))
+}
+
+/// `system_error(Text)`, for a fault of the engine or the node.
+pub fn system(text: impl Into<Box<str>>) -> Ball {
+    error(Term::structure("system_error", [Term::string(text)]))
+}
+
+/// Returns the error for a term that cannot be encoded.
+pub fn unencodable(error: TermError) -> Ball {
+    match error {
+        TermError::TooDeep => resource("term_depth"),
+        TermError::TooLong | TermError::IntegerTooLong | TermError::TooManyArguments => {
+            resource("term_size")
+        }
+        TermError::NotFinite
+        | TermError::ZeroDenominator
+        | TermError::NoArguments
+        | TermError::NotNormal(_) => representation("term"),
+    }
+}
+
+/// Returns the error for a write that the view refuses.
+pub fn unwritable(error: WriteError) -> Ball {
+    match error {
+        WriteError::TooLarge => resource("transaction_size"),
+        WriteError::NotCallable => representation("fact"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_passes_a_limit_is_told_from_what_is_wrong() {
+        assert!(is_limit(&unwritable(WriteError::TooLarge)));
+        assert!(is_limit(&unencodable(TermError::TooDeep)));
+        assert!(is_limit(&resource("effects")));
+        assert!(!is_limit(&unwritable(WriteError::NotCallable)));
+        assert!(!is_limit(&resource("quorum")));
+        assert!(!is_limit(&system("transaction_size")));
+    }
+}

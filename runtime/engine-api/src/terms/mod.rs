@@ -1,0 +1,5 @@
+//! The terms that cross between a program and its host.
+
+pub mod arguments;
+pub mod errors;
+pub mod value;

@@ -1,0 +1,13 @@
+//! Tests of facts, states, logs and snapshots, against the reference models and on the simulated disk.
+#![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod apply;
+mod cddl;
+mod damage;
+mod formats;
+mod full;
+mod kb;
+mod log;
+mod model;
+mod snapshot;
+mod support;
