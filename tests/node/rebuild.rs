@@ -237,7 +237,7 @@ fn an_event_that_ends_the_engines_of_a_rebuild_counts_as_failed() {
     let told = world.run_ok(["rebuild", "bank", &world.program("halting.pl", &halting)]);
     assert!(told.contains(", 1 handlers failed"), "{told}");
     let accepted = world.run(["rebuild", "accept", "bank"]);
-    assert!(accepted.stderr.contains("1 handlers of the rebuild failed"), "{accepted:?}");
+    assert!(accepted.stderr.contains("1 of the rebuild's handlers failed"), "{accepted:?}");
     node.down();
 }
 
@@ -566,7 +566,7 @@ fn a_program_is_not_swapped_in_over_its_errors() {
         world.run(["rebuild", "bank", &world.program("new.pl", &text), "--swap"])
     };
     let erred = swap("atom_length(_, _)");
-    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
+    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index}. ")), "{erred:?}");
     assert_eq!(node.query("bank", "account(1, X)"), ["X = 15"]);
     world.run_ok(["rebuild", "drop", "bank"]);
     let with_letters =
@@ -574,7 +574,7 @@ fn a_program_is_not_swapped_in_over_its_errors() {
     let with_letters =
         world.program("new.pl", &format!("{with_letters}\n:- agent(letters(errors)).\n"));
     let erred = world.run(["rebuild", "bank", &with_letters, "--swap"]);
-    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index};")), "{erred:?}");
+    assert!(erred.code == 2 && erred.stderr.contains(&format!("index {index}. ")), "{erred:?}");
     world.run_ok(["rebuild", "drop", "bank"]);
     assert_eq!(swap("throw(too_small)").code, 2);
     node.down();

@@ -27,7 +27,7 @@ fn handlers_that_fail_where_the_agent_did_not_take_force() {
     let ran = swap(&world, &program("N > 1", 10), &[]);
     assert_eq!(ran.code, 0, "both refuse the same event: {ran:?}");
     let ran = swap(&world, &program("N > 4", 1), &["--force"]);
-    assert!(ran.code == 0 && ran.stderr.contains("handlers of the rebuild failed"), "{ran:?}");
+    assert!(ran.code == 0 && ran.stderr.contains("of the rebuild's handlers failed"), "{ran:?}");
     assert_eq!(node.query("a", "got(N)"), ["N = 5"]);
 }
 

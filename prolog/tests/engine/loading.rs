@@ -536,7 +536,10 @@ fn a_module_that_does_not_declare_the_facts_that_it_uses_is_warned_of() {
         }
         let [warning] = warnings.as_slice() else { panic!("{warnings:?}") };
         assert!(warning.file.ends_with("kept.pl") && warning.line == 3, "{warning:?}");
-        assert!(warning.text.contains("`:- replicated(item/1).` here, too"), "{warning:?}");
+        assert!(
+            warning.text.contains("`:- replicated(item/1).` to this module too"),
+            "{warning:?}"
+        );
     }
 }
 

@@ -5,7 +5,7 @@ use clap::Command;
 use synod_cli::Examples;
 
 const EXAMPLES: Examples = &[
-    ("run", &["synod run examples/bank.pl", "synod run --detach --max-time 30s bank.pl"]),
+    ("run", &["synod run bank.pl", "synod run --detach --max-time 30s bank.pl"]),
     ("deploy", &["synod deploy todo.pl", "synod deploy shop.pl --with prices.csv"]),
     ("deploy history", &["synod deploy history todo"]),
     ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),

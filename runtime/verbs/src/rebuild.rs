@@ -196,7 +196,7 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     } else if let Some(doubt) = info.doubts.first() {
         format!("the facts differ, perhaps because {doubt}")
     } else if let Some(count) = info.newly_failed {
-        format!("{count} handlers of the new program failed or threw")
+        format!("{count} of the new program's handlers failed or threw")
     } else {
         return Ok(());
     };

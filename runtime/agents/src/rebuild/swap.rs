@@ -239,7 +239,7 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
     let mut doubts = doubts::of_handlers(agent, rebuild).await;
     doubts.extend(doubts::of_dropped(agent, rebuild, &difference.predicates, since).await?);
     if let failed @ 1.. = events::newly_failed(agent, rebuild).await? {
-        doubts.push(format!("{failed} handlers of the previous program failed or threw"));
+        doubts.push(format!("{failed} of the previous program's handlers failed or threw"));
     }
     let why = if !undone.is_empty() {
         format!(

@@ -198,8 +198,9 @@ fn of_failures(rebuild: &AgentHandle) -> Option<String> {
     let (_, failed, _) = rebuild.status.counts();
     (failed > 0).then(|| {
         format!(
-            "{failed} handlers of the rebuild failed or threw, so the rebuilt facts lack their \
-             writes"
+            "{failed} of the rebuild's handlers failed or threw, so the rebuilt facts lack their \
+             writes (see `synod agent logs {}`)",
+            rebuild.definition.name
         )
     })
 }
