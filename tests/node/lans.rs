@@ -12,13 +12,30 @@ use std::time::{Duration, Instant};
 
 const MEMBER: Option<Ipv4Addr> = Some(GROUP);
 
-/// Sends to the group until all these members hear it, and leaves nothing on the way to them.
-fn wait_heard(sender: &UdpSocket, members: &[&UdpSocket]) {
+/// Sends to the group until all these members hear it, and leaves nothing on the way to them. Returns the source that
+/// the last member saw.
+fn wait_heard(sender: &UdpSocket, members: &[&UdpSocket]) -> SocketAddr {
     for member in members {
         wait_for("a datagram", || sender.send_to(b"?", TO).is_ok() && !is_silent(member));
     }
-    sender.send_to(b"last", TO).unwrap();
-    members.iter().for_each(|member| while receive(member).0 != b"last" {});
+    // A box that has just started may still lose a datagram while its role and its streams settle.
+    let (mut attempt, mut source) = (0_u64, None);
+    wait_for("the last datagram", || {
+        attempt += 1;
+        sender.send_to(&attempt.to_be_bytes(), TO).unwrap();
+        members.iter().all(|member| {
+            member.set_read_timeout(Some(Duration::from_secs(3))).unwrap();
+            let mut bytes = [0; 8];
+            let mut heard = std::iter::from_fn(|| {
+                let (len, from) = member.recv_from(&mut bytes).ok()?;
+                Some((bytes[..len] == attempt.to_be_bytes()).then_some(from))
+            });
+            source = heard.find_map(|from| from);
+            member.set_read_timeout(Some(TIMEOUT)).unwrap();
+            source.is_some()
+        })
+    });
+    source.unwrap()
 }
 
 /// Sends datagrams that take several frames to ff02::99 until one is heard.
@@ -129,9 +146,7 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
     places.take("a2").kill();
     assert_eq!(places.sh("a2", "nft list ruleset"), "");
     places.start("a2");
-    wait_heard(&far_box, &[&neighbour]);
-    far_box.send_to(b"again", TO).unwrap();
-    assert_eq!(receive(&neighbour).1.ip(), of_b);
+    assert_eq!(wait_heard(&far_box, &[&neighbour]).ip(), of_b);
 
     // A site that is removed from the space is out.
     places.synod("net", "space remove b2");

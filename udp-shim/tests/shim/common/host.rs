@@ -31,8 +31,10 @@ pub(crate) fn by_each_tool(test: &str, setup: &str, body: impl Fn()) {
         return skip(test, "neither nft nor iptables is installed");
     }
     for tool in tools {
+        // The folder becomes the search path, in which a colon separates folders.
+        let name = test.replace("::", "-");
         let folder =
-            std::env::temp_dir().join(format!("synod-{test}-{tool}-{}", std::process::id()));
+            std::env::temp_dir().join(format!("synod-{name}-{tool}-{}", std::process::id()));
         let path = folder.display();
         // The set-up has the complete path, the test only what it needs.
         let setup = format!(
