@@ -21,7 +21,10 @@ fn handlers_that_fail_where_the_agent_did_not_take_force() {
     (1..=5).for_each(|n| _ = node.broadcast(&format!("n({n})")));
     node.wait_query("a", "got(5)");
     let ran = swap(&world, &program("N > 4", 1), &[]);
-    assert!(ran.code == 2 && ran.stderr.contains("because 3 handlers"), "{ran:?}");
+    assert!(
+        ran.code == 2 && ran.stderr.contains("because 3 of the new program's handlers"),
+        "{ran:?}"
+    );
     assert_eq!(node.query("a", "got(N)").len(), 4);
     world.run_ok(["rebuild", "drop", "a"]);
     let ran = swap(&world, &program("N > 1", 10), &[]);
