@@ -1,14 +1,17 @@
 % The bank with typed exports. It is a program of its own, since exports close all other predicates to tokens.
 %
-%     synod run clients/typed.pl --agent bank --allow-read examples --max-time 60s --web
+%     synod run clients/typed.pl --agent bank --allow-read examples --max-time 60s --web \
+%         --jwt-issuer tests --jwt-audience bank --jwt-secret FILE
 
 :- include('../examples/bank.pl').
 
-:- replicated(note/2).
+:- replicated([note/2, secret/2]).
 
 :- exported(same(+value:json, -same:json)).
 :- exported(notes(+topic:string, -value:json)).
 :- exported(add_note(+topic:string, +value:json, -count:integer), [writes]).
+:- exported(secrets(-text:string), [to(users)]).
+:- exported(add_secret(+text:string), [to(users), writes]).
 
 same(Value, Value).
 
@@ -18,3 +21,7 @@ add_note(Topic, Value, Count) :-
     assertz(note(Topic, Value)),
     findall(x, note(Topic, _), All),
     length(All, Count).
+
+secrets(Text) :- caller(user(User)), secret(User, Text).
+
+add_secret(Text) :- caller(user(User)), assertz(secret(User, Text)).

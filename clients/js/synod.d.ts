@@ -27,7 +27,7 @@ export type End = Staleness & {
 };
 /** The URL of a node, or those of several members of a space: a list, or one string with commas. */
 export type Urls = string | URL | (string | URL)[];
-/** A function is called for each request and connection, so it can renew a JWT. */
+/** A function is called for each request and connection, so it can renew a JWT. A call or stream stays with the user who began it. */
 export type Token = string | (() => string | Promise<string>);
 export type LiveChange<T = Answer> = {
     index?: number;
@@ -177,7 +177,7 @@ export type Request = {
     /** Its `Idempotency-Key`. */
     key?: string;
 };
-/** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
+/** An error of the API, or `unreachable`, `closed`, `unknown`, `other_log`, `other_user` or `no_token` from the client itself. */
 export declare class SynodError extends Error {
     /** What programs should look at; docs/reference/api.md lists the codes. */
     code: string;

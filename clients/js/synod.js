@@ -13,7 +13,7 @@ import { call, route } from './synod/rpc.js';
 import { Streams } from './synod/streams.js';
 import { returnable } from './synod/tasks.js';
 import { withWarnings } from './synod/warnings.js';
-import { Writer } from './synod/writer.js';
+import { Writers } from './synod/writer.js';
 /** @import { Options, Synod as Declared, Token, Urls } from './synod.js' */
 /** @import { Warn } from './synod/warnings.js' */
 
@@ -32,8 +32,7 @@ export class Synod {
   #warn;
   #http;
   #streams;
-  #log;
-  #writer;
+  #writers;
 
   /**
    * @param {Urls} url
@@ -48,40 +47,40 @@ export class Synod {
     const { WebSocket = /** @type {any} */ (globalThis).WebSocket } = options;
     this.#warn = options.onwarning ?? (({ message }) => console.warn(`synod: ${message}`));
     this.#streams = new Streams(this.#http, WebSocket, patience);
-    this.#log = new LogReader(this.#http, this.#streams, this.#warn);
-    this.#writer = new Writer(this.#http, this.#label, patience);
+    this.#writers = new Writers(this.#http, this.#label, patience);
   }
 
   /** @type {Declared['query']} */
   query(goal, { signal, output, ...rest } = {}) {
-    return returnable(signal, (signal) => solve(this.#http, goal, { ...rest, output }, signal, this.#warn));
+    return returnable(signal, (signal) => solve(this.#http.forCall(), goal, { ...rest, output }, signal, this.#warn));
   }
 
   /** @type {Declared['live']} */
   live(goal, { signal, ...rest } = {}) {
-    return returnable(signal, (signal) => followGoal(this.#streams, goal, rest, signal, this.#warn));
+    return returnable(signal, (signal) => followGoal(this.#patientStreams(), goal, rest, signal, this.#warn));
   }
 
   /** @type {Declared['rpc']} */
   rpc(agent, name, inputs = {}, { signal, key } = {}) {
-    return this.#http.tasks.within(signal, (signal) => call(this.#http, route(agent, name, inputs), this.#patience, signal, key));
+    return this.#http.tasks.within(signal, (signal) => call(this.#http.forCall(), route(agent, name, inputs), this.#patience, signal, key));
   }
 
   /** @type {Declared['liveRpc']} */
   liveRpc(agent, name, inputs = {}, { signal } = {}) {
     const request = route(agent, name, inputs, '/live');
-    return returnable(signal, (signal) => followAnswers(this.#streams, request, signal, this.#warn));
+    return returnable(signal, (signal) => followAnswers(this.#patientStreams(), request, signal, this.#warn));
   }
 
   /** @type {Declared['facts']} */
   facts(pattern, { signal, ...rest } = {}) {
-    return this.#http.read(post('/v1/facts', { pattern, ...rest }), signal).then((facts) => withWarnings(facts, this.#warn));
+    return this.#http.forCall().read(post('/v1/facts', { pattern, ...rest }), signal).then((facts) => withWarnings(facts, this.#warn));
   }
 
   /** @type {Declared['broadcast']} */
   async broadcast(term, { signal, once, wait, ...rest } = {}) {
     const request = post('/v1/broadcast', { term, ...rest, wait: wait ? { ...(wait === true ? {} : wait) } : undefined });
-    const result = await this.#http.tasks.within(signal, (signal) => this.#writer.write(request, once, async () => rest.space, signal));
+    const result = await this.#http.tasks.within(signal, (signal) =>
+      this.#writers.inTurn(signal, (writer) => writer.write(request, once, async () => rest.space, signal)));
     withWarnings(result, this.#warn);
     return wait ? handled(result) : result;
   }
@@ -89,34 +88,34 @@ export class Synod {
   /** @type {Declared['transact']} */
   async transact(goal, { signal, once, ...rest } = {}) {
     const request = post('/v1/transact', { goal, ...rest });
-    const spaceOf = () => this.#writer.spaceOf(rest);
-    const result = await this.#http.tasks.within(signal, (signal) => this.#writer.write(request, once, spaceOf, signal));
+    const result = await this.#http.tasks.within(signal, (signal) =>
+      this.#writers.inTurn(signal, (writer) => writer.write(request, once, () => writer.spaceOf(rest), signal)));
     return withWarnings(result, this.#warn);
   }
 
   /** @type {Declared['number']} */
   number({ signal, ...where } = {}) {
-    return this.#http.tasks.within(signal, (signal) => this.#writer.reserve(where, signal));
+    return this.#http.tasks.within(signal, async (signal) => (await this.#writers.current(signal)).reserve(where, signal));
   }
 
   /** @type {Declared['outcome']} */
   outcome(id, { signal, space } = {}) {
-    return this.#http.read(getOutcome(id, space), signal);
+    return this.#http.forCall().read(getOutcome(id, space), signal);
   }
 
   /** @type {Declared['changes']} */
   changes({ signal, after, ...rest } = {}) {
-    return returnable(signal, (signal) => this.#log.changes(after, rest, signal));
+    return returnable(signal, (signal) => this.#logReader().changes(after, rest, signal));
   }
 
   /** @type {Declared['log']} */
   log({ signal, onresume, ...rest } = {}) {
-    return returnable(signal, (signal) => this.#log.commands(rest, onresume, signal));
+    return returnable(signal, (signal) => this.#logReader().commands(rest, onresume, signal));
   }
 
   /** @type {Declared['status']} */
   status({ signal } = {}) {
-    return this.#http.read(get('/v1/status'), signal);
+    return this.#http.forCall().read(get('/v1/status'), signal);
   }
 
   /** @type {Declared['publish']} */
@@ -127,16 +126,26 @@ export class Synod {
   /** @type {Declared['subscribe']} */
   subscribe(topic, { signal } = {}) {
     const ask = () => get('/v1/subscribe', { topic });
-    return returnable(signal, (signal) => this.#streams.follow(ask, signal, this.#warn, { isPatient: true }));
+    return returnable(signal, (signal) => this.#patientStreams().follow(ask, signal, this.#warn, { isPatient: true }));
   }
 
   /** @type {Declared['request']} */
   async request(method, path, body, { signal } = {}) {
-    return this.#http.request(method, path, body, { signal });
+    return this.#http.forCall().request(method, path, body, { signal });
   }
 
   /** @type {Declared['close']} */
   close() {
     this.#http.tasks.close();
+  }
+
+  /** For a new stream that waits for its node at first, and so also for its token. */
+  #patientStreams() {
+    return this.#streams.forCall(this.#http.forCall(true));
+  }
+
+  #logReader() {
+    const http = this.#http.forCall();
+    return new LogReader(http, this.#streams.forCall(http), this.#warn);
   }
 }

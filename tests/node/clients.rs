@@ -20,7 +20,9 @@ fn test_with(bank: &str, name: &str, program: &str, args: &[&str]) {
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let world = World::on_loopback();
-    let node = world.up(&["--web", "127.0.0.1:0"]);
+    let secret = format!("--jwt-secret={}", world.program("secret", &"s".repeat(40)));
+    let node =
+        world.up(&["--web", "127.0.0.1:0", "--jwt-issuer=tests", "--jwt-audience=bank", &secret]);
     let bank = root.join(bank);
     node.run_agent(
         bank.to_str().unwrap(),
@@ -50,7 +52,7 @@ fn the_client_for_python_does_what_it_says() {
         "python3",
         &["-m", "unittest", "discover", "-s", "clients/python/tests"],
     );
-    let typed = ["-m", "unittest", "discover", "-s", "clients/python/tests", "-p", "typed.py"];
+    let typed = ["-m", "unittest", "discover", "-s", "clients/python/tests", "-p", "typed*.py"];
     test_with(TYPED, "Python's client", "python3", &typed);
 }
 
@@ -71,7 +73,12 @@ fn the_client_for_javascript_does_what_it_says() {
     assert!(!files.is_empty());
     let args: Vec<&str> = ["--test"].into_iter().chain(files.iter().map(String::as_str)).collect();
     test("JavaScript's client", "node", &args);
-    test_with(TYPED, "JavaScript's client", "node", &["--test", "clients/js/test/typed.js"]);
+    test_with(
+        TYPED,
+        "JavaScript's client",
+        "node",
+        &["--test", "clients/js/test/typed.js", "clients/js/test/users.js"],
+    );
 }
 
 #[test]

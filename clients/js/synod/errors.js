@@ -4,7 +4,7 @@
 
 /** Codes of the client itself and of the node after which a write may have been done, or may be done later. */
 const UNSETTLED = new Set([
-  'unreachable', 'unknown', 'busy', 'stopping', 'no_quorum', 'behind', 'rebuilding', 'slow', 'internal',
+  'unreachable', 'unknown', 'busy', 'stopping', 'no_quorum', 'behind', 'rebuilding', 'slow', 'internal', 'no_token',
 ]);
 /** Statuses that another attempt would get, too. */
 export const FINAL = new Set([400, 401, 403, 405, 410, 413, 421]);
@@ -14,7 +14,7 @@ const WORDS = Object.entries({
   out_of_window: 'its number is outside of what the session keeps',
 });
 
-/** An error of the API, or `unreachable`, `closed`, `unknown` or `other_log` from the client itself. */
+/** An error of the API, or `unreachable`, `closed`, `unknown`, `other_log`, `other_user` or `no_token` from the client itself. */
 export class SynodError extends Error {
   /**
    * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once, key?: string, reply?: Reply, index?: number }} body

@@ -1,10 +1,11 @@
 /** Asks nodes by HTTP with a token, and turns to the next when one fails or falls silent. */
 
 import { SynodError, codeOf, isSilence, isUnsettled, noAnswer, refusal, unreachable } from './errors.js';
+import { Bearer } from './identity.js';
 import { parse } from './json.js';
 import { Nodes } from './nodes.js';
 import { get, isRepeatable } from './requests.js';
-import { Tasks, waitFor } from './tasks.js';
+import { Tasks } from './tasks.js';
 import { checkBindings } from './terms.js';
 import { SILENCE, inTime, persist } from './time.js';
 import { CONNECTED } from './warnings.js';
@@ -15,9 +16,10 @@ import { CONNECTED } from './warnings.js';
 const MARKS = 'marks=1';
 /** Any answer to it shows that a node is there, also the refusal that users get. */
 const PROBE = get('/v1/agents');
-/** Codes by which a node says that it has not begun with a request. */
-const NOT_BEGUN = new Set(['busy', 'behind']);
+/** Codes which say that no node has begun with a request. */
+const NOT_BEGUN = new Set(['busy', 'behind', 'no_token']);
 
+/** Asks for one identity: that of its first token. `forCall` gives one that may be for another. */
 export class Http {
   #token;
   #fetch;
@@ -27,17 +29,35 @@ export class Http {
   tasks = new Tasks();
 
   /**
-   * @param {Urls} urls
+   * @param {Urls | Nodes} urls
    * @param {Token} token
    * @param {Options['fetch']} [fetch]
    * @param {number} [patience] For how long several nodes are asked in turn.
    */
   constructor(urls, token, fetch, patience = 0) {
-    this.nodes = new Nodes(urls);
-    this.#token = typeof token === 'function' ? token : checked(token);
+    this.nodes = urls instanceof Nodes ? urls : new Nodes(urls);
+    this.#token = token;
+    this.bearer = new Bearer(token);
     this.#patience = patience;
     // Browsers refuse a `fetch` that is called as a method of something else.
     this.#fetch = fetch ?? globalThis.fetch.bind(globalThis);
+  }
+
+  /**
+   * Returns what a new call or stream asks by. It has the same nodes, and is closed with this one.
+   *
+   * @param {boolean} [isPatient] As for `Bearer`.
+   * @param {Token} [token]
+   */
+  forCall(isPatient = false, token = this.#token) {
+    const http = new Http(this.nodes, token, this.#fetch, this.#patience);
+    [http.tasks, http.#probes, http.bearer] = [this.tasks, this.#probes, new Bearer(token, isPatient)];
+    return http;
+  }
+
+  /** Notes that an answer has shown the log up to an index. @param {unknown} index */
+  saw(index) {
+    this.nodes.saw(this.bearer.identity, index);
   }
 
   /**
@@ -91,7 +111,7 @@ export class Http {
       opened?.();
       for await (const data of this.#stream(asked, response, task.signal, warn)) {
         const event = request.json ? parse(data) : JSON.parse(data);
-        this.nodes.saw(event.index);
+        this.saw(event.index);
         yield event;
       }
     } catch (error) {
@@ -100,12 +120,6 @@ export class Http {
     } finally {
       task.abort();
     }
-  }
-
-  /** @param {AbortSignal} signal */
-  async token(signal) {
-    const token = this.#token;
-    return typeof token === 'string' ? token : checked(await waitFor(Promise.resolve(token()), signal));
   }
 
   /**
@@ -125,7 +139,8 @@ export class Http {
 
   /** Whether a node answers, if only by a refusal. @param {string} [url] */
   isThere(url = this.nodes.current) {
-    const probe = this.#probes.get(url) ?? this.probe(url)
+    // An expired token will do, so a token function that fails or has turned to another user hides no silence.
+    const probe = this.#probes.get(url) ?? this.forCall(false, this.bearer.last).probe(url)
       .then(() => true, (error) => codeOf(error) !== 'unreachable')
       .finally(() => this.#probes.delete(url));
     this.#probes.set(url, probe);
@@ -193,9 +208,9 @@ export class Http {
    */
   async #respond(url, request, accept, signal) {
     const { method, path, key, json } = request;
-    const body = json ?? (request.body && JSON.stringify(this.nodes.bodyOf(request)));
     /** @type {Record<string, string>} */
-    const headers = { authorization: `Bearer ${await this.token(signal)}`, accept };
+    const headers = { authorization: `Bearer ${await this.bearer.token(signal)}`, accept };
+    const body = json ?? (request.body && JSON.stringify(this.nodes.bodyOf(this.bearer.identity, request)));
     if (body) headers['content-type'] = 'application/json';
     if (key) headers['idempotency-key'] = key;
     signal.throwIfAborted();
@@ -218,7 +233,7 @@ export class Http {
       return text;
     }
     const answer = request.json ? { ...parse(text), index: Number(response.headers.get('synod-index')) } : JSON.parse(text);
-    this.nodes.saw(answer?.index);
+    this.saw(answer?.index);
     return answer;
   }
 
@@ -256,16 +271,6 @@ export class Http {
       }
     }
   }
-}
-
-/** @param {unknown} token */
-function checked(token) {
-  if (typeof token !== 'string') throw new TypeError('the token is missing: `synod web token` makes one');
-  // `WebSocket` and `fetch` would refuse it with an error that quotes it.
-  if (/[^\w!#$%&'*+.^`|~-]/.test(token.trim())) {
-    throw new TypeError('the token has characters that no token has: give only synod_…, without "Bearer" or quotes');
-  }
-  return token.trim();
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The members that a client may ask, whose turn it is, and how far the client has seen their log. */
 
-import { isUnsettled } from './errors.js';
+import { codeOf, isUnsettled } from './errors.js';
+import { PerIdentity } from './identity.js';
 import { LONGEST_ATTEMPT, LONGEST_PAUSE, SILENCE } from './time.js';
 /** @import { Request, Urls } from '../synod.d.ts' */
 
@@ -9,8 +10,8 @@ const TAKE_MIN_INDEX = new Set(['/v1/query', '/v1/facts', '/v1/transact']);
 export class Nodes {
   #urls;
   #turn = 0;
-  /** One is enough, since a token that holds at several nodes is for one space. */
-  #index = 0;
+  /** One index for each is enough, since a token that holds at several nodes is for one space. @type {PerIdentity<{ index: number }>} */
+  #seen = new PerIdentity();
 
   /** @param {Urls} urls */
   constructor(urls) {
@@ -41,21 +42,33 @@ export class Nodes {
    * @param {unknown} error
    */
   failed(url, error) {
-    if (url === this.current && isUnsettled(error)) this.#turn = (this.#turn + 1) % this.count;
+    if (url === this.current && isUnsettled(error) && codeOf(error) !== 'no_token') this.#turn = (this.#turn + 1) % this.count;
   }
 
-  /** @param {unknown} index */
-  saw(index) {
-    if (this.areSeveral && typeof index === 'number' && index > this.#index) this.#index = index;
+  /**
+   * @param {string} identity
+   * @param {unknown} index
+   */
+  saw(identity, index) {
+    if (!this.areSeveral || typeof index !== 'number') return;
+    const seen = this.#seenBy(identity);
+    if (index > seen.index) seen.index = index;
   }
 
   /**
    * The body of a request, which asks for no older state than the client has seen.
    *
+   * @param {string} identity
    * @param {Request} request
    */
-  bodyOf({ path, body }) {
+  bodyOf(identity, { path, body }) {
+    const { index } = this.#seenBy(identity);
     const { min_index = 0, as_of } = /** @type {{ min_index?: number, as_of?: number }} */ (body ?? {});
-    return TAKE_MIN_INDEX.has(path) && as_of === undefined && this.#index > min_index ? { ...body, min_index: this.#index } : body;
+    return TAKE_MIN_INDEX.has(path) && as_of === undefined && index > min_index ? { ...body, min_index: index } : body;
+  }
+
+  /** @param {string} identity */
+  #seenBy(identity) {
+    return this.#seen.get(identity, () => ({ index: 0 }));
   }
 }

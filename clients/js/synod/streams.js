@@ -1,6 +1,7 @@
 /** Chooses the connections of streams, and continues them after a break. */
 
 import { FINAL, SynodError, codeOf, isSilence, isUnsettled, noAnswer } from './errors.js';
+import { rightsOf } from './identity.js';
 import { Socket } from './socket.js';
 import { waitFor } from './tasks.js';
 import { SHORTEST_PAUSE, longer, sleep } from './time.js';
@@ -17,9 +18,12 @@ export class Streams {
   #http;
   #WebSocket;
   #patience;
-  /** With the URLs of their nodes. @type {Map<Socket, string>} */
-  #sockets = new Map();
-  #hadSocket = false;
+  /** What all streams of a client share. */
+  #pool = {
+    /** With the URLs of their nodes, and whom they were opened for. @type {Map<Socket, { url: string, rights: string }>} */
+    sockets: new Map(),
+    hadSocket: false,
+  };
 
   /**
    * @param {Http} http
@@ -30,6 +34,13 @@ export class Streams {
     this.#http = http;
     this.#WebSocket = WebSocket;
     this.#patience = patience;
+  }
+
+  /** Returns what a new stream is followed by. It shares the WebSockets of its user. @param {Http} http */
+  forCall(http) {
+    const streams = new Streams(http, this.#WebSocket, this.#patience);
+    streams.#pool = this.#pool;
+    return streams;
   }
 
   get nodes() {
@@ -55,7 +66,9 @@ export class Streams {
     const mayBegin = isPatient ? patiently(this.#patience) : () => false;
     let [isOpen, isFirst, pause, told] = [false, true, SHORTEST_PAUSE, ''];
     let [wasSilent, misses] = [false, 0];
-    const { nodes } = this.#http;
+    /** Since when the node has refused the token. @type {number | undefined} */
+    let refusedAt;
+    const { nodes, bearer } = this.#http;
     try {
       for (;;) {
         let [hasWorked, url] = [false, nodes.current];
@@ -75,13 +88,17 @@ export class Streams {
           const carrier = this.#WebSocket && JSON.stringify(request).length <= MAX_ASKED ? this : this.#http;
           for await (const event of carrier.events(request, attempt.signal, heed, () => void (isOpen = true), url)) {
             const whole = complete ? await complete(event) : event;
-            [isFirst, hasWorked, pause, told, misses] = [false, true, SHORTEST_PAUSE, '', 0];
-            nodes.saw(event.index);
+            [isFirst, hasWorked, pause, told, misses, refusedAt] = [false, true, SHORTEST_PAUSE, '', 0, undefined];
+            this.#http.saw(event.index);
             yield whole;
             if (nodes.areSeveral && event.event === 'error' && event.code === 'no_quorum') throw new SynodError(event);
           }
         } catch (error) {
-          if (task.signal.aborted || !(error instanceof SynodError) || isFinal(error)) throw error;
+          if (task.signal.aborted || !(error instanceof SynodError) || error.code === 'other_user') throw error;
+          // A token function whose renewal is late gives the expired JWT once more.
+          const awaitsRenewal = error.status === 401 && !isFirst && bearer.isRenewable
+            && Date.now() - (refusedAt ??= Date.now()) < this.#patience;
+          if (!awaitsRenewal && isFinal(error)) throw error;
           wasSilent = isSilence(error);
           nodes.failed(url, error);
           if (nodes.areSeveral && isUnsettled(error) && ++misses < nodes.count) {
@@ -124,7 +141,7 @@ export class Streams {
    * @param {string} [url]
    */
   async *events(request, signal, warn, opened, url = this.#http.nodes.current) {
-    const token = await this.#http.token(signal);
+    const token = await this.#http.bearer.token(signal);
     // The socket would wait for a signal that has come.
     signal.throwIfAborted();
     const socket = this.#socket(url, token);
@@ -146,16 +163,17 @@ export class Streams {
     const isThere = await this.#http.probe(url, signal).then(() => true, (error) => {
       if (error.status === 401 || error.status === 421) throw error;
     });
-    if (isThere && !this.#hadSocket) throw new SynodError({ code: 'unreachable', message: NO_SOCKETS, reason: 'no_sockets' });
+    if (isThere && !this.#pool.hadSocket) throw new SynodError({ code: 'unreachable', message: NO_SOCKETS, reason: 'no_sockets' });
   }
 
-  /** Browsers open few connections, so that all streams share one. @param {string} url @param {string} token */
+  /** Browsers open few connections, so that all streams of a user share one. @param {string} url @param {string} token */
   #socket(url, token) {
-    for (const [socket, at] of this.#sockets) if (at === url && socket.hasRoom) return socket;
+    const [{ sockets }, rights] = [this.#pool, rightsOf(token)];
+    for (const [socket, it] of sockets) if (it.url === url && it.rights === rights && socket.hasRoom) return socket;
     const connection = new this.#WebSocket(`${url.replace(/^http/, 'ws')}/v1/live`, ['synod-marks', 'synod', `synod-token.${token}`]);
-    const socket = new Socket(connection, () => this.#sockets.delete(socket), this.#http.nodes.socketSilence);
-    socket.opened.then(() => (this.#hadSocket = true));
-    this.#sockets.set(socket, url);
+    const socket = new Socket(connection, () => sockets.delete(socket), this.#http.nodes.socketSilence);
+    socket.opened.then(() => (this.#pool.hadSocket = true));
+    sockets.set(socket, { url, rights });
     return socket;
   }
 

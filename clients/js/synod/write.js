@@ -7,7 +7,7 @@ import { LONGEST_ATTEMPT, inTime, persist } from './time.js';
 /** @import { Http } from './http.js' */
 
 /** Codes of refusals that come before the node looks at the number of a write: those of a proxy, and of the token. */
-const TURNED_AWAY = new Set(['http', 'unauthorized']);
+const TURNED_AWAY = new Set(['http', 'unauthorized', 'other_user']);
 /** Codes of an agent that may be starting, which it does after its node. */
 const STARTING = new Set(['not_found', 'stopped']);
 
@@ -59,7 +59,8 @@ export class Write {
       return await persist(() => this.#attempt(until, signal), until, signal, (error) => this.#isTransient(error), longestPause);
     } catch (error) {
       const isTurnedAway = this.#wasAway && TURNED_AWAY.has(codeOf(error));
-      const isUnknown = this.#isTransient(error) || isTurnedAway || (this.#mayBeDone && isOver(error));
+      const isOpen = this.#isTransient(error) && this.#mayBeDone;
+      const isUnknown = isOpen || isTurnedAway || (this.#mayBeDone && isOver(error));
       // The token may have ended between a browser's two sendings.
       if (error instanceof SynodError && error.code === 'unauthorized') error.once ??= numberOf(this.#once());
       throw signal.aborted || !isUnknown ? error : unknown(this.#once(), error);
@@ -147,7 +148,8 @@ export class Write {
 
   /** @param {unknown} error */
   #isTransient(error) {
-    if (isUnsettled(error)) this.#mayBeDone = this.#wasAway = true;
+    // Without a token nothing was sent.
+    if (isUnsettled(error) && codeOf(error) !== 'no_token') this.#mayBeDone = this.#wasAway = true;
     return isUnsettled(error) || (this.#wasAway && STARTING.has(codeOf(error)));
   }
 }

@@ -1,6 +1,7 @@
 /** Puts writes in order, and numbers them in sessions. */
 
 import { SynodError, codeOf } from './errors.js';
+import { PerIdentity } from './identity.js';
 import { waitFor } from './tasks.js';
 import { inTime, persist } from './time.js';
 import { Write, isOver, unknown, waitingTime } from './write.js';
@@ -10,8 +11,50 @@ import { Write, isOver, unknown, waitingTime } from './write.js';
 /** The node keeps 4096 outcomes of a session. */
 const MAX_UNSETTLED = 4000;
 
-/** Sends writes until their outcome is known. Their numbers keep them from being done twice. */
-export class Writer {
+/** The writers of a client, one for each identity, and the order of their writes. */
+export class Writers {
+  #http;
+  #label;
+  #patience;
+  /** @type {PerIdentity<Writer>} */
+  #writers = new PerIdentity();
+  /** Fulfilled when all writes so far have ended. @type {Promise<unknown>} */
+  #earlier = Promise.resolve();
+
+  /**
+   * @param {Http} http
+   * @param {string} label
+   * @param {number} patience
+   */
+  constructor(http, label, patience) {
+    this.#http = http;
+    this.#label = label;
+    this.#patience = patience;
+  }
+
+  /** Returns the writer of the identity whose token the client has now. @param {AbortSignal} signal */
+  async current(signal) {
+    const http = this.#http.forCall();
+    await http.bearer.token(signal);
+    return this.#writers.get(http.bearer.identity, () => new Writer(http, this.#label, this.#patience));
+  }
+
+  /**
+   * Writes when all earlier writes have ended. Requests overtake each other, and an older edit would replace a newer one.
+   *
+   * @param {AbortSignal} signal
+   * @param {(writer: Writer) => Promise<any>} write Gets the writer of now, since the user may have changed by its turn.
+   */
+  inTurn(signal, write) {
+    const written = Promise.all([this.current(signal), waitFor(this.#earlier, signal)]).then(([writer]) => write(writer));
+    // One that is stopped while it waits ends before those ahead of it.
+    this.#earlier = Promise.allSettled([this.#earlier, written]).then(() => {});
+    return written;
+  }
+}
+
+/** Sends the writes of one identity until their outcome is known. Their numbers keep them from being done twice. */
+class Writer {
   #node;
   #label;
   #patience;
@@ -24,8 +67,6 @@ export class Writer {
   #reserved = new Map();
   /** The spaces of agents. @type {Map<string | undefined, string | undefined>} */
   #spaces = new Map();
-  /** Fulfilled when all writes so far have ended. @type {Promise<unknown>} */
-  #earlier = Promise.resolve();
 
   /**
    * @param {Http} node
@@ -39,29 +80,13 @@ export class Writer {
   }
 
   /**
-   * Writes when all earlier writes have ended. Requests overtake each other, and an older edit would replace a newer one.
-   *
    * @param {Request} request
    * @param {Once | false | undefined} once
    * @param {() => Promise<string | undefined>} spaceOf
    * @param {AbortSignal} signal
    * @returns {Promise<any>}
    */
-  write(request, once, spaceOf, signal) {
-    const written = waitFor(this.#earlier, signal).then(() => this.#writeNow(request, once, spaceOf, signal));
-    // One that is stopped while it waits ends before those ahead of it.
-    this.#earlier = Promise.allSettled([this.#earlier, written]).then(() => {});
-    return written;
-  }
-
-  /**
-   * @param {Request} request
-   * @param {Once | false | undefined} once
-   * @param {() => Promise<string | undefined>} spaceOf
-   * @param {AbortSignal} signal
-   * @returns {Promise<any>}
-   */
-  async #writeNow(request, once, spaceOf, signal) {
+  async write(request, once, spaceOf, signal) {
     if (once === false) return this.#writeUnnumbered(request, signal);
     const until = Date.now() + this.#patience + waitingTime(request);
     if (once) {

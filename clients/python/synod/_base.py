@@ -6,8 +6,10 @@ import ssl
 from collections.abc import Callable, Sequence
 
 from .errors import SynodError
+from .protocol.identity import PerIdentity
 from .protocol.link import Link, log_warning
 from .protocol.operations import Operations
+from .protocol.writes import WriterState
 
 
 class Base:
@@ -25,7 +27,8 @@ class Base:
     ) -> None:
         self._link = Link(url, token, timeout)
         self._link.warn = on_warning
-        self._operations = Operations(self._link, label)
+        self._label = label
+        self._writer_states = PerIdentity(lambda: WriterState(label))
         encrypted = [node for node in self._link.nodes.all if node.is_encrypted]
         tls = tls or (ssl.create_default_context() if encrypted else None)
         # Without any https, a given `tls` can only be meant for the others.
@@ -34,3 +37,7 @@ class Base:
     def close(self) -> None:
         """Closes the connections that nothing uses."""
         self._link.close()
+
+    def _operations(self) -> Operations:
+        """Returns what one new call or stream is made by."""
+        return Operations(self._link.for_call(), self._label, self._writer_states)

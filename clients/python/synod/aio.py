@@ -93,7 +93,7 @@ class AsyncClient(Base):
         **variables: str | float,
     ) -> AsyncStream[Answer]:
         """Like `Client.query`."""
-        flow = self._operations.query(
+        flow = self._operations().query(
             variables,
             on_output,
             goal=goal,
@@ -114,7 +114,7 @@ class AsyncClient(Base):
         **variables: str | float,
     ) -> AsyncStream[Change]:
         """Like `Client.live`."""
-        flow = self._operations.live(variables, goal=goal, agent=agent, space=space)
+        flow = self._operations().live(variables, goal=goal, agent=agent, space=space)
         return AsyncStream(self, flow)
 
     async def rpc(
@@ -126,13 +126,13 @@ class AsyncClient(Base):
         key: str | None = None,
     ) -> Answers:
         """Like `Client.rpc`. It does not wait for earlier calls."""
-        return await self._run(rpc.call(self._link, agent, name, inputs, key))
+        return await self._run(rpc.call(self._link.for_call(), agent, name, inputs, key))
 
     def live_rpc(
         self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
     ) -> AsyncStream[RpcChange]:
         """Like `Client.live_rpc`."""
-        return AsyncStream(self, rpc.follow(self._link, agent, name, inputs))
+        return AsyncStream(self, rpc.follow(self._link.for_call(), agent, name, inputs))
 
     async def facts(
         self,
@@ -144,7 +144,7 @@ class AsyncClient(Base):
         local: bool = False,
     ) -> Facts:
         """Like `Client.facts`."""
-        steps = self._operations.facts(
+        steps = self._operations().facts(
             pattern=pattern, space=space, limit=limit, min_index=min_index, local=local
         )
         return await self._run(steps)
@@ -159,7 +159,8 @@ class AsyncClient(Base):
         **variables: str | float,
     ) -> Committed:
         """Like `Client.broadcast`."""
-        return await self._write(self._operations.broadcast(variables, space, term, wait, agent))
+        operations = self._operations().identified()
+        return await self._write(operations.broadcast(variables, space, term, wait, agent))
 
     async def transact(
         self,
@@ -171,20 +172,20 @@ class AsyncClient(Base):
         **variables: str | float,
     ) -> Transacted:
         """Like `Client.transact`."""
-        steps = self._operations.transact(
+        steps = self._operations().identified().transact(
             variables, space, goal=goal, agent=agent, min_index=min_index
         )
         return await self._write(steps)
 
     async def outcome(self, id: str, *, space: str | None = None) -> Committed | None:
         """Like `Client.outcome`."""
-        return await self._run(self._operations.outcome(id, space))
+        return await self._run(self._operations().outcome(id, space))
 
     def changes(
         self, predicate: str | None = None, *, space: str | None = None, after: int | None = None
     ) -> AsyncStream[FactChange]:
         """Like `Client.changes`."""
-        return AsyncStream(self, self._operations.changes(predicate, space, after))
+        return AsyncStream(self, self._operations().changes(predicate, space, after))
 
     def log(
         self,
@@ -200,7 +201,7 @@ class AsyncClient(Base):
         space: str | None = None,
     ) -> AsyncStream[Entry]:
         """Like `Client.log`."""
-        flow = self._operations.log(
+        flow = self._operations().log(
             start,
             end,
             since=since,
@@ -220,17 +221,17 @@ class AsyncClient(Base):
 
     async def publish(self, topic: str, term: str) -> None:
         """Like `Client.publish`."""
-        await self._run(self._operations.publish(topic, term))
+        await self._run(self._operations().publish(topic, term))
 
     def subscribe(self, topic: str) -> AsyncStream[Message]:
         """Like `Client.subscribe`."""
-        return AsyncStream(self, self._operations.subscribe(topic))
+        return AsyncStream(self, self._operations().subscribe(topic))
 
     async def request(
         self, method: str, path: str, body: Mapping[str, Any] | None = None, **query: Any
     ) -> Any:
         """Like `Client.request`."""
-        return await self._run(self._operations.request(method, path, body, query))
+        return await self._run(self._operations().request(method, path, body, query))
 
     async def _write(self, steps: Steps[T]) -> T:
         """Waits for earlier writes: requests overtake each other, and an older edit would win."""

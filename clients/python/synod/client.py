@@ -69,7 +69,8 @@ class Client(Base):
     """A node of Synod, at an address such as `http://127.0.0.1:7600`. Threads may share it.
 
     With the addresses of several members, as a list or with commas, it turns to the next when one
-    fails. A `token` that is a function is called for each request.
+    fails. A `token` that is a function is called for each request. A call or stream stays with the
+    user who began it.
 
     `timeout` is how many seconds an answer may take, and for how long a write is tried. `label` is
     whom the log names for its writes. `tls` replaces the default settings for https.
@@ -99,7 +100,7 @@ class Client(Base):
         Each of the `variables` puts text in the place of a variable of the goal, as in
         `query("owner(N, X)", N="O'Hara")`. `on_output` gets what the goal writes. Closing the
         stream stops the goal."""
-        flow = self._operations.query(
+        flow = self._operations().query(
             variables,
             on_output,
             goal=goal,
@@ -123,7 +124,7 @@ class Client(Base):
 
         After the node was away it yields only the difference.
         """
-        flow = self._operations.live(variables, goal=goal, agent=agent, space=space)
+        flow = self._operations().live(variables, goal=goal, agent=agent, space=space)
         return Stream(self, flow)
 
     def rpc(
@@ -135,13 +136,13 @@ class Client(Base):
         key: str | None = None,
     ) -> Answers:
         """Calls a typed export. A write happens once for its `key`, by default a new one."""
-        return self._run(rpc.call(self._link, agent, name, inputs, key))
+        return self._run(rpc.call(self._link.for_call(), agent, name, inputs, key))
 
     def live_rpc(
         self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
     ) -> Stream[RpcChange]:
         """Like `live`, for a typed export that only reads."""
-        return Stream(self, rpc.follow(self._link, agent, name, inputs))
+        return Stream(self, rpc.follow(self._link.for_call(), agent, name, inputs))
 
     def facts(
         self,
@@ -153,7 +154,7 @@ class Client(Base):
         local: bool = False,
     ) -> Facts:
         """Reads the facts that match a pattern. `quote` writes text for it."""
-        steps = self._operations.facts(
+        steps = self._operations().facts(
             pattern=pattern, space=space, limit=limit, min_index=min_index, local=local
         )
         return self._run(steps)
@@ -172,7 +173,7 @@ class Client(Base):
         With `wait`, which is True or a number of seconds, the result has the `reply` of its
         handler, or of that of `agent`. `EventError` is raised unless one has committed.
         """
-        return self._run(self._operations.broadcast(variables, space, term, wait, agent))
+        return self._run(self._operations().broadcast(variables, space, term, wait, agent))
 
     def transact(
         self,
@@ -184,14 +185,14 @@ class Client(Base):
         **variables: str | float,
     ) -> Transacted:
         """Runs a goal as one transaction, once. The result is true if the goal succeeded."""
-        steps = self._operations.transact(
+        steps = self._operations().transact(
             variables, space, goal=goal, agent=agent, min_index=min_index
         )
         return self._run(steps)
 
     def outcome(self, id: str, *, space: str | None = None) -> Committed | None:
         """Tells where a write with this id was committed, or None if it is not so far."""
-        return self._run(self._operations.outcome(id, space))
+        return self._run(self._operations().outcome(id, space))
 
     def changes(
         self, predicate: str | None = None, *, space: str | None = None, after: int | None = None
@@ -200,7 +201,7 @@ class Client(Base):
 
         `predicate` keeps it to one, such as `account/2`.
         """
-        return Stream(self, self._operations.changes(predicate, space, after))
+        return Stream(self, self._operations().changes(predicate, space, after))
 
     def log(
         self,
@@ -219,7 +220,7 @@ class Client(Base):
 
         `start` and `end` are indexes, `since` and `until` times in RFC 3339.
         """
-        flow = self._operations.log(
+        flow = self._operations().log(
             start,
             end,
             since=since,
@@ -239,17 +240,17 @@ class Client(Base):
 
     def publish(self, topic: str, term: str) -> None:
         """Sends a term to the subscribers of a topic, at most once."""
-        self._run(self._operations.publish(topic, term))
+        self._run(self._operations().publish(topic, term))
 
     def subscribe(self, topic: str) -> Stream[Message]:
         """Yields the messages to a topic. `with` listens before the first one is asked for."""
-        return Stream(self, self._operations.subscribe(topic))
+        return Stream(self, self._operations().subscribe(topic))
 
     def request(
         self, method: str, path: str, body: Mapping[str, Any] | None = None, **query: Any
     ) -> Any:
         """Sends any request of the API and returns its JSON."""
-        return self._run(self._operations.request(method, path, body, query))
+        return self._run(self._operations().request(method, path, body, query))
 
     def _run(self, steps: Steps[T]) -> T:
         with_one = Stream(self, one(steps))

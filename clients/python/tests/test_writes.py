@@ -101,7 +101,7 @@ class Writes(NodeTest):
     def test_a_session_that_is_over_is_replaced(self) -> None:
         name = self.account(10)
         for write in ("broadcast", "transact"):
-            sessions = self.client._operations._writer._sessions._open
+            sessions = self.client._operations()._state().sessions._open
             # As after an older data folder was put back, its number may be somebody else's.
             id = sessions["local"].id if write == "transact" else 10**9
             sessions["local"] = Session(id, "00" * 16)

@@ -60,3 +60,67 @@ test(live_leaves_nodes_that_are_cut_off_or_behind, Seen = [added(_{value:1}), ad
     synod_stop(Thread).
 
 :- end_tests(several).
+
+:- begin_tests(users).
+
+:- dynamic next_token/1.
+
+% The node `users` gets these tokens in turn, and then the last one for ever. `fails` stands for a renewal that throws.
+with_tokens(Tokens) :-
+    retractall(next_token(_)), forall(member(Token, Tokens), assertz(next_token(Token))),
+    getenv('SYNOD_URL', URL), proxy(URL, Proxy),
+    synod_connect(Proxy, call(given), [alias(users)]).
+
+given(Token) :-
+    findall(Any, next_token(Any), [Token|Others]),
+    ( Others == [] -> true ; once(retract(next_token(Token))) ),
+    ( Token == fails -> throw(issuer_is_away) ; true ).
+
+jwt(User, Milliseconds, Token) :-
+    synod_request(post, '/v1/web/jwt', _{user:User, valid_ms:Milliseconds}, Answer),
+    get_dict(token, Answer, Token).
+
+new_user(User, Token) :- uuid(User), jwt(User, 600000, Token).
+
+call_as(Token, Name, Inputs, Answers) :-
+    getenv('SYNOD_URL', URL), synod_connect(URL, Token, [alias(user)]),
+    synod_rpc(bank, Name, Inputs, Answers, [node(user)]).
+
+test(a_write_is_not_repeated_as_the_next_user, Secrets == []) :-
+    new_user(_, Ada), new_user(_, Bob), with_tokens([Ada, Bob]), lose_answers(1),
+    catch(synod_rpc(bank, add_secret, _{text:"of ada"}, _, [node(users)]), error(synod(Code, _), _), true),
+    assertion(Code == unknown),
+    synod_rpc(bank, secrets, _{}, Secrets, [node(users)]).
+test(a_write_is_repeated_with_a_renewed_token, Secrets = [_]) :-
+    new_user(User, Ada), jwt(User, 900000, Renewed), with_tokens([Ada, fails, Renewed]), lose_answers(1),
+    synod_rpc(bank, add_secret, _{text:"of ada"}, _, [node(users)]),
+    call_as(Ada, secrets, _{}, Secrets).
+test(a_stream_outlasts_failed_renewals_and_ends_with_its_user) :-
+    new_user(User, Ada), jwt(User, 900000, Renewed), new_user(_, Bob), string_concat(Ada, "x", Refused),
+    call_as(Bob, add_secret, _{text:"of bob"}, _),
+    with_tokens([Ada, fails, Refused, Renewed, Bob]),
+    message_queue_create(Queue),
+    Hook = (user:message_hook(error(synod(other_user, _), _), error, _) :- thread_send_message(Queue, ended)),
+    setup_call_cleanup(
+        asserta(Hook, Ref),
+        (   synod_live_rpc(bank, secrets, _{}, thread_send_message(Queue), [node(users)]),
+            break_all,
+            call_as(Ada, add_secret, _{text:"of ada"}, _),
+            thread_get_message(Queue, First, [timeout(20)]),
+            break_all,
+            thread_get_message(Queue, Second, [timeout(20)])
+        ),
+        erase(Ref)),
+    assertion(First-Second = added(_{text:"of ada"})-ended).
+test(a_session_is_for_one_token) :-
+    getenv('SYNOD_URL', URL),
+    forall(member(Label, [first, second]),
+           (   synod_request(post, '/v1/web/tokens', _{role:write}, Made), get_dict(token, Made, Token),
+               synod_connect(URL, Token, [alias(user), label(Label)]),
+               synod_broadcast(nothing, [node(user), index(Index)]),
+               format(atom(Path), "/v1/log?from=~w&to=~w", [Index, Index]),
+               synod_request(get, Path, null, [Entry]), get_dict(by, Entry, By),
+               assertion(sub_atom(By, _, _, _, Label))
+           )).
+
+:- end_tests(users).

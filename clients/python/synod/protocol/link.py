@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import logging
 import math
@@ -14,6 +15,7 @@ from typing import Any, TypeVar
 from ..errors import Disconnected, OutcomeUnknown, SynodError, error_of
 from .effects import Connect, Connection, Receive, Send, Sleep, Steps
 from .http import Events, Malformed, Mark, Request, Response
+from .identity import Bearer
 from .nodes import Node, Nodes
 
 T = TypeVar("T")
@@ -52,19 +54,13 @@ def is_unbegun(error: SynodError) -> bool:
     return error.code in ("busy", "behind")
 
 
-def _checked(token: str) -> str:
-    if not token.isascii() or not token.isprintable() or not token:
-        raise ValueError("the token has characters that no token has")
-    return token
-
-
 def log_warning(warning: SynodError) -> None:
     """Without any configuration of `logging`, this prints to stderr."""
     logging.getLogger("synod").warning("synod: %s", warning)
 
 
 class Link:
-    """The way to a node, or to any of several."""
+    """The way to a node, or to any of several, for one identity: that of its first token."""
 
     def __init__(
         self, urls: str | Sequence[str], token: str | Callable[[], str], timeout: float | None
@@ -72,7 +68,17 @@ class Link:
         self.nodes = Nodes(urls)
         self.timeout = timeout
         self.warn: Callable[[SynodError], object] = log_warning
-        self._token = token if callable(token) else _checked(token)
+        self.bearer = Bearer(token)
+
+    def for_call(self, token: str | None = None) -> Link:
+        """Returns the link of a new call or stream, which may be another user's."""
+        link = copy.copy(self)
+        link.bearer = Bearer(token or self.bearer.source)
+        return link
+
+    def saw(self, answer: object) -> None:
+        """Notes the index of an answer, if it has one."""
+        self.nodes.saw(self.bearer.identity(), answer)
 
     def close(self) -> None:
         """Closes the connections that nothing uses."""
@@ -81,8 +87,8 @@ class Link:
 
     def open(self, node: Node, request: Request, timeout: float | None) -> Steps[Exchange]:
         """Sends a request and waits for the head of its answer."""
-        token = _checked(self._token()) if callable(self._token) else self._token
-        data = self.nodes.not_older(request).encode(node.prefix, node.named, token)
+        token, identity = self.bearer.token(), self.bearer.identity()
+        data = self.nodes.not_older(identity, request).encode(node.prefix, node.named, token)
         brief = min(timeout or math.inf, SHORT_SILENCE) if self.nodes.are_several else timeout
         while True:
             connection = node.take()
@@ -123,7 +129,7 @@ class Link:
                 raise error_of(body, exchange.status)
             if request.key is not None and exchange.index is not None:
                 body["index"] = exchange.index
-            self.nodes.saw(body)
+            self.saw(body)
             return body
 
         return (yield from self._anywhere(request, timeout, ask))
@@ -197,7 +203,8 @@ class Link:
         """Raises `Disconnected` unless a node that was asked answers, if only by a refusal."""
         timeout = SHORT_SILENCE if self.nodes.are_several else SILENCE
         try:
-            (yield from self.open(node, PROBE, timeout)).close()
+            # An expired token will do. The token function must not end a request under way.
+            (yield from self.for_call(self.bearer.last).open(node, PROBE, timeout)).close()
         except Disconnected as gone:
             self.nodes.leave(node)
             raise Disconnected(gone.message, True) from gone
@@ -242,7 +249,7 @@ class Exchange:
             except ValueError as error:
                 raise SynodError("http", "the answer is not the API's") from error
             if self._waiting:
-                self._link.nodes.saw(self._waiting[0])
+                self._link.saw(self._waiting[0])
                 return self._waiting.popleft()
             if self._response.is_complete:
                 if self._awaits_end:

@@ -7,11 +7,12 @@ import re
 import threading
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from .effects import Connection
 from .http import Request
+from .identity import PerIdentity
 
 MAX_IDLE = 64
 TAKE_MIN_INDEX = frozenset({"/v1/query", "/v1/facts", "/v1/transact"})
@@ -60,6 +61,13 @@ class Node:
             self._idle.pop().close()
 
 
+@dataclass
+class Seen:
+    """How far an identity has seen the log."""
+
+    index: int = 0
+
+
 class Nodes:
     """A client stays with one of them until that fails."""
 
@@ -70,8 +78,8 @@ class Nodes:
             raise ValueError("give the address of a node, such as http://127.0.0.1:7600")
         self.current = self.all[0]
         self.are_several = len(self.all) > 1
-        # One is enough, since a token that holds at several nodes is for one space.
-        self._index = 0
+        # One index for each is enough, since a token that holds at several nodes is for one space.
+        self._seen = PerIdentity(Seen)
         self._lock = threading.Lock()
 
     def leave(self, node: Node) -> None:
@@ -79,16 +87,17 @@ class Nodes:
         if node is self.current:
             self.current = self.all[(self.all.index(node) + 1) % len(self.all)]
 
-    def saw(self, answer: object) -> None:
+    def saw(self, identity: str, answer: object) -> None:
         """Notes the index of an answer, if it has one."""
         if self.are_several and isinstance(answer, dict) and isinstance(answer.get("index"), int):
             with self._lock:
-                self._index = max(self._index, answer["index"])
+                seen = self._seen.get(identity)
+                seen.index = max(seen.index, answer["index"])
 
-    def not_older(self, request: Request) -> Request:
+    def not_older(self, identity: str, request: Request) -> Request:
         """Has a request ask for no older state than the client has seen."""
-        body = request.body or {}
-        if not self._index or request.path not in TAKE_MIN_INDEX or body.get("as_of") is not None:
+        body, seen = request.body or {}, self._seen.get(identity).index
+        if not seen or request.path not in TAKE_MIN_INDEX or body.get("as_of") is not None:
             return request
-        index = max(self._index, body.get("min_index") or 0)
+        index = max(seen, body.get("min_index") or 0)
         return replace(request, body={**body, "min_index": index})

@@ -22,10 +22,11 @@ from ..results import (
 )
 from .effects import Emit, Flow, Ready, Steps
 from .http import Request
+from .identity import PerIdentity
 from .link import Link
 from .places import end_of
 from .streams import Changes, Live, Log, Messages, watch, watch_log
-from .writes import Writer
+from .writes import Writer, WriterState
 
 Values = Mapping[str, str | float]
 # For how many seconds it counts which space a write is for.
@@ -43,13 +44,17 @@ WARNINGS = {
 
 
 class Operations:
-    """What a node can be asked for."""
+    """What a node can be asked for. Each call or stream has an instance of its own."""
 
-    def __init__(self, link: Link, label: str) -> None:
+    def __init__(self, link: Link, label: str, states: PerIdentity[WriterState]) -> None:
         self._link = link
         self._label = label
-        self._writer = Writer(link, label)
-        self._found: dict[str, tuple[str | None, float]] = {}
+        self._states = states
+
+    def identified(self) -> Operations:
+        """Decides now whose call it is, for one that begins later."""
+        self._link.bearer.identity()
+        return self
 
     def query(
         self, variables: Values, on_output: Callable[[str], object] | None, **body: Any
@@ -106,7 +111,7 @@ class Operations:
         elif agent is not None:
             raise ValueError("agent= says whose reply to wait for: add wait=True")
         space = space or (yield from self._space(self._default_space, "/"))
-        answer = yield from self._writer.write("/v1/broadcast", body, space)
+        answer = yield from self._writer().write("/v1/broadcast", body, space)
         self._warn(answer, set())
         if wait is False:
             return Committed(answer["index"])
@@ -119,14 +124,14 @@ class Operations:
         body["bindings"] = _checked(variables)
         agent = body["agent"]
         space = space or (yield from self._space(lambda: self._space_of(agent), agent or ""))
-        answer = yield from self._writer.write("/v1/transact", body, space)
+        answer = yield from self._writer().write("/v1/transact", body, space)
         self._warn(answer, set())
         answers = answer["answers"]
         first = Answer.of(answers[0]) if answers else None
         return Transacted(answer["succeeded"], first, answer["index"], answer.get("output", ""))
 
     def outcome(self, id: str, space: str | None) -> Steps[Committed | None]:
-        index = yield from self._writer.outcome(id, space)
+        index = yield from self._writer().outcome(id, space)
         return None if index is None else Committed(index)
 
     def changes(
@@ -160,16 +165,22 @@ class Operations:
         request = Request(method, path, body, query, is_repeatable=method == "GET")
         return (yield from self._link.fetch(request))
 
+    def _state(self) -> WriterState:
+        return self._states.get(self._link.bearer.identity())
+
+    def _writer(self) -> Writer:
+        return Writer(self._link, self._state())
+
     def _space(self, find: Callable[[], Steps[str | None]], key: str) -> Steps[str | None]:
         """Names the space of a write, which is looked up every few seconds.
 
         If the node chose it, it might choose another one than that of the session, where the
         session's number is someone else's.
         """
-        space, until = self._found.get(key, (None, 0.0))
+        space, until = self._state().spaces.get(key, (None, 0.0))
         if time.monotonic() > until:
             space = yield from find()
-            self._found[key] = (space, time.monotonic() + MAX_AGE)
+            self._state().spaces[key] = (space, time.monotonic() + MAX_AGE)
         return space
 
     def _default_space(self) -> Steps[str | None]:

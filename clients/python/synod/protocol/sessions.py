@@ -55,14 +55,13 @@ class Number:
 
 
 class Sessions:
-    """The sessions of a client, one for each space."""
+    """The sessions of one identity of a client, one for each space."""
 
-    def __init__(self, link: Link, label: str) -> None:
-        self._link = link
+    def __init__(self, label: str) -> None:
         self._label = label
         self._reset()
 
-    def take(self, space: str | None) -> Steps[Number]:
+    def take(self, link: Link, space: str | None) -> Steps[Number]:
         """Returns the next number in a space, whose session is opened for the first."""
         if self._process != os.getpid():
             # After a fork the parent goes on with its numbers.
@@ -79,7 +78,7 @@ class Sessions:
                 continue
             try:
                 body = {"label": self._label, "space": space}
-                opened = yield from self._link.fetch(Request("POST", "/v1/session", body))
+                opened = yield from link.fetch(Request("POST", "/v1/session", body))
                 self._open[space] = Session(opened["session"], opened.get("proof"))
             finally:
                 self._opening.discard(space)

@@ -78,7 +78,10 @@ def watch(
             if not source.is_endless:
                 return
         except SynodError as error:
-            if not has_begun or not (isinstance(error, Disconnected) or error.code in STARTING):
+            # A token function whose renewal is late gives the expired JWT once more.
+            awaits_renewal = error.code == "unauthorized" and link.bearer.is_renewable()
+            may_pass = isinstance(error, Disconnected) or error.code in STARTING or awaits_renewal
+            if not has_begun or not may_pass:
                 raise
             if exchange is not None:
                 link.nodes.leave(exchange.node)

@@ -17,27 +17,37 @@ from .link import Link, is_passing, is_unbegun, pauses
 from .sessions import Number, Sessions
 
 # Refusals that come before the node looks at the number: those of a proxy, and of the token.
-TURNED_AWAY = frozenset({"http", "unauthorized"})
+TURNED_AWAY = frozenset({"http", "unauthorized", "other_user"})
 
 
 class SessionOver(Exception):
     """The node has closed the session, and the write has not happened."""
 
 
+class WriterState:
+    """What the writes of one identity leave for later ones."""
+
+    def __init__(self, label: str) -> None:
+        self.sessions = Sessions(label)
+        # The spaces and proofs of writes whose outcomes were reported as unknown.
+        self.unknown: dict[str, tuple[str | None, str | None]] = {}
+        # The spaces that writes are for, each with the time until which it counts.
+        self.spaces: dict[str, tuple[str | None, float]] = {}
+
+
 class Writer:
     """Sends writes until their outcomes are known."""
 
-    def __init__(self, link: Link, label: str) -> None:
+    def __init__(self, link: Link, state: WriterState) -> None:
         self._link = link
-        self._sessions = Sessions(link, label)
-        # The spaces and proofs of writes whose outcomes were reported as unknown.
-        self._unknown: dict[str, tuple[str | None, str | None]] = {}
+        self._sessions = state.sessions
+        self._unknown = state.unknown
 
     def write(self, path: str, body: Mapping[str, Any], space: str | None) -> Steps[Any]:
         """Sends a write until its outcome is known or the time is up. Returns the API's answer."""
         body = {**body, "space": space}
         while True:
-            number = yield from self._sessions.take(space)
+            number = yield from self._sessions.take(self._link, space)
             try:
                 return (yield from self._send(path, body, number))
             except SessionOver:

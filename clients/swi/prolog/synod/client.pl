@@ -29,6 +29,7 @@
 :- use_module(library(option)).
 :- use_module(library(readutil)).
 :- use_module(library(uri)).
+:- use_module(identity).
 :- use_module(nodes).
 
 /** <module> Requests to a node
@@ -48,7 +49,8 @@ What goes wrong is thrown as `error(synod(Code, Message), Details)`. Code is tha
 %   environment variables `SYNOD_URL` and `SYNOD_TOKEN`. Nothing is sent yet.
 %
 %   URL may name several members, as a list or with commas: when one fails, the next is asked. Token
-%   is text, or call(:Goal), which is called with one more argument for each request. Options:
+%   is text, or call(:Goal), which is called with one more argument for each request. A call or stream
+%   stays with the user who began it. Options:
 %
 %     - alias(+Name)
 %       Another name than `default`. Predicates with options ask this node by `node(Name)`.
@@ -71,9 +73,9 @@ synod_connect(Given, Module:Token0, Options) :-
 
 %!  connection(+Options, -Connection) is det.
 %
-%   The node that the option node(Alias) names.
+%   The node that the option node(Alias) names, for one call or stream.
 
-connection(Options, connection(URL, Token, NodeOptions)) :-
+connection(Options, connection(URL, Bearer, NodeOptions)) :-
     option(node(Alias), Options, default),
     (   node(Alias, URL, Token, NodeOptions0)
     ->  true
@@ -82,6 +84,7 @@ connection(Options, connection(URL, Token, NodeOptions)) :-
         node(default, URL, Token, NodeOptions0)
     ;   existence_error(synod_node, Alias)
     ),
+    bearer(Token, Bearer),
     (   option(timeout(Timeout), Options)
     ->  merge_options([timeout(Timeout)], NodeOptions0, NodeOptions)
     ;   NodeOptions = NodeOptions0
@@ -250,12 +253,12 @@ open_request(Connection, Method, Path, Body, Accept, In) :-
     anywhere(Connection, request(Method, Path, Body), open_at(Accept, In, _)).
 
 open_at(Accept, In, Index, Connection, Request, URL) :-
-    Connection = connection(_, Given, Options),
+    Connection = connection(_, _, Options),
     Request = request(Method, Path, Body0),
     not_older(Connection, Path, Body0, Body),
     string_concat(URL, Path, Address),
     attempt_time(Connection, Request, Timeout),
-    token(Given, Token),
+    token(Connection, Token),
     (   option(key(Key), Options) -> Keyed = [request_header('Idempotency-Key'=Key)] ; Keyed = [] ),
     (   option(ca(File), Options) -> Trust = [cacert_file(File)] ; Trust = [] ),
     (   Body == null
@@ -276,9 +279,6 @@ open_at(Accept, In, Index, Connection, Request, URL) :-
         ( sub_atom(Type, _, _, _, 'marks=1') -> assertz(awaits_end(In)) ; true )
     ;   call_cleanup(refused(In, Status), close_events(In))
     ).
-
-token(call(Goal), Token) :- !, ( call(Goal, Token) -> true ; existence_error(synod_token, Goal) ).
-token(Token, Token).
 
 refused(In, Status) :-
     (   catch(json_read_dict(In, Answer), error(_, _), fail), is_dict(Answer), get_dict(code, Answer, _)
@@ -325,7 +325,7 @@ was_sent(_).
 %   Whether no node has begun with the request, so that any request can be sent again.
 
 is_unbegun(error(synod(Code, _), Details)) :-
-    ( Code == disconnected -> get_dict(sent, Details, false) ; memberchk(Code, [busy, behind]) ).
+    ( Code == disconnected -> get_dict(sent, Details, false) ; memberchk(Code, [busy, behind, no_token]) ).
 
 %!  is_passing(+Error) is semidet.
 %
@@ -333,7 +333,7 @@ is_unbegun(error(synod(Code, _), Details)) :-
 
 is_passing(error(synod(Code, _), _)) :-
     memberchk(Code, [ disconnected, unknown, behind, busy, no_quorum, rebuilding, stopping,
-                      unreachable ]).
+                      unreachable, no_token ]).
 
 %!  path_query(+Path, +Query:list, -PathAndQuery) is det.
 

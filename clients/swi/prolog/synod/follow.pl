@@ -7,6 +7,7 @@
           ]).
 :- use_module(library(lists)).
 :- use_module(client).
+:- use_module(identity).
 
 /** <module> Streams that go on after the node was away
 */
@@ -26,6 +27,8 @@ follow(In, Connection, Method, Path, Body, Take) :-
     catch(events(In, State, Take), Error, true),
     close_events(In),
     again(Error),
+    get_time(Now),
+    nb_setarg(2, State, Now),
     reconnect(State, Connection, Method, Path, Body, Next),
     follow(Next, Connection, Method, Path, Body, Take).
 
@@ -77,7 +80,9 @@ reconnect(State, Connection, Method, Path, Body, In) :-
     ->  In = In0
     ;   get_time(Now),
         (   is_away(Error) -> nb_setarg(2, State, Now)
-        ;   is_starting(Error), arg(2, State, Since), patience(Most), Now - Since < Most -> true
+        ;   ( is_starting(Error) ; awaits_renewal(Connection, Error) ),
+            arg(2, State, Since), patience(Most), Now - Since < Most
+        ->  true
         ;   throw(Error)
         ),
         Next is min(2, Pause * 2),
@@ -85,7 +90,10 @@ reconnect(State, Connection, Method, Path, Body, In) :-
         reconnect(State, Connection, Method, Path, Body, In)
     ).
 
-is_away(error(synod(disconnected, _), _)).
+is_away(error(synod(Code, _), _)) :- memberchk(Code, [disconnected, no_token]).
+
+% A goal whose renewal is late gives the expired JWT once more.
+awaits_renewal(Connection, error(synod(unauthorized, _), _)) :- is_renewable(Connection).
 
 is_starting(Error) :- is_passing(Error), !.
 is_starting(error(synod(Code, _), _)) :-

@@ -10,12 +10,13 @@
 :- use_module(library(error)).
 :- use_module(library(lists)).
 :- use_module(library(uri)).
+:- use_module(identity).
 
 /** <module> The members that may be asked, whose turn it is, and how far their log was seen
 */
 
 :- dynamic turn/2.              % URLs, URL
-:- dynamic seen/3.              % URLs, Token, Index: a token that holds at several nodes is for one space
+:- dynamic seen/3.              % URLs, Identity, Index: a token that holds at several nodes is for one space
 
 %!  node_urls(+Given, -URLs:list(string)) is det.
 %
@@ -56,11 +57,13 @@ leave(URLs, URL) :-
 %
 %   Notes the index of an answer, if it has one.
 
-saw(connection(URLs, Token, _), Answer) :-
-    URLs = [_, _|_], is_dict(Answer), get_dict(index, Answer, Index), integer(Index), !,
+saw(Connection, Answer) :-
+    has_several(Connection), is_dict(Answer), get_dict(index, Answer, Index), integer(Index), !,
+    arg(1, Connection, URLs),
+    identity(Connection, Identity),
     with_mutex(synod_nodes,
-               (   seen(URLs, Token, Old), Old >= Index -> true
-               ;   retractall(seen(URLs, Token, _)), assertz(seen(URLs, Token, Index))
+               (   seen(URLs, Identity, Old), Old >= Index -> true
+               ;   retractall(seen(URLs, Identity, _)), assertz(seen(URLs, Identity, Index))
                )).
 saw(_, _).
 
@@ -68,10 +71,12 @@ saw(_, _).
 %
 %   Has a request ask for no older state than was seen.
 
-not_older(connection(URLs, Token, _), Path, Body0, Body) :-
+not_older(Connection, Path, Body0, Body) :-
     memberchk(Path, ['/v1/query', '/v1/facts', '/v1/transact']),
     is_dict(Body0), \+ get_dict(as_of, Body0, _),
-    with_mutex(synod_nodes, seen(URLs, Token, Index)),
+    arg(1, Connection, URLs),
+    identity(Connection, Identity),
+    with_mutex(synod_nodes, seen(URLs, Identity, Index)),
     \+ ( get_dict(min_index, Body0, Own), Own >= Index ), !,
     put_dict(min_index, Body0, Index, Body).
 not_older(_, _, Body, Body).

@@ -11,6 +11,7 @@
 :- use_module(library(lists)).
 :- use_module(library(option)).
 :- use_module(client).
+:- use_module(identity).
 :- use_module(nodes).
 :- use_module(terms).
 
@@ -21,7 +22,7 @@ same number, and the node answers with the outcome if it has been committed befo
 numbers one write at a time, so threads that write at once have one each.
 */
 
-:- dynamic free/4.              % URLs, Space, Session, Last: a session that no write uses
+:- dynamic free/5.              % URLs, Identity, Space, Session, Last: a session that no write uses
 
 %!  synod_broadcast(+Term) is det.
 %!  synod_broadcast(+Term, +Options) is det.
@@ -68,7 +69,7 @@ synod_broadcast(Term, Options) :-
     index(Answer, Options).
 
 % The connection has to outlast the wait.
-waiting(Options, connection(URL, Token, Own0), connection(URL, Token, Own), Wait) :-
+waiting(Options, connection(URL, Bearer, Own0), connection(URL, Bearer, Own), Wait) :-
     option(wait(Seconds), Options, 30),
     must_be(number, Seconds),
     Milliseconds is ceiling(Seconds * 1000),
@@ -178,7 +179,7 @@ synod_outcome(Number, Outcome, Options) :-
 % Sends a write until its outcome is known, or the time is up.
 write_once(Connection, Path, Body0, Space, Options, Answer) :-
     ( var(Space) -> Body = Body0 ; Body = Body0.put(space, Space) ),
-    Connection = connection(URL, _, NodeOptions),
+    Connection = connection(_, _, NodeOptions),
     option(timeout(Timeout), NodeOptions, 60),
     get_time(Now),
     ( Timeout == infinite -> End = infinite ; End is Now + Timeout ),
@@ -191,13 +192,13 @@ write_once(Connection, Path, Body0, Space, Options, Answer) :-
         Once = Bare.put(acked, Last),
         catch(send(sure, Connection, Path, Body, Once, End, 0.02, Answer0), Error, true),
         (   var(Error)
-        ->  release(URL, Space, Session, N),
+        ->  release(Connection, Space, Session, N),
             Answer = Answer0
         ;   is_over(Error)
         ->  write_once(Connection, Path, Body0, Space, Options, Answer)
         ;   % A session whose last write is in doubt is left alone: its outcome can be asked for.
             ( Error = error(synod(Code, _), _), Code \== unknown
-            ->  release(URL, Space, Session, N) ; true ),
+            ->  release(Connection, Space, Session, N) ; true ),
             throw(Error)
         )
     ).
@@ -230,7 +231,7 @@ send(Doubt0, Connection, Path, Body, Once, End, Pause, Answer) :-
     ).
 
 % Refusals that come before the node looks at the number: those of a proxy, and of the token.
-is_turned_away(Code) :- memberchk(Code, [http, unauthorized]).
+is_turned_away(Code) :- memberchk(Code, [http, unauthorized, other_user]).
 
 maybe_sent(unknown, _).
 maybe_sent(disconnected, Details) :- Details.sent == true.
@@ -274,11 +275,16 @@ is_over(error(synod(_, _), Details)) :- is_dict(Details), get_dict(reason, Detai
 % A node of 0.2.0 says so only in words.
 is_over(error(synod(_, Message), _)) :- sub_string(Message, _, _, _, "session is over"), !.
 
-take(connection(URL, _, _), Space, Session, Last) :-
-    with_mutex(synod_sessions, retract(free(URL, Space, Session, Last))), !.
+take(Connection, Space, Session, Last) :-
+    arg(1, Connection, URLs),
+    identity(Connection, Identity),
+    with_mutex(synod_sessions, retract(free(URLs, Identity, Space, Session, Last))), !.
 take(Connection, Space, Session, 0) :- open_session(Connection, Space, Session).
 
-release(URL, Space, Session, Last) :- asserta(free(URL, Space, Session, Last)).
+release(Connection, Space, Session, Last) :-
+    arg(1, Connection, URLs),
+    identity(Connection, Identity),
+    asserta(free(URLs, Identity, Space, Session, Last)).
 
 open_session(Connection, Space, Session) :-
     Connection = connection(_, _, Options),

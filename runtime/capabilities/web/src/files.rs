@@ -49,6 +49,7 @@ pub(crate) const MODULES: &[(&str, &str)] = &[
     module!("synod/errors.js"),
     module!("synod/goals.js"),
     module!("synod/http.js"),
+    module!("synod/identity.js"),
     module!("synod/json.js"),
     module!("synod/log.js"),
     module!("synod/nodes.js"),
