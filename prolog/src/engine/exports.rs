@@ -1,9 +1,10 @@
 //! What a program exports: who may call which predicate, within which limits, and what the program says about it.
 
 use super::visitors::Own;
-use crate::frame::Caller;
+use crate::frame::{Caller, Export};
 use crate::terms::arguments::{chars, items};
 use crate::terms::errors::{self, Ball};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_json::Signature;
 use synod_term::Term;
@@ -136,14 +137,58 @@ impl Exports {
             return self.own.permit(goal).map(|()| (CallLimits::default(), false));
         }
         let limits = self.permit_predicates(caller, called_by(goal))?;
-        for call in calls_in(goal) {
-            let signature = self.signature_for(caller, predicate(call).unwrap_or_default());
-            signature.map_or(Ok(()), |it| it.check_inputs(call))?;
+        if caller.is_visitor() && !self.signatures.is_empty() {
+            self.check_signatures(caller, goal)?;
         }
         Ok((limits, self.has(goal)))
     }
 
-    /// Returns the signature to whose inputs a caller is held. A program relies on them, on whichever route a visitor comes.
+    /// Checks the arguments of each typed export in a goal. A variable of an earlier call may be bound by then, so it is no output.
+    fn check_signatures(&self, caller: &Caller, goal: &Term) -> Result<(), Ball> {
+        enum Next<'a> {
+            Goal(&'a Term),
+            /// The second branch of a disjunction, and how many variables were used before the first branch.
+            Branch(&'a Term, usize),
+            Use(Vec<u32>),
+        }
+        let (mut used, mut in_order) = (BTreeSet::new(), Vec::new());
+        // A goal from elsewhere may be nested deeply.
+        let mut open = vec![Next::Goal(goal)];
+        while let Some(next) = open.pop() {
+            match next {
+                Next::Goal(Term::Compound(name, args)) if &**name == ";" && args.len() == 2 => {
+                    open.extend([Next::Branch(&args[1], in_order.len()), Next::Goal(&args[0])]);
+                }
+                Next::Goal(Term::Compound(name, args))
+                    if CONTROL.contains(&(&**name, args.len())) =>
+                {
+                    open.extend(args.iter().rev().map(Next::Goal));
+                }
+                Next::Goal(call) => {
+                    if let Some(signature) =
+                        self.signature_for(caller, predicate(call).unwrap_or_default())
+                    {
+                        signature.check_inputs(call)?;
+                        signature.check_outputs(call, |it| used.contains(&it))?;
+                    }
+                    open.push(Next::Use(variables_in(call)));
+                }
+                Next::Branch(second, before) => {
+                    let of_first: Vec<u32> = in_order.split_off(before);
+                    for variable in &of_first {
+                        used.remove(variable);
+                    }
+                    open.extend([Next::Use(of_first), Next::Goal(second)]);
+                }
+                Next::Use(variables) => {
+                    in_order.extend(variables.into_iter().filter(|it| used.insert(*it)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the signature to which a caller is held. A program relies on it, on whichever route a visitor comes.
     pub(super) fn signature_for(
         &self,
         caller: &Caller,
@@ -151,7 +196,7 @@ impl Exports {
     ) -> Option<&Signature> {
         let mut signatures = self.signatures.iter().filter(|_| caller.is_visitor());
         let found = signatures.find(|it| it.name == name && it.fields.len() == arity)?;
-        found.fields.iter().any(|it| it.is_input).then_some(&**found)
+        (arity > 0).then_some(&**found)
     }
 
     /// Whether the arguments of a caller's goal count, too, so that [`Self::permit_predicates`] cannot judge it.
@@ -226,11 +271,6 @@ impl Exports {
 
 /// Returns the predicates that a goal calls. What is no goal yet is called as by call/1.
 fn called_by(goal: &Term) -> Vec<(&str, usize)> {
-    calls_in(goal).into_iter().map(|call| predicate(call).unwrap_or(("call", 1))).collect()
-}
-
-/// Returns the calls of a goal, without the control constructs in which it combines them.
-fn calls_in(goal: &Term) -> Vec<&Term> {
     let (mut called, mut open) = (Vec::new(), vec![goal]);
     // A goal from elsewhere may be nested deeply.
     while let Some(goal) = open.pop() {
@@ -238,10 +278,22 @@ fn calls_in(goal: &Term) -> Vec<&Term> {
             Term::Compound(name, args) if CONTROL.contains(&(&**name, args.len())) => {
                 open.extend(args.iter().rev());
             }
-            goal => called.push(goal),
+            goal => called.push(predicate(goal).unwrap_or(("call", 1))),
         }
     }
     called
+}
+
+/// Returns the numbers of a term's variables.
+fn variables_in(term: &Term) -> Vec<u32> {
+    let (mut variables, mut open) = (Vec::new(), vec![term]);
+    while let Some(term) = open.pop() {
+        match term {
+            Term::Var(n) => variables.push(*n),
+            term => open.extend(term.parts()),
+        }
+    }
+    variables
 }
 
 /// Returns the name and arity of the predicate that a goal calls.
@@ -288,14 +340,8 @@ fn is_one_of(to: &Term, caller: &Caller) -> bool {
 /// Returns what a program says about a predicate: the comment lines before its first clause, without their signs and
 /// the line that repeats its name.
 pub(super) fn comment_of(text: &str, name: &str) -> String {
-    let is_clause = |line: &str| {
-        let behind = line.strip_prefix(name).map(str::trim_start);
-        behind.is_some_and(|rest| {
-            rest.starts_with(['(', '.']) || rest.starts_with(":-") || rest.starts_with("-->")
-        })
-    };
     let lines: Vec<&str> = text.lines().collect();
-    let Some(clause) = lines.iter().position(|line| is_clause(line)) else { return String::new() };
+    let Some(clause) = Export::first_clause(text, name) else { return String::new() };
     let comment = lines[..clause].iter().rev().take_while(|line| line.starts_with('%'));
     let mut comment: Vec<&str> =
         comment.map(|line| line.trim_start_matches(['%', '!']).trim()).collect();
@@ -345,6 +391,36 @@ mod tests {
         assert_eq!(answers("", "stranger", "(q, X is 9 ** 9)"), Some(0));
         assert_eq!(answers("", "stranger", "X is 9 ** 9"), None, "it would have no limits");
         assert_eq!(exports.indicators(), term("[p/1, q/0]"));
+    }
+
+    #[test]
+    fn a_visitor_passes_a_new_variable_for_each_output() {
+        let term = |text: &str| read(text, Dialect::Scryer).unwrap();
+        let [agent, node, claims] = [const { String::new() }; 3];
+        let visitor = Caller { agent, node, claims, role: Caller::VISITOR.to_owned() };
+        let member = Caller { role: "voter".to_owned(), ..visitor.clone() };
+        let mut exports = Exports::default();
+        exports.add("p".into(), 2, &term("[members]"), &term("[]"));
+        let signature = Signature::of(&term("p(-(a):json, -(b):json)")).unwrap();
+        exports.signatures.push(Arc::new(signature));
+        for (goal, is_permitted) in [
+            ("p(A, B)", true),
+            ("(p(_, _), p(A, _), A = 1)", true),
+            ("(p(A, B) ; A = 1 ; p(B, A))", true),
+            ("(A = 1 -> true ; p(A, _))", true),
+            ("p(1, B)", false),
+            ("p([A|_], B)", false),
+            ("p(A, A)", false),
+            ("(f([x|A]) = f([x]), p(A, _))", false),
+            ("(p(A, _), p(_, A))", false),
+            ("((A = 1 ; true), p(A, _))", false),
+            ("((true ; A = 1), p(A, _))", false),
+            ("(A = 1, (fail ; p(A, _)))", false),
+            ("(A = 1 -> \\+ p(A, _) ; true)", false),
+        ] {
+            assert_eq!(exports.permit(&visitor, &term(goal)).is_ok(), is_permitted, "{goal}");
+            assert!(exports.permit(&member, &term(goal)).is_ok(), "{goal}");
+        }
     }
 
     #[test]

@@ -117,6 +117,30 @@ impl Signature {
         Err(Term::structure("error", [formal, place]))
     }
 
+    /// Checks that the outputs of a goal are distinct variables, as in a request. `may_be_bound` tells of a variable whether
+    /// an earlier goal has it. The error is a term to be thrown.
+    pub fn check_outputs(
+        &self,
+        goal: &Term,
+        may_be_bound: impl Fn(u32) -> bool,
+    ) -> Result<(), Term> {
+        let mut earlier = Vec::new();
+        for (field, value) in self.fields.iter().zip(goal.parts()).filter(|it| !it.0.is_input) {
+            match value {
+                Term::Var(n) if !may_be_bound(*n) && !earlier.contains(n) => earlier.push(*n),
+                _ => {
+                    let formal = Term::structure("uninstantiation_error", [value.clone()]);
+                    let hint = format!(
+                        "the output {} of {}: pass a new variable, and compare it after the call",
+                        field.name, self.name
+                    );
+                    return Err(Term::structure("error", [formal, Term::atom(hint)]));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the JSON of an answer, given the value of each output. The error is a term to be thrown.
     pub fn answer(
         &self,

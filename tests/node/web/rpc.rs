@@ -110,7 +110,7 @@ fn what_is_refused_names_its_field_and_writes_nothing() {
 }
 
 #[test]
-fn a_token_is_held_to_the_inputs_on_every_route() {
+fn a_token_is_held_to_the_signature_on_every_route() {
     on_both_engines("rpc::held", |door, token| {
         let ask = |route: &str, goal: &str| {
             let lines = [&*format!("Authorization: Bearer {token}"), "Accept: application/json"];
@@ -123,13 +123,20 @@ fn a_token_is_held_to_the_inputs_on_every_route() {
             ("query", "above(Least, N)", "instantiation_error"),
             ("query", "above(1+1, N)", "type_error(integer,1+1)"),
             ("query", "count(_) ; L = 1+1, above(L, N)", "the input least of above"),
+            ("transact", "bump(1, 1)", "the output n of bump"),
+            ("transact", "slow(1, 1)", "the output n of slow"),
+            ("transact", "take(1)", "the output n of take"),
+            ("query", "count(1)", "uninstantiation_error(1)"),
+            ("query", "N = 1, above(0, N)", "the output n of above"),
+            ("query", "kept(S, S, _, _, _, _, _, _)", "the output a of kept"),
+            ("live", "count(1)", "the output n of count"),
         ] {
             let said = ask(route, goal);
             assert!(said.contains(text), "{goal}: {said}");
         }
         assert_eq!(door.rpc(token, "app/count", "", ""), answers(""));
         ask("transact", "bump(3, N)");
-        for goal in ["above(1, N)", "above(1, N), N > 2"] {
+        for goal in ["above(1, N)", "above(1, N), N > 2", "above(5, N) ; count(N)"] {
             let said = ask("query", goal);
             assert!(said.contains("N = 3"), "{goal}: {said}");
         }

@@ -39,7 +39,7 @@ fn a_token_and_an_agent_of_one_member_serve_at_all() {
                 assert_eq!(door.rpc(&token, "app/add", "k", r#"{"n":7}"#), answers("{}"));
                 assert_eq!(door.rpc(&asks, "app/item", "", ""), answers(r#"{"n":7}"#));
                 assert_eq!(
-                    door.ask(&asks, "POST /v1/query", &json!({"goal": "item(7)"})).1["succeeded"],
+                    door.ask(&asks, "POST /v1/query", &json!({"goal": "item(N), N = 7"})).1["succeeded"],
                     true
                 );
                 assert_eq!(

@@ -332,6 +332,18 @@ wire_struct! {
     }
 }
 
+impl Export {
+    /// Returns the first line of a text that begins a clause with this name, counted from 0.
+    pub fn first_clause(text: &str, name: &str) -> Option<usize> {
+        text.lines().position(|line| {
+            let behind = line.strip_prefix(name).map(str::trim_start);
+            behind.is_some_and(|rest| {
+                rest.starts_with(['(', '.']) || rest.starts_with(":-") || rest.starts_with("-->")
+            })
+        })
+    }
+}
+
 wire_struct! {
     /// A problem in a program or a goal.
     pub struct Problem {
