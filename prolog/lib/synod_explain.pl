@@ -47,6 +47,10 @@ perform(verdict, goal(Goal, Inferences), M) :-
     ending(limited(Inferences, synod_explain:run_query(M, Goal)), Goal, 0).
 perform(proof, goal(Goal, _), M) :-
     ending(opaque(Goal, M, 0, P), Goal, P).
+perform(thrown(Ball), goal(Goal, _), M) :-
+    outcome(threw(Ball), true, First),
+    host_do(first(First)),
+    ending(opaque(Goal, M, 0, P), true, P).
 perform(holds(Generation, M:Goal), _, _) :-
     \+ catch(( synod_explain:table_call(Generation, M, Goal), fail ), _, fail).
 perform(fails(M:Goal), _, _) :-

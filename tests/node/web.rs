@@ -13,6 +13,7 @@ mod socket;
 mod socket_limits;
 mod steps;
 mod stopping;
+mod user_errors;
 mod whole;
 mod why;
 mod writes;

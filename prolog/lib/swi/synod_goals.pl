@@ -35,7 +35,7 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
 solve(typed(_, Kind, Asked, Values), Role, Inferences0) :-
     program_module(Module),
     synod:permitted(Asked, Goal, Inferences0, Inferences),
-    solved_here(Role, Module, Goal),
+    ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
     outputs(Values, Form),
     (   Kind == transact -> answers(synod:transaction(synod_goals:with_answer(Module:Goal, Form, Inferences), [fresh]), held(Form))
     ;   answers(limited(Inferences, Module:Goal), Form)

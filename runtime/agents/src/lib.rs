@@ -36,6 +36,7 @@ mod service;
 mod side;
 mod subscriptions;
 mod task;
+mod thrown;
 mod why;
 
 pub use agenda::pending;

@@ -15,7 +15,7 @@ pub struct ErrorBody {
     /// The positions of errors in a text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Problem>,
-    /// The id of the proposal, if its outcome is unknown.
+    /// The id of the proposal, if its outcome is unknown. With `threw`: the id under which the agent's log has the error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// What programs can tell apart within a code. 0.2.0 does not say.

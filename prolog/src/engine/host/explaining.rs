@@ -19,7 +19,7 @@ use synod_term::Term;
 const MAX_TIME: Duration = Duration::from_secs(5);
 /// How often a run begins anew, each time leaving another heavy call to the machine.
 const MAX_TRIALS: usize = 8;
-/// How long failed handlers may be run again in a row. The node bears ten seconds of silence.
+/// How long failed handlers or goals may be run again in a row. The node bears ten seconds of silence.
 const BURST: Duration = Duration::from_secs(8);
 /// What each such run counts for at least, and how many times as long it takes to earn that again.
 const MIN_COST: Duration = Duration::from_secs(1);
@@ -154,19 +154,28 @@ impl Host {
         (millis > 0).then(|| Duration::from_millis(millis))
     }
 
-    /// Finds where the running handler has failed or thrown, if there is time for that.
-    pub(super) fn locate_failure(&mut self) -> InEngine<Option<Place>> {
+    /// Runs a handler or a goal again to find a place, if there is time for that.
+    fn locate(&mut self, purpose: &Purpose) -> InEngine<Option<Place>> {
         let began = Instant::now();
         let rested_at = self.explaining.rested_at.unwrap_or(began).max(began);
         let left = BURST.saturating_sub((rested_at - began) / REST);
-        if !self.explaining.locates || left < MIN_COST {
+        if left < MIN_COST {
             return Continue(None);
         }
-        let found = self.try_out(&Purpose::Failure, left.min(MAX_TIME))?;
+        let found = self.try_out(purpose, left.min(MAX_TIME))?;
         self.explaining.rested_at = Some(rested_at + began.elapsed().max(MIN_COST) * REST);
+        Continue(found.place)
+    }
+
+    /// Finds where the running handler has failed or thrown.
+    pub(super) fn locate_failure(&mut self) -> InEngine<Option<Place>> {
+        if !self.explaining.locates {
+            return Continue(None);
+        }
+        let place = self.locate(&Purpose::Failure)?;
         // The answers of another agent may be about the subjects of its space.
         let has_called = self.explaining.exchanges.iter().any(Exchange::is_call);
-        Continue(found.place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
+        Continue(place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
     }
 
     /// The same for the handler that a test has just rolled back.
@@ -196,7 +205,24 @@ impl Host {
         Continue(())
     }
 
-    /// Answers the running goal with its proof or its trace.
+    /// Answers the running goal with the place at which it throws this encoded error.
+    fn answer_with_place(&mut self, thrown: &[u8]) -> Result<Reply, Ball> {
+        let thrown = Term::decode_spelled(thrown).map_err(|e| errors::system(e.to_string()))?;
+        let place = match self.locate(&Purpose::Thrown(self.native(thrown))) {
+            Break(reply) => return Ok(reply),
+            Continue(place) => place,
+        };
+        // The values of a second run may be others, and may be about subjects.
+        let text = place.map(|it| Place { goal: None, ..it }.to_string()).unwrap_or_default();
+        // The answer is not one of the typed export.
+        self.goals.signature = None;
+        self.send_answer(
+            false,
+            Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None },
+        )
+    }
+
+    /// Answers the running goal with its proof, its trace, or the place of its error.
     pub(super) fn explain_goal(&mut self) -> Result<Reply, Ball> {
         let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
         let explained = match (self.goals.to_explain.take(), self.goals.refusal.take()) {
@@ -206,6 +232,7 @@ impl Host {
                 self.batch.time = time;
                 self.trace(triggers, most(max_steps)).map_continue(Ok)
             }
+            (Some(GoalKind::Locate { thrown }), _) => return self.answer_with_place(&thrown),
             _ => return Err(errors::system("there is nothing to explain")),
         };
         match explained {

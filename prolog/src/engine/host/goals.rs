@@ -137,11 +137,15 @@ impl Host {
                 is_running: true,
                 chunk: chunk.max(1),
                 is_call: matches!(kind, GoalKind::Call),
-                is_transaction: matches!(kind, GoalKind::Transact),
+                // An export that writes may be run again to locate its error.
+                is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
                 caller,
-                to_explain: matches!(kind, GoalKind::Why { .. } | GoalKind::Trace { .. })
-                    .then(|| kind.clone()),
+                to_explain: matches!(
+                    kind,
+                    GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. }
+                )
+                .then(|| kind.clone()),
                 descriptors: std::mem::take(&mut self.goals.descriptors),
                 ..Goals::default()
             };
@@ -223,12 +227,16 @@ impl Host {
         self.goals.combines = self.goals.is_transaction && called.len() > 1;
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         // Those of a typed call were read by their types.
-        let has_unchecked_inputs = self.goals.signature.is_none()
+        let has_unchecked_arguments = self.goals.signature.is_none()
             && called.clone().any(|it| access.signature_for(caller, it).is_some());
         let limits = access.permit_predicates(caller, called)?;
         self.permit_writers(asked)?;
         self.limit_goal(limits);
-        Ok(if has_unchecked_inputs { whole } else { Reply::Term(Term::integer(limits.inferences)) })
+        Ok(if has_unchecked_arguments {
+            whole
+        } else {
+            Reply::Term(Term::integer(limits.inferences))
+        })
     }
 
     /// Replies whether any of these predicates is exported with `writes`.
@@ -361,7 +369,7 @@ fn word(kind: &GoalKind) -> Term {
         GoalKind::Transact => "transact",
         GoalKind::Call => "call",
         GoalKind::Terms => "terms",
-        GoalKind::Why { .. } | GoalKind::Trace { .. } => "explain",
+        GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. } => "explain",
     })
 }
 

@@ -38,6 +38,8 @@ pub(super) enum Purpose {
     },
     /// Where the handler that has just ended has failed or thrown.
     Failure,
+    /// Where a goal throws this error.
+    Thrown(Ball),
     /// Where a handler is after this time, or these inferences if they are not 0.
     Overrun {
         trigger: Trigger,
@@ -96,7 +98,7 @@ pub(super) struct Trial {
     /// The handlers that are still to run, and the state before the running one.
     triggers: VecDeque<Trigger>,
     mark: Option<Mark>,
-    /// How the handler's first run has ended, and how much it had written.
+    /// How the first run of the handler or goal has ended, and how much it had written.
     first: (String, Option<Savepoint>),
     root: Option<Root>,
     last_step: Option<Instant>,
@@ -157,7 +159,9 @@ impl Host {
 
     pub(super) fn begin_trial(&mut self, mut trial: Trial) {
         match &trial.purpose {
-            Purpose::Verdict { .. } | Purpose::Proof { .. } => self.run.phase = Phase::Transaction,
+            Purpose::Verdict { .. } | Purpose::Proof { .. } | Purpose::Thrown(_) => {
+                self.run.phase = Phase::Transaction
+            }
             Purpose::Failure => {
                 trial.first.1 = self.run.recorded.is_none().then(|| self.facts.savepoint());
                 trial.triggers.extend(self.batch.handled_trigger().cloned());
@@ -224,7 +228,9 @@ impl Host {
         name: &str,
         args: &mut [Term],
     ) -> Result<Reply, Ball> {
-        let is_goal = matches!(trial.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
+        let is_for_caller =
+            matches!(trial.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
+        let is_goal = is_for_caller || matches!(trial.purpose, Purpose::Thrown(_));
         match (name, &trial.purpose) {
             // The node has brought the replica up to date, and both runs have to see the same.
             ("linearizable", _) if is_goal => return Ok(Reply::Done),
@@ -249,7 +255,7 @@ impl Host {
         if is_goal {
             self.run.phase = Phase::Transaction;
             // It would learn for free what comes of a write.
-            if has_written && self.goals.caller.is_some() {
+            if has_written && is_for_caller && self.goals.caller.is_some() {
                 trial.stop("write");
             }
         }
@@ -292,6 +298,7 @@ impl Host {
             (Purpose::Trace { .. }, _) if !trial.triggers.is_empty() => Term::atom("earlier"),
             (Purpose::Trace { .. }, _) => handler(Term::atom("trace")),
             (Purpose::Failure, _) => handler(Term::atom("failure")),
+            (Purpose::Thrown(ball), _) => Term::structure("thrown", [ball.clone()]),
             // Loading the interpreter is not the program's time.
             (Purpose::Verdict { time }, _) => {
                 copy::limit_time(*time);
@@ -327,6 +334,13 @@ impl Host {
                 };
                 let place = call.and_then(|it| place(&trial.tree, it, &self.start));
                 trial.tell(&Finding::At { place });
+            }
+            (Purpose::Thrown(_), _) => {
+                if let (Root::Threw(call), true) = (root, trial.first.0 == essence) {
+                    let place = place(&trial.tree, call, &self.start);
+                    trial.tell(&Finding::At { place });
+                }
+                exit::success()
             }
             (Purpose::Failure | Purpose::Overrun { .. }, _) => exit::success(),
             (Purpose::Trace { .. }, Some(why)) => {

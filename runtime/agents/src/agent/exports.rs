@@ -1,5 +1,7 @@
 //! What an agent's program exports.
 
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 use synod_api::{Credential, ExportInfo, FieldInfo, Visitor};
 use synod_json::{Field, Signature};
 use synod_prolog::frame::Export;
@@ -11,6 +13,10 @@ pub(crate) struct Exports {
     pub(crate) infos: Vec<ExportInfo>,
     /// The typed ones, each with all that is declared of its predicate.
     pub(crate) routes: Vec<(Signature, ExportInfo)>,
+    /// Held while a call runs again to find where it has thrown, so that many errors at once occupy only one engine.
+    pub(crate) locating: tokio::sync::Mutex<()>,
+    /// Where errors were last found, by the export's name and the error without its values.
+    pub(crate) places: Mutex<BTreeMap<(String, String), String>>,
 }
 
 impl Exports {

@@ -3,10 +3,10 @@
 use super::goals::Goals;
 use crate::agent::exports::is_open_to;
 use crate::context::AgentHandle;
-use crate::goal::frames::typed_error;
 use crate::goal::{Goal, SideEvent, caller_of, scope_of};
 use crate::side::{kept, switch};
 use crate::subscriptions::goal::Asked;
+use crate::thrown::Thrown;
 use crate::{live, stopping};
 use data_encoding::BASE64_NOPAD;
 use synod_api::{Code, Credential, ErrorBody, ExportInfo, LiveEvent, Reason, Visitor, error};
@@ -47,6 +47,19 @@ pub struct Answered {
     pub is_replayed: bool,
 }
 
+/// Why a call has ended before its last answer.
+enum Unanswered {
+    Threw(Thrown),
+    Failed(ErrorBody),
+}
+
+impl Unanswered {
+    /// Whether clients take it for a reason to try again.
+    fn is_passing(&self) -> bool {
+        matches!(self, Self::Failed(why) if why.code.status() >= 500)
+    }
+}
+
 impl Goals {
     /// Solves a call on facts that include all acknowledged writes, so that a client may change members between two.
     pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
@@ -76,11 +89,19 @@ impl Goals {
             caller: rpc.visitor.map(caller_of),
             ..Goal::call(Vec::new(), CHUNK, 0)
         };
-        match collect(&agent, agent.solve(&self.context, goal)?).await {
-            Ok(done) if !done.answers.is_empty() => Ok(done),
-            Err(why) if self.context.is_stopping() && why.code.status() < 500 => Err(stopping()),
-            // A copy of it may have been committed meanwhile, and be the reason.
-            other => replayed(&agent.space, receipt.as_ref()).await.unwrap_or(other),
+        let ended = match collect(&agent, agent.solve(&self.context, goal.clone())?).await {
+            Ok(done) if !done.answers.is_empty() => return Ok(done),
+            Err(why) if self.context.is_stopping() && !why.is_passing() => return Err(stopping()),
+            other => other,
+        };
+        // A copy of it may have been committed meanwhile, and be the reason.
+        match (replayed(&agent.space, receipt.as_ref()).await, ended) {
+            (Some(earlier), _) => earlier,
+            (None, Ok(done)) => Ok(done),
+            (None, Err(Unanswered::Failed(why))) => Err(why),
+            (None, Err(Unanswered::Threw(thrown))) => {
+                Err(thrown.report(&self.context, &agent, &goal).await)
+            }
         }
     }
 
@@ -223,32 +244,35 @@ async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answe
 async fn collect(
     agent: &AgentHandle,
     mut events: mpsc::Receiver<SideEvent>,
-) -> Result<Answered, ErrorBody> {
+) -> Result<Answered, Unanswered> {
     let (mut all, mut bytes) = (Answered::default(), 0);
     loop {
-        let (answers, end) = match events.recv().await.ok_or_else(stopping)? {
-            SideEvent::Answers(answers) => (answers, None),
-            SideEvent::End { answers, index, .. } => (answers, Some(index)),
-            SideEvent::Output(text) => {
-                // Nobody could tell whose key would have to seal it.
-                if !agent.space.subjects().is_used() {
-                    agent.log.output(&text);
+        let (answers, end) =
+            match events.recv().await.ok_or_else(|| Unanswered::Failed(stopping()))? {
+                SideEvent::Answers(answers) => (answers, None),
+                SideEvent::End { answers, index, .. } => (answers, Some(index)),
+                SideEvent::Output(text) => {
+                    // Nobody could tell whose key would have to seal it.
+                    if !agent.space.subjects().is_used() {
+                        agent.log.output(&text);
+                    }
+                    continue;
                 }
-                continue;
-            }
-            SideEvent::More => continue,
-            SideEvent::Threw { text, term } => return Err(typed_error(text, term)),
-            SideEvent::Failed(why) => return Err(why),
-        };
+                SideEvent::More => continue,
+                SideEvent::Threw { text, term } => {
+                    return Err(Unanswered::Threw(Thrown { text, term }));
+                }
+                SideEvent::Failed(why) => return Err(Unanswered::Failed(why)),
+            };
         bytes += answers.iter().map(|it| it.text.len() + 1).sum::<usize>();
         if bytes > MAX_BYTES {
-            return Err(error(
+            return Err(Unanswered::Failed(error(
                 Code::TooLarge,
                 format!(
                     "the answers have more than {} MiB: ask for a page of them",
                     MAX_BYTES >> 20
                 ),
-            ));
+            )));
         }
         all.answers.extend(answers.into_iter().map(|it| it.text));
         if let Some(index) = end {

@@ -83,26 +83,6 @@ pub(crate) fn argument(term: &Term, n: usize) -> Option<&Term> {
     }
 }
 
-/// Returns the error for what a typed call has thrown. The reason of a refusal is for its caller.
-pub(crate) fn typed_error(text: String, thrown: Option<Vec<u8>>) -> ErrorBody {
-    if let reason @ Some(_) = thrown.as_deref().and_then(reason_of) {
-        return error(
-            Code::Threw,
-            format!("{text}; an export that changes anything, or calls an agent that this node lacks, needs [writes]"),
-        )
-        .because(reason);
-    }
-    let thrown = thrown
-        .and_then(|it| Term::decode_spelled(&it).ok())
-        .filter(|it| it.functor() == Some(("refused", 1)));
-    match thrown.as_ref().and_then(|it| argument(it, 0)) {
-        Some(why) => {
-            error(Code::Refused, why.as_text().map_or_else(|| why.to_string(), Into::into))
-        }
-        None => error(Code::Threw, text),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,11 +2,12 @@
 
 use super::together;
 use crate::context::{AgentHandle, Context};
-use crate::goal::frames::{answer_of, typed_error};
+use crate::goal::frames::answer_of;
 use crate::goal::{Goal, Reads, SideEvent, caller_of, scope_of};
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
+use crate::thrown::Thrown;
 use futures_util::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -38,6 +39,10 @@ struct Solution {
     index: u64,
 }
 
+/// An error that is in the agent's log: its outline, and what the user was told. A failing goal is solved again every
+/// [`POLL_INTERVAL`], and each run would otherwise get a line and an id of its own.
+type Logged = Option<(String, ErrorBody)>;
+
 /// Returns a subscription to the answers of an agent's goal.
 pub(super) fn subscribe(
     context: &Arc<Context>,
@@ -56,6 +61,7 @@ impl LiveGoal {
     pub(super) async fn keep(self: Arc<Self>, context: Arc<Context>, goals: Arc<SpaceGoals>) {
         // One that fails may take the engine with it.
         let (mut has_failed, mut alone_until) = (false, Instant::now());
+        let mut logged = None;
         loop {
             let started = Instant::now();
             // What has changed until now is read.
@@ -71,12 +77,13 @@ impl LiveGoal {
                 None => {
                     alone_until = Instant::now() + ALONE_TIME;
                     tokio::select! {
-                        solution = goals.turns.take(self.solve(&context, &goals, &reads)) => solution,
+                        solution = goals.turns.take(self.solve(&context, &goals, &reads, &mut logged)) => solution,
                         () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
                     }
                 }
             };
             has_failed = answers.is_err();
+            logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
             self.seen.send_replace(applied);
             if readings.is_some_and(|readings| goals.note(&self.name, readings, index)) {
@@ -159,6 +166,7 @@ impl LiveGoal {
         context: &Arc<Context>,
         goals: &SpaceGoals,
         reads: &Arc<Reads>,
+        logged: &mut Logged,
     ) -> Solution {
         let index = goals.space.feed().applied();
         let failed = |why| Solution { answers: Err(why), readings: None, index };
@@ -180,7 +188,7 @@ impl LiveGoal {
         };
         let readings = || Some(reads.facts.get()?.iter().map(reading).collect());
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
-        let mut events = match agent.solve(context, goal) {
+        let mut events = match agent.solve(context, goal.clone()) {
             Ok(events) => events,
             Err(why) => return failed(why),
         };
@@ -191,14 +199,13 @@ impl LiveGoal {
                 Some(SideEvent::End { answers, index, .. }) => (answers, Some(index)),
                 Some(SideEvent::Output(_) | SideEvent::More) => continue,
                 Some(SideEvent::Threw { text, term }) => {
-                    return Solution {
-                        answers: Err(match self.name.goal {
-                            Asked::Typed(..) => typed_error(text, term),
-                            _ => error(Code::Threw, text),
-                        }),
-                        readings: readings(),
-                        index,
+                    let why = match self.name.goal {
+                        Asked::Typed(..) => {
+                            report_once(Thrown { text, term }, logged, context, &agent, &goal).await
+                        }
+                        _ => error(Code::Threw, text),
                     };
+                    return Solution { answers: Err(why), readings: readings(), index };
                 }
                 Some(SideEvent::Failed(why)) => {
                     return Solution { answers: Err(why), readings: readings(), index };
@@ -222,6 +229,23 @@ impl LiveGoal {
             }
         }
     }
+}
+
+/// Returns the error for what a typed call has thrown, which stays the same while the call fails in the same way.
+async fn report_once(
+    thrown: Thrown,
+    logged: &mut Logged,
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    goal: &Goal,
+) -> ErrorBody {
+    let outline = thrown.outline();
+    if let Some((_, why)) = logged.as_ref().filter(|it| outline.as_ref() == Some(&it.0)) {
+        return why.clone();
+    }
+    let why = thrown.report(context, agent, goal).await;
+    *logged = outline.filter(|_| why.id.is_some()).map(|it| (it, why.clone()));
+    why
 }
 
 fn found(mut answer: frame::Answer) -> Found {

@@ -82,7 +82,11 @@ impl CallRequest {
         };
         w.uint(match self.kind {
             // Live goals and explanations are solved where they are asked.
-            GoalKind::Query | GoalKind::Live | GoalKind::Why { .. } | GoalKind::Trace { .. } => 0,
+            GoalKind::Query
+            | GoalKind::Live
+            | GoalKind::Why { .. }
+            | GoalKind::Trace { .. }
+            | GoalKind::Locate { .. } => 0,
             GoalKind::Transact => 1,
             GoalKind::Call => 2,
             GoalKind::Terms => 3,

@@ -369,5 +369,10 @@ wire_enum! {
             /// The most calls, exits and failures in the trace.
             max_steps: u32,
         },
+        /// Once more, without effects, to find where it has thrown. The `text` of its only answer is that place, if it is found.
+        7 => Locate {
+            /// The encoded error that it has thrown before.
+            thrown: Vec<u8>,
+        },
     }
 }

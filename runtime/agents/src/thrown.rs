@@ -1,0 +1,214 @@
+//! What a typed call has thrown, and who learns of it.
+//!
+//! An `error(_, _)` carries whatever values the program was working on, which may be those of other users. So a user with a JWT
+//! gets only an id, and the agent's log gets the error with its place. Such a user can run nothing but typed calls, and each of
+//! these, live or not, on any member, ends in [`Thrown::report`].
+
+use crate::context::{AgentHandle, Context};
+use crate::file_names::as_original;
+use crate::goal::frames::{argument, reason_of};
+use crate::goal::{Goal, SideEvent};
+use crate::log::MAX_LINE_BYTES;
+use std::hash::{BuildHasher, RandomState};
+use std::path::Path;
+use std::sync::Arc;
+use synod_api::clock::unix_micros;
+use synod_api::{Code, ErrorBody, error, lock};
+use synod_prolog::frame::{Caller, Export, GoalKind, GoalText, SourceFile};
+use synod_term::Term;
+
+/// The most places of errors that are remembered for one program.
+const MAX_PLACES: usize = 256;
+/// The most bytes of an error in the log. The rest of the line is for its place.
+const MAX_ERROR_BYTES: usize = MAX_LINE_BYTES / 2;
+const NEEDS_WRITES: &str =
+    "; an export that changes anything, or calls an agent that this node lacks, needs [writes]";
+
+/// An exception of a typed call.
+pub(crate) struct Thrown {
+    pub(crate) text: String,
+    /// Encoded; none if it is cyclic or too large.
+    pub(crate) term: Option<Vec<u8>>,
+}
+
+impl Thrown {
+    /// Returns the error for the caller of a goal. What a user must not see is in the agent's log by then.
+    pub(crate) async fn report(
+        self,
+        context: &Arc<Context>,
+        agent: &AgentHandle,
+        goal: &Goal,
+    ) -> ErrorBody {
+        let reason = self.term.as_deref().and_then(reason_of);
+        let hint = if reason.is_some() { NEEDS_WRITES } else { "" };
+        let user = goal.caller.as_ref().filter(|it| it.role == Caller::USER);
+        let (Some(user), Some(outline), GoalText::Typed { name, .. }) =
+            (user, self.outline(), &goal.text)
+        else {
+            return self
+                .refusal()
+                .unwrap_or_else(|| error(Code::Threw, self.text + hint).because(reason));
+        };
+        let id = format!("{:016x}", RandomState::new().hash_one(unix_micros()));
+        let message = format!(
+            "{name} has failed with an internal error: the log of {} on node {} has it under the id {id}",
+            agent.definition.name, context.node
+        );
+        // Nobody could tell whose key would have to seal the values, and the user may be a subject too.
+        let what = match agent.space.subjects().is_used() {
+            true => format!("{name} threw {outline}"),
+            false => format!("{name}, called by {:?}, threw {}", user.node, one_line(&self.text)),
+        };
+        let line = format!("error {id}: {what}");
+        let (context, agent, goal) = (Arc::clone(context), agent.clone(), goal.clone());
+        let kind = (name.clone(), outline);
+        // A task of its own, so that the line is written even if the user does not wait.
+        let logged = tokio::spawn(async move {
+            let place = place_of(&context, &agent, goal, self.term, kind).await;
+            // The trunk would seal the line by the subjects of whichever event is being handled.
+            agent.log.branch().line("error", &as_original(&format!("{line}{place}{hint}")));
+        });
+        drop(logged.await);
+        ErrorBody { id: Some(id), ..error(Code::Threw, message).because(reason) }
+    }
+
+    /// Returns an `error(_, _)` without its values, or `None` for a term of the program's own.
+    pub(crate) fn outline(&self) -> Option<String> {
+        let unknown = || Some("error(_,_)".to_owned());
+        // What cannot be looked at may be an error.
+        let Some(ball) = self.decoded() else { return unknown() };
+        if ball.functor() == Some(("error", 2)) {
+            return argument(&ball, 0).map(|formal| format!("error({},_)", without_values(formal)));
+        }
+        // Such an exception of another agent arrives as its text.
+        let text = ball.as_text()?;
+        text.trim_start_matches("@(").starts_with("error(").then(unknown)?
+    }
+
+    /// Returns the error for `refuse/1`, whose reason is meant for the caller.
+    fn refusal(&self) -> Option<ErrorBody> {
+        let ball = self.decoded().filter(|it| it.functor() == Some(("refused", 1)))?;
+        let why = argument(&ball, 0)?;
+        Some(error(Code::Refused, why.as_text().map_or_else(|| why.to_string(), Into::into)))
+    }
+
+    fn decoded(&self) -> Option<Term> {
+        Term::decode_spelled(self.term.as_ref()?).ok()
+    }
+}
+
+/// Writes the first argument of an `error(_, _)` with only the parts that classify it (ISO/IEC 13211-1, 7.12.2).
+fn without_values(formal: &Term) -> String {
+    let Term::Compound(name, args) = formal else {
+        let is_standard = *formal == Term::atom("instantiation_error");
+        return if is_standard { formal.to_string() } else { "_".to_owned() };
+    };
+    let classifying = match (&**name, &args[..]) {
+        ("existence_error", [kind, _]) if *kind == Term::atom("procedure") => {
+            return formal.to_string();
+        }
+        ("permission_error", [_, _, _]) => 2,
+        ("type_error" | "domain_error" | "existence_error", [_, _]) => 1,
+        ("evaluation_error" | "representation_error" | "resource_error", [_]) => 1,
+        _ => 0,
+    };
+    let shown = args.iter().enumerate().map(|(n, argument)| match argument {
+        Term::Atom(_) if n < classifying => argument.to_string(),
+        _ => "_".to_owned(),
+    });
+    format!("{name}({})", shown.collect::<Vec<_>>().join(","))
+}
+
+/// Shortens a text to one line of the log, so that the id and the place stay together.
+fn one_line(text: &str) -> String {
+    let end = text.floor_char_boundary(MAX_ERROR_BYTES);
+    text[..end].replace('\n', " ") + if end < text.len() { "…" } else { "" }
+}
+
+/// Returns the end of a log line, which says where a call has thrown. `kind` is the export's name and the error's outline.
+async fn place_of(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    goal: Goal,
+    thrown: Option<Vec<u8>>,
+    kind: (String, String),
+) -> String {
+    let exports = agent.status.routes();
+    let found = match (thrown, exports.locating.try_lock()) {
+        (Some(thrown), Ok(_turn)) => locate(context, agent, goal, thrown).await,
+        _ => None,
+    };
+    let mut places = lock(&exports.places);
+    if let Some(place) = found {
+        if places.len() >= MAX_PLACES {
+            places.pop_first();
+        }
+        places.insert(kind, place.clone());
+        return format!(" at {place}");
+    }
+    let files = agent.side_engines.accepted().unwrap_or_default();
+    let export = definition(&files, &kind.0).map(|it| format!(" in {} ({it})", kind.0));
+    let similar = places.get(&kind).map(|it| format!("; a similar error was at {it}"));
+    export.into_iter().chain(similar).collect()
+}
+
+/// Has an engine run a call again, without effects. Returns the place at which it throws the same error.
+async fn locate(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    call: Goal,
+    thrown: Vec<u8>,
+) -> Option<String> {
+    let Goal { text, caller, rights, .. } = call;
+    let (kind, plain) = (GoalKind::Locate { thrown }, Goal::call(Vec::new(), 1, 0));
+    let again = Goal { kind, text, caller, rights, is_read_only: true, ..plain };
+    let mut events = agent.solve(context, again).ok()?;
+    loop {
+        if let SideEvent::End { mut answers, .. } = events.recv().await? {
+            return answers.pop().map(|it| it.text).filter(|it| !it.is_empty());
+        }
+    }
+}
+
+/// Returns `file:line` of an export's first clause, or of its signature if it has none.
+fn definition(files: &[SourceFile], name: &str) -> Option<String> {
+    let find = |line_in: &dyn Fn(&str) -> Option<usize>| {
+        files.iter().find_map(|file| {
+            let line = line_in(&String::from_utf8_lossy(&file.bytes))?;
+            Some(format!("{}:{}", Path::new(&file.path).file_name()?.display(), line + 1))
+        })
+    };
+    let signature = format!("{name}(");
+    find(&|text| Export::first_clause(text, name))
+        .or_else(|| find(&|text| text.lines().position(|line| line.contains(&signature))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_term::text::{Dialect, read};
+
+    #[test]
+    fn the_outline_of_an_error_has_no_values_and_other_terms_have_none() {
+        for (ball, outline) in [
+            ("error(type_error(integer, ada), p(ada))", Some("error(type_error(integer,_),_)")),
+            ("error(domain_error(oneof([ada]), ada), _)", Some("error(domain_error(_,_),_)")),
+            ("error(permission_error(a, b, ada), _)", Some("error(permission_error(a,b,_),_)")),
+            ("error(invariant_violated(ada), _)", Some("error(invariant_violated(_),_)")),
+            ("error(instantiation_error, ada)", Some("error(instantiation_error,_)")),
+            ("error(ada, _)", Some("error(_,_)")),
+            ("\"error(type_error(list,[ada|...]),_)\"", Some("error(_,_)")),
+            ("sold_out(tea)", None),
+            ("refused(error(a, b))", None),
+            ("\"Sold out.\"", None),
+        ] {
+            let term = read(ball, Dialect::Scryer).unwrap().encode().ok();
+            assert_eq!(
+                Thrown { text: String::new(), term }.outline().as_deref(),
+                outline,
+                "{ball}"
+            );
+        }
+        assert!(Thrown { text: String::new(), term: None }.outline().is_some());
+    }
+}

@@ -1,0 +1,97 @@
+//! Tests of what users and operators learn when an export throws.
+
+use super::Door;
+use super::ending::{begin, expect_status};
+use crate::support::has_swi;
+use crate::world::{World, wait_for};
+use serde_json::{Value, json};
+use std::io::BufRead;
+
+const PROGRAM: &str = r#":- use_module(library(synod)).
+:- replicated(pay/2).
+:- exported([total(-n:integer), first(-n:integer), deny/0, own/0], [to(users), to(members)]).
+:- exported(raise(+by:integer), [to(users), writes]).
+total(N) :- findall(P, pay(_, P), All), add(All, N).
+add([], 0).
+add([P|Ps], N) :- add(Ps, M), N is M + P.
+raise(By) :- assertz(pay(new, By)), total(_).
+first(N) :- pay(_, N).
+deny :- refuse("Not now.").
+own :- throw(sold_out(tea)).
+"#;
+
+/// Returns the id that a user was given in place of an error.
+fn id_in(said: &str) -> String {
+    assert!(!said.contains("secret") && !said.contains("type_error"), "{said}");
+    let error: Value = serde_json::from_str(said).unwrap();
+    assert_eq!(error["code"], "threw", "{said}");
+    error["id"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
+    let world = World::on_loopback();
+    let secret = format!("--jwt-secret={}", world.program("key", &"k".repeat(40)));
+    let node =
+        world.up(&["--web", "127.0.0.1:0", "--jwt-issuer=me", "--jwt-audience=app", &secret]);
+    let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
+    let door = Door { world, node, at };
+    let bob = door.world.run_ok(["web", "jwt", "bob"]).trim().to_owned();
+    let program = door.world.program("app.pl", PROGRAM);
+    let logged = |agent: &str, id: &str| {
+        let log = door.world.run_ok(["agent", "logs", agent]);
+        let lines: Vec<_> = log.lines().filter(|it| it.contains(id)).collect();
+        assert_eq!(lines.len(), 1, "{log}");
+        lines[0].to_owned()
+    };
+    let thrown = |agent: &str, export: &str| {
+        let (status, said) = door.rpc(&bob, &format!("{agent}/{export}"), "key", r#"{"by":1}"#);
+        assert_eq!(status, 422, "{said}");
+        logged(agent, &id_in(&said))
+    };
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("user_errors"))
+    {
+        door.node.run_agent(&program, engine, json!({"engine": engine}));
+        door.node.query(engine, "transaction(retractall(pay(_, _)))");
+
+        let route = format!("POST /v1/rpc/{engine}/total/live");
+        let mut live = begin(&door, &bob, &route, "Content-Length: 0");
+        expect_status(&mut live, 200);
+        door.node.query(engine, "assertz(pay(ada, secret))");
+        let event = (&mut live).lines().map(Result::unwrap).find(|it| it.contains("threw"));
+        let id = id_in(event.unwrap().trim_start_matches("data:"));
+        assert!(logged(engine, &id).contains("add/2 (app.pl:7), from total/1 (app.pl:5)"));
+        let solved = || door.node.agent(engine)["live_solved"].as_u64();
+        let before = solved().unwrap();
+        wait_for("two more runs", || solved() >= Some(before + 2));
+        let log = door.world.run_ok(["agent", "logs", engine]);
+        assert_eq!(log.matches("total, called by").count(), 1, "{log}");
+        drop(live);
+
+        for (export, place) in [
+            ("total", "add/2 (app.pl:7), from total/1 (app.pl:5)"),
+            ("raise", "from raise/1 (app.pl:8)"),
+            // Its output has the wrong type, so no clause throws.
+            ("first", "in first (app.pl:9)"),
+        ] {
+            let line = thrown(engine, export);
+            assert!(["secret", "bob", place].iter().all(|it| line.contains(it)), "{line}");
+        }
+        assert_eq!(door.node.query(engine, "pay(Who, _)"), ["Who = ada"]);
+        let token = door.token(&["--role", "ask"]);
+        for (by, export, status, text) in [
+            (&bob, "deny", 409, "Not now."),
+            (&bob, "own", 422, "sold_out(tea)"),
+            (&token, "total", 422, "secret"),
+        ] {
+            let said = door.rpc(by, &format!("{engine}/{export}"), "", "");
+            assert!(said.0 == status && said.1.contains(text), "{said:?}");
+        }
+    }
+
+    let people = ":- use_module(library(synod)).\n:- replicated(person/2+subject(1)).\n";
+    door.node.run_agent(&door.world.program("people.pl", people), "people", json!({}));
+    let line = thrown("scryer", "total");
+    assert!(line.contains("type_error(evaluable,_)") && line.contains("app.pl:7"), "{line}");
+    assert!(!line.contains("secret") && !line.contains("bob"), "{line}");
+}
