@@ -24,6 +24,7 @@ mod console;
 mod contention;
 mod copies;
 mod crash;
+mod cron;
 mod datagrams;
 mod dead_disk;
 mod deaths;

@@ -34,6 +34,9 @@ event_time(Time) :- host(event_time, Time).
 %    error(instantiation_error,schedule_event/2).
 % ```
 %
+% - A Pattern has five fields: minute, hour, day, month and weekday. With six, the **first** is the second, so
+%   `"0 9 * * * *"` fires hourly. Synod warns of six fields when it loads the program, or in the agent's log and in
+%   `synod test` if the pattern is computed.
 % - A new schedule for the same Term replaces the old one. Repeating the same `every` or `cron` is idempotent, so it is
 %   safe in `on(start)`.
 % - After downtime of the space, overdue events fire in time order. Missed occurrences of a recurring schedule become

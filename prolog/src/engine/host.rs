@@ -6,6 +6,7 @@ mod asking;
 mod batch;
 mod callers;
 mod calls;
+mod cron_warnings;
 mod evaluated;
 mod explaining;
 mod exported;
@@ -42,7 +43,7 @@ use batch::Batch;
 use calls::Asked;
 use goals::Goals;
 use loading::Loading;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::net::UnixStream;
@@ -77,6 +78,8 @@ pub(crate) struct Host {
     pub(crate) notation: Box<dyn Notation>,
     /// Whether the machine tells spellings apart.
     pub(crate) has_spellings: bool,
+    /// The cron patterns of six fields that this engine has explained.
+    warned_patterns: BTreeSet<String>,
     next_call: u64,
     asked: Asked,
     explaining: explaining::Explaining,
@@ -141,6 +144,7 @@ impl Host {
             renewal: RenewalPolicy::default(),
             evaluator: None,
             notation,
+            warned_patterns: BTreeSet::new(),
             next_call: 0,
             asked: Asked::default(),
             explaining: Default::default(),

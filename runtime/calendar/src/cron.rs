@@ -16,6 +16,23 @@ pub(crate) struct Cron {
     zone: TimeZone,
 }
 
+/// Says what a valid pattern of six fields means. Other texts get no warning.
+pub fn six_fields_warning(pattern: &str) -> Option<String> {
+    let fields: Vec<_> = pattern.split_whitespace().collect();
+    let [second, minute, hour, day, month, weekday] = fields[..] else { return None };
+    Cron::read(&Term::string(pattern), TimeZone::UTC).ok()?;
+    let units = [("second", second), ("minute", minute), ("hour", hour)];
+    let [second, minute, hour] = units.map(|(unit, field)| match field.strip_prefix("*/") {
+        Some(step) => format!("every {step} {unit}s"),
+        None if field == "*" => format!("every {unit}"),
+        None => format!("{unit} {field}"),
+    });
+    Some(format!(
+        "the cron pattern {pattern:?} has six fields, so the first is the second: it fires at {second} of {minute} of \
+         {hour} (day {day}, month {month}, weekday {weekday}); a crontab line has five fields, and begins with the minute"
+    ))
+}
+
 impl Cron {
     pub(crate) fn read(pattern: &Term, zone: TimeZone) -> Result<Self, Term> {
         let text = text(pattern)?;

@@ -8,4 +8,5 @@ mod cron;
 pub mod dates;
 mod when;
 
+pub use cron::six_fields_warning;
 pub use when::When;

@@ -92,6 +92,7 @@ impl Host {
         let (when, [now, ..]) = (When::read(rule).map_err(errors::error)?, self.cause()?);
         let due = when.first(now).filter(|due| i64::try_from(*due).is_ok());
         let due = due.ok_or_else(|| errors::domain("time_that_comes", rule.clone()))?;
+        self.warn_of_pattern(rule);
         let rule = if when.repeats() { rule.clone() } else { Term::atom(ONCE) };
         Ok(Entry::schedule(event.clone(), due, rule))
     }

@@ -140,6 +140,14 @@ impl Host {
     /// Returns the bytes to take for a file: those that the node has given, or else the saved ones. An agent's engine notes
     /// them, so that its goals are solved with the same program even if the file changes.
     pub(crate) fn contents(&mut self, path: &str, saved: Option<Vec<u8>>) -> Option<Vec<u8>> {
+        let bytes = self.chosen_contents(path, saved)?;
+        if self.run.phase == Phase::Loading {
+            self.warn_of_written_patterns(path, &bytes);
+        }
+        Some(bytes)
+    }
+
+    fn chosen_contents(&mut self, path: &str, saved: Option<Vec<u8>>) -> Option<Vec<u8>> {
         let is_loading = self.run.phase == Phase::Loading;
         let mut known = self.start.files.iter().chain(&self.loading.files);
         let known = known.find(|file| file.path == path);
