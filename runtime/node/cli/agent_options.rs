@@ -115,6 +115,7 @@ impl OptionArgs {
             paths.iter().map(|path| absolute(path)).collect::<Result<Vec<_>, _>>()
         };
         let default = AgentOptions::default();
+        let secrets = self.secret.iter().map(|it| secret(it)).collect::<Result<_, _>>()?;
         Ok(AgentOptions {
             engine: self.engine.asked,
             max_time_ms: self.max_time.unwrap_or(default.max_time_ms),
@@ -126,7 +127,7 @@ impl OptionArgs {
             allow_pack: self.packs.allow_pack.clone(),
             allow_net: self.allow_net,
             allow_http: self.allow_http.clone(),
-            secrets: self.secret.iter().map(|it| secret(it)).collect::<Result<_, _>>()?,
+            secrets: synod_cli::by_name("--secret", secrets)?,
             multicast: self.multicast.clone(),
             copies: !self.no_copies,
             toplevel: false,

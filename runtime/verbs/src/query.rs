@@ -58,7 +58,7 @@ impl Query {
                 goal: self.goal,
                 agent: self.agent,
                 space: self.space.space,
-                bindings: self.args.into_bindings(),
+                bindings: self.args.into_bindings()?,
                 visitor: None,
             };
             return live::follow(global, &client, &request).await;
@@ -76,7 +76,7 @@ impl Query {
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             read_only: self.read_only,
-            bindings: self.args.into_bindings(),
+            bindings: self.args.into_bindings()?,
             ..GoalRequest::default()
         };
         let may_miss = request.agent.is_some() && as_of.is_none();

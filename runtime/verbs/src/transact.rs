@@ -78,7 +78,7 @@ impl Transact {
             // It follows the handlers of events that were broadcast on other nodes, too.
             min_index: last_index.get().max(info.index),
             once: Some(once),
-            bindings: self.args.into_bindings(),
+            bindings: self.args.into_bindings()?,
             ..GoalRequest::default()
         };
         let events = answers::ask(&client, "/v1/transact", &request, request.agent.is_some()).await;

@@ -70,7 +70,7 @@ impl Why {
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             max_steps: self.options.max_steps,
-            bindings: self.args.into_bindings(),
+            bindings: self.args.into_bindings()?,
             visitor: None,
         };
         let may_miss = request.agent.is_some() && as_of.is_none();
