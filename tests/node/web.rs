@@ -8,6 +8,7 @@ mod ending;
 mod jwt;
 mod marks;
 mod names;
+mod proxied;
 mod rpc;
 mod socket;
 mod socket_limits;

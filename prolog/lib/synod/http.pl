@@ -34,7 +34,9 @@
 % Url. Activities add an `Idempotency-Key` header unless you set one.
 %
 % Headers is a list such as `['content-type'="text/plain"]`, with lowercase names. Body is a JSON term for valid JSON
-% content, a string for other text (decoded by its charset, or as UTF-8), and otherwise `bytes(Integers)`.
+% content, a string for other text (decoded by its charset, or as UTF-8), and otherwise `bytes(Integers)`. A body with
+% the `Content-Encoding` `gzip`, `deflate`, `br` or `zstd` is decompressed first, and Headers describe the result. To ask
+% for compression, pass `header('Accept-Encoding', gzip)`.
 %
 % Errors: `permission_error(access, url, Url)` and `http_error(Why)`. If the handler then fails or throws, its event
 % becomes a dead letter. Activities get `error(not_allowed(Text))` and `error(Why)` instead.
@@ -44,6 +46,7 @@
 % | `timeout` | no complete response in time; the server may have acted |
 % | `network(Text)` | a DNS, connection, proxy or certificate error; the server may have acted |
 % | `response_too_large(Status, MaxBytes)` | the response exceeds the [limit](limits.md#http) |
+% | `undecodable_response(Status, Text)` | the compressed body is damaged |
 % | `too_many_redirects(N)` | more than `max_redirects(N)` |
 % | `unreadable_secret(Name, Text)` | the secret's file is missing or not one line of text; nothing was sent |
 %

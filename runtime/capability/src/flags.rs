@@ -13,6 +13,8 @@ pub struct Flag {
     pub value: Option<&'static str>,
     /// Its value if it is given without one.
     pub missing: Option<&'static str>,
+    /// Whether it takes several values. Otherwise a second value is refused.
+    pub is_repeatable: bool,
     /// Its help.
     pub about: &'static str,
     /// The heading under which the help lists it, such as `Network`.

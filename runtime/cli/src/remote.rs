@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_http::{Proxies, Url};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -15,6 +16,8 @@ use tokio_rustls::rustls::{self, CertificateError, InvalidMessage};
 
 /// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How much of that time a proxy may take.
+const PROXY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The error if the other side speaks something else.
 const NO_TLS: rustls::Error = rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType);
 
@@ -91,18 +94,29 @@ impl Remote {
 
     /// Opens a connection.
     pub(crate) async fn connect(&self) -> Result<Box<dyn Link>, Failure> {
-        let failed = |e: &dyn std::fmt::Display| Failure::error(format!("{}: {e}", self.url));
+        let mut proxy_trouble = String::new();
         let connected = async {
-            let stream = TcpStream::connect(&self.at).await?;
-            stream.set_nodelay(true)?;
+            // Many proxies connect only to port 443, or not into their own network. Nodes stay reachable there.
+            let stream = match self.tunnel().await {
+                Ok(Some(tunnel)) => tunnel,
+                direct => {
+                    proxy_trouble.extend(direct.err().map(|why| format!(" ({why})")));
+                    let stream = TcpStream::connect(&self.at).await?;
+                    stream.set_nodelay(true)?;
+                    Box::new(stream)
+                }
+            };
             std::io::Result::Ok(match &self.tls {
                 Some((connector, name)) => {
                     Box::new(connector.connect(name.clone(), stream).await?) as Box<dyn Link>
                 }
-                None => Box::new(stream),
+                None => stream,
             })
         };
-        match timeout(CONNECT_TIMEOUT, connected).await {
+        let connected = timeout(CONNECT_TIMEOUT, connected).await;
+        let failed =
+            |e: &dyn std::fmt::Display| Failure::error(format!("{}: {e}{proxy_trouble}", self.url));
+        match connected {
             Ok(connected) => connected.map_err(|e| match e.kind() {
                 ErrorKind::ConnectionRefused => {
                     failed(&"nobody answers there: does the node run with `synod up --web`?")
@@ -123,6 +137,18 @@ impl Remote {
                 },
             }),
             Err(_) => Err(failed(&"it does not answer")),
+        }
+    }
+
+    /// Opens a connection through a proxy, if the environment names one for this node.
+    async fn tunnel(&self) -> Result<Option<Box<dyn Link>>, String> {
+        let Ok(url) = Url::parse(&self.url) else { return Ok(None) };
+        let proxies = Proxies::from_env().except_loopback();
+        let Some(proxy) = proxies.choose(&url)? else { return Ok(None) };
+        let opened = timeout(PROXY_TIMEOUT, proxy.tunnel(&self.at)).await;
+        match opened.unwrap_or_else(|_| Err("it does not answer".to_owned())) {
+            Ok(tunnel) => Ok(Some(Box::new(tunnel))),
+            Err(why) => Err(format!("the proxy of {} was tried first: {why}", proxy.variable)),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A response as a term.
 
+use crate::coding::BodyError;
 use crate::failure::Failure;
 use crate::request::{Form, Request, Wanted};
 use crate::secrets::Secrets;
@@ -39,7 +40,7 @@ impl Answer {
     pub(crate) fn new(
         request: &Request,
         head: &Response,
-        body: &[u8],
+        body: Result<Vec<u8>, BodyError>,
         secrets: &Secrets,
     ) -> Result<Self, Failure> {
         let (status, retry_after) = (head.status().as_u16(), retry_after(head.headers()));
@@ -47,9 +48,13 @@ impl Answer {
             let args = [Term::integer(status), Term::integer(MAX_RESPONSE_BYTES)];
             failure(Term::structure("response_too_large", args), status, retry_after)
         };
-        if body.len() > MAX_RESPONSE_BYTES {
-            return Err(too_large());
-        }
+        let body = &body.map_err(|why| match why {
+            BodyError::TooLarge => too_large(),
+            BodyError::Undecodable(text) => {
+                let args = [Term::integer(status), Term::string(text)];
+                failure(Term::structure("undecodable_response", args), status, retry_after)
+            }
+        })?;
         let clean = |mut term| {
             secrets.redact(&mut term);
             term

@@ -1,9 +1,11 @@
 //! Sends requests, and follows their redirects.
 
 use crate::answer::{Answer, MAX_RESPONSE_BYTES, text_of};
+use crate::coding;
 use crate::failure::Failure;
 use crate::grants::{Grants, place_of};
 use crate::names::Names;
+use crate::proxy::Proxies;
 use crate::request::{Form, Request, is_http};
 use crate::secrets::Secrets;
 use crate::trust;
@@ -13,7 +15,7 @@ use reqwest::header::{
     PROXY_AUTHORIZATION,
 };
 use reqwest::redirect::Policy;
-use reqwest::{Method, Response, Url};
+use reqwest::{Method, RequestBuilder, Response, Url};
 use std::error::Error;
 use std::time::Duration;
 use synod_term::Term;
@@ -26,6 +28,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 /// A pool of connections. It keeps no cookies, so agents can share it.
 pub struct Client {
     pool: reqwest::Client,
+    proxies: Proxies,
     turns: Semaphore,
     issuer_hint: String,
 }
@@ -41,8 +44,15 @@ struct Hop {
 impl Client {
     /// Reads the proxy variables and the trusted certificates. Requests beyond `max_requests` wait their turn. Blocks.
     pub fn new(max_requests: usize) -> Result<Self, String> {
+        Self::with_proxies(max_requests, Proxies::from_env())
+    }
+
+    /// As [`Client::new`], with these proxies.
+    pub fn with_proxies(max_requests: usize, proxies: Proxies) -> Result<Self, String> {
         let (tls, issuer_hint) = trust::settings().map_err(|error| error.to_string())?;
+        let chosen = proxies.clone();
         let pool = reqwest::Client::builder()
+            .proxy(reqwest::Proxy::custom(move |url| Some(chosen.choose(url).ok()??.url.clone())))
             .tls_backend_preconfigured(tls)
             .dns_resolver(Names::default())
             .redirect(Policy::none())
@@ -51,34 +61,7 @@ impl Client {
             .user_agent(concat!("synod/", env!("CARGO_PKG_VERSION")))
             .build()
             .map_err(|error| error.to_string())?;
-        Ok(Self { pool, turns: Semaphore::new(max_requests), issuer_hint })
-    }
-
-    /// Gets a document that the node's owner has named, such as a set of keys.
-    pub async fn get(
-        &self,
-        url: &str,
-        limit: Duration,
-        max_bytes: usize,
-    ) -> Result<Vec<u8>, String> {
-        let failed = |e: reqwest::Error| {
-            std::iter::successors(Some(&e as &dyn Error), |&it| it.source())
-                .last()
-                .map(ToString::to_string)
-                .unwrap_or_default()
-        };
-        let (mut response, mut body) =
-            (self.pool.get(url).timeout(limit).send().await.map_err(failed)?, Vec::new());
-        if !response.status().is_success() {
-            return Err(format!("it answers {}", response.status()));
-        }
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            body.extend(chunk);
-            if body.len() > max_bytes {
-                return Err(format!("it has more than {max_bytes} bytes"));
-            }
-        }
-        Ok(body)
+        Ok(Self { pool, proxies, turns: Semaphore::new(max_requests), issuer_hint })
     }
 
     /// Sends a request once. Dropping the future cancels it.
@@ -110,13 +93,17 @@ impl Client {
         let is_safe = hop.method.is_safe();
         for _ in 0..=request.max_redirects {
             let failed = |error| self.failure(&hop.url, error);
-            let mut response = hop.send(&self.pool).await.map_err(failed)?;
+            let begun = self.begin(hop.method.clone(), &hop.url).map_err(Failure::network)?;
+            let mut response = hop.send(begun).await.map_err(failed)?;
             let next = hop.target(&response, secrets).filter(|_| request.max_redirects > 0);
             // The server may have acted, and a refusal would say that nothing was sent.
             let next = next.filter(|next| is_safe || grants.permit(next).is_ok());
             let Some(next) = next else {
-                let body = body_of(&mut response, request.form).await.map_err(failed)?;
-                return Answer::new(request, &response, &body, secrets);
+                // It is read even if it is not wanted, so that the connection can be used again.
+                let body = body_of(&mut response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+                let body = if request.form == Form::None { Vec::new() } else { body };
+                let body = coding::decode(&mut response, body, MAX_RESPONSE_BYTES);
+                return Answer::new(request, &response, body, secrets);
             };
             grants.permit(&next)?;
             hop.redirect(response.status().as_u16(), next);
@@ -125,34 +112,50 @@ impl Client {
         Err(Failure::permanent(Term::structure("too_many_redirects", [most])))
     }
 
+    /// Begins a request, unless its proxy cannot be used. The pool would go around such a proxy.
+    pub(crate) fn begin(&self, method: Method, url: &Url) -> Result<RequestBuilder, String> {
+        self.proxies.choose(url).map_err(|why| format!("{}: {why}", place_of(url)))?;
+        Ok(self.pool.request(method, url.clone()))
+    }
+
     fn failure(&self, url: &Url, error: reqwest::Error) -> Failure {
+        Failure { is_transient: !error.is_builder(), ..Failure::network(self.explain(url, error)) }
+    }
+
+    /// Says why a request has failed.
+    pub(crate) fn explain(&self, url: &Url, error: reqwest::Error) -> String {
         // A URL may have a password or personal data, and this text goes into logs.
         let error = error.without_url();
-        let causes = std::iter::successors(error.source().or(Some(&error)), |&it| it.source());
-        let causes = causes.map(ToString::to_string).filter(|it| !it.starts_with("client error"));
-        let mut text = causes.fold(place_of(url), |text, cause| format!("{text}: {cause}"));
+        let mut text = format!("{}: {}", place_of(url), causes(error.source().unwrap_or(&error)));
         if text.contains("UnknownIssuer") {
             text = format!("{text}: {}", self.issuer_hint);
         }
-        Failure { is_transient: !error.is_builder(), ..Failure::network(text) }
+        if let Ok(Some(proxy)) = self.proxies.choose(url) {
+            text = format!("{text} (through the proxy of {})", proxy.variable);
+        }
+        text
     }
 }
 
+/// Returns the texts of an error and of its sources.
+pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
+    let all = std::iter::successors(Some(error), |&it| it.source()).map(ToString::to_string);
+    all.filter(|it| !it.starts_with("client error")).collect::<Vec<_>>().join(": ")
+}
+
 /// Reads a body to its end, or until it is too large.
-async fn body_of(response: &mut Response, form: Form) -> reqwest::Result<Vec<u8>> {
+pub(crate) async fn body_of(response: &mut Response, max_bytes: usize) -> reqwest::Result<Vec<u8>> {
     let mut body = Vec::new();
-    while body.len() <= MAX_RESPONSE_BYTES
+    while body.len() <= max_bytes
         && let Some(chunk) = response.chunk().await?
     {
         body.extend_from_slice(&chunk);
     }
-    // It is read even if it is not wanted, so that the connection can be used again.
-    Ok(if form == Form::None { Vec::new() } else { body })
+    Ok(body)
 }
 
 impl Hop {
-    async fn send(&self, pool: &reqwest::Client) -> reqwest::Result<Response> {
-        let request = pool.request(self.method.clone(), self.url.clone());
+    async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
         let request = request.headers(self.headers.clone());
         let takes_body = [Method::POST, Method::PUT, Method::PATCH].contains(&self.method);
         let request = match self.body.clone().filter(|body| !body.is_empty()) {

@@ -42,7 +42,7 @@ pub(crate) fn place_of(url: &Url) -> String {
     url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
 }
 
-fn host_of(url: &Url) -> &str {
+pub(crate) fn host_of(url: &Url) -> &str {
     let host = url.host_str().unwrap_or_default();
     host.strip_suffix('.').unwrap_or(host)
 }

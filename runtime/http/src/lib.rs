@@ -6,17 +6,24 @@
 mod answer;
 mod arguments;
 mod client;
+mod coding;
+mod document;
 mod failure;
 mod grants;
 mod names;
+mod proxy;
 mod request;
 mod secrets;
 mod trust;
+mod tunnel;
 
 pub use answer::{Answer, MAX_RESPONSE_BYTES};
 pub use client::Client;
+pub use document::{get_document, is_protected_url};
 pub use failure::Failure;
 pub use grants::{Grants, check_host};
+pub use proxy::{Proxies, Proxy};
 pub use request::Request;
+pub use reqwest::Url;
 pub use secrets::check_secret;
 pub use trust::tls;

@@ -8,7 +8,7 @@ use reqwest::{Method, Url};
 use std::time::Duration;
 use synod_term::Term;
 
-const DEFAULT_REDIRECTS: u8 = 10;
+pub(crate) const DEFAULT_REDIRECTS: u8 = 10;
 /// The longest URL that the HTTP library takes.
 const MAX_URL_BYTES: usize = 65_534;
 /// These say where a request goes and where it ends, so a program could get around its grants with them.

@@ -24,6 +24,9 @@ pub(crate) fn settings() -> Result<(ClientConfig, String), Error> {
         found.certs.extend(load_certs_from_paths(None, Some(Path::new(SYSTEM_FOLDER))).certs);
     }
     let mut hint = "to trust its issuer, start the node with SSL_CERT_FILE=FILE".to_owned();
+    if found.certs.is_empty() {
+        hint = format!("this host has no root certificates: install ca-certificates, or {hint}");
+    }
     hint.extend(found.errors.first().map(|error| format!(" ({error})")));
     Ok((trusting(found.certs)?, hint))
 }

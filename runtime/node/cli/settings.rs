@@ -1,5 +1,6 @@
 //! The flags of capabilities, among those of a node.
 
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use std::ffi::OsString;
 use synod::capabilities::CAPABILITIES;
@@ -45,12 +46,25 @@ fn arg(flag: &'static Flag) -> Arg {
     match flag.value {
         None => arg.action(ArgAction::SetTrue).value_parser(units::switch()),
         Some(value) => {
-            let arg = arg.value_name(value).action(ArgAction::Append).value_delimiter(',');
+            // A comma in the only path is part of its name. Elsewhere a comma begins a further value.
+            let delimiter = (flag.is_repeatable || !is_path(value)).then_some(',');
+            let arg = arg.value_name(value).action(ArgAction::Append).value_delimiter(delimiter);
             match flag.missing {
                 Some(missing) => arg.num_args(0..=1).default_missing_value(missing),
                 None => arg,
             }
         }
+    }
+}
+
+/// Refuses different values of a flag that takes one.
+fn check_single(flag: &Flag, values: &[String]) -> Result<(), clap::Error> {
+    match values.iter().find(|value| !flag.is_repeatable && **value != values[0]) {
+        Some(other) => {
+            let text = format!("--{} takes one value: choose {} or {other}", flag.name, values[0]);
+            Err(clap::Error::raw(ErrorKind::ArgumentConflict, text))
+        }
+        None => Ok(()),
     }
 }
 
@@ -74,7 +88,13 @@ impl FromArgMatches for CapabilityFlags {
                 Some(matches.get_many::<String>(flag.name)?.map(|value| owned(value)).collect())
             }
         };
-        Ok(Self(flags().filter_map(|flag| Some((flag.name, values(flag)?))).collect()))
+        let mut settings = Settings::new();
+        for flag in flags() {
+            let Some(values) = values(flag) else { continue };
+            check_single(flag, &values)?;
+            settings.insert(flag.name, values);
+        }
+        Ok(Self(settings))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -95,5 +115,24 @@ mod tests {
         let pages = std::env::current_dir().unwrap().join("pages");
         assert_eq!(given["web-files"], [pages.to_str().unwrap()]);
         assert_eq!(given["web"], ["127.0.0.1:0"]);
+    }
+
+    #[test]
+    fn no_value_is_dropped() {
+        let read = |args: &[&str]| {
+            let command = CapabilityFlags::augment_args(Command::new("up").no_binary_name(true));
+            let read = CapabilityFlags::from_arg_matches(&command.get_matches_from(args));
+            read.map(|it| it.0).map_err(|why| why.to_string())
+        };
+        for flag in flags().filter(|it| it.value.is_some()) {
+            let [a, b] = ["/a", "/b"].map(|value| format!("--{}={value}", flag.name));
+            assert!(read(&[&a, &a]).is_ok());
+            match read(&[&a, &b]) {
+                Ok(given) => assert!(flag.is_repeatable && given[flag.name] == ["/a", "/b"]),
+                Err(why) => assert!(why.contains(&format!("--{} takes one value", flag.name))),
+            }
+        }
+        assert!(read(&["--jwt-issuer=a,b"]).unwrap_err().contains("choose a or b"));
+        assert_eq!(read(&["--web-files=/a,b"]).unwrap()["web-files"], ["/a,b"]);
     }
 }

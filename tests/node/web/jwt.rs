@@ -3,7 +3,7 @@
 use super::Door;
 use super::ending::{begin, expect_status, rest};
 use super::rpc::answers;
-use crate::world::{World, wait_for};
+use crate::world::{Node, World, wait_for};
 use data_encoding::{BASE64URL_NOPAD, HEXUPPER};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
@@ -35,11 +35,15 @@ fn jwt(world: &World, alg: &str, how: &str, changes: &Value) -> String {
     let signed = [json!({"alg": alg}), claims]
         .map(|it| BASE64URL_NOPAD.encode(it.to_string().as_bytes()))
         .join(".");
-    format!(
-        "{signed}.{}",
-        BASE64URL_NOPAD
-            .encode(&sh(world, &format!("printf {signed} | openssl dgst -sha256 -binary {how}")))
-    )
+    let bits = if alg.ends_with("512") { 512 } else { 256 };
+    let mut line = format!("printf {signed} | openssl dgst -sha{bits} -binary {how}");
+    if alg == "ES512" {
+        // OpenSSL writes the two numbers as DER, and a JWT has each in 66 bytes.
+        line += r" | openssl asn1parse -inform der | sed -n 's/.*INTEGER *://p' | xargs printf %132s | tr ' ' 0";
+    }
+    let signature = sh(world, &line);
+    let signature = if alg == "ES512" { HEXUPPER.decode(&signature).unwrap() } else { signature };
+    format!("{signed}.{}", BASE64URL_NOPAD.encode(&signature))
 }
 
 fn open(source: impl FnOnce(&World) -> String) -> Door {
@@ -48,13 +52,11 @@ fn open(source: impl FnOnce(&World) -> String) -> Door {
         &world,
         "openssl genrsa -out a 2048; openssl genrsa -out b 2048; openssl pkey -in a -pubout -out a.pub",
     );
-    let node = world.up(&[
-        "--web",
-        "127.0.0.1:0",
-        "--jwt-issuer=idp",
-        "--jwt-audience=app",
-        &source(&world),
-    ]);
+    let mut up =
+        world.command(["up", "--web=127.0.0.1:0", "--jwt-issuer=idp", "--jwt-audience=app"]);
+    // Requests to loopback must not go to a proxy. This one cannot be used.
+    up.arg(source(&world)).env("http_proxy", "none://").env("no_proxy", "b.test");
+    let node = Node::start(up, &world.data);
     node.run_agent(&world.program("app.pl", PROGRAM), "app", json!({}));
     let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
     Door { world, node, at }
@@ -62,14 +64,63 @@ fn open(source: impl FnOnce(&World) -> String) -> Door {
 
 #[test]
 fn a_user_is_verified_and_reaches_only_what_is_open_to_users() {
-    let door = open(|world| format!("--jwt-key={}/a.pub", world.path().display()));
+    let door = open(|world| {
+        sh(
+            world,
+            "openssl ecparam -genkey -name secp521r1 -noout -out c; openssl pkey -in c -pubout | cat a.pub - > keys
+             openssl req -x509 -key b -subj /CN=authority -out b.crt; openssl genrsa -out d 2048
+             openssl req -new -key d -subj /CN=idp | openssl x509 -req -CA b.crt -CAkey b -set_serial 1 | cat - b.crt > chain",
+        );
+        format!("--jwt-key={0}/keys,{0}/chain", world.path().display())
+    });
+    for (alg, how, status) in
+        [("ES512", "-sign c", 200), ("RS512", "-sign d", 200), ("ES256K", "-sign c", 401)]
+    {
+        let token = jwt(&door.world, alg, how, &json!({}));
+        let (got, text) = door.rpc(&token, "app/me", "", "");
+        assert!(
+            got == status && (got == 200 || text.contains("ES256K is not supported")),
+            "{alg}: {text}"
+        );
+        let other = jwt(&door.world, alg, how, &json!({"sub": "bob"}));
+        let mixed =
+            [token.rsplit_once('.').unwrap().0, other.rsplit_once('.').unwrap().1].join(".");
+        assert_eq!(door.rpc(&mixed, "app/me", "", "").0, 401, "{alg}");
+    }
+    for (args, said) in [
+        (&["up", "--web", "--jwt-issuer=a", "--jwt-issuer=b"][..], "--jwt-issuer takes one value"),
+        (
+            &["web", "jwt", "ada", "--claim=role=a", "--claim=role=b"],
+            "--claim gives role two values",
+        ),
+        (&["web", "jwt", "ada", "--claim=sub=bob"], "sets the claim sub itself"),
+        (&["query", "A = B", "--arg=A=a", "--arg=A=b"], "--arg gives A two values"),
+        (
+            &[
+                "run",
+                "--detach",
+                &door.world.program("b.pl", ""),
+                "--secret=a=@/a",
+                "--secret=a=@/b",
+            ],
+            "--secret gives a two",
+        ),
+        (&["--data", "a", "status", "--data=b"], "--data names two folders"),
+    ] {
+        let ran = door.world.run(args);
+        assert!(ran.code == 2 && ran.stderr.contains(said), "{ran:?}");
+    }
     let with = |changes| jwt(&door.world, "RS256", "-sign a", &changes);
     let ada = with(json!({}));
     assert_eq!(door.rpc(&ada, "app/me", "", ""), answers(r#"{"name":"ada","role":"cook"}"#));
     let claims = [
         json!({"iss": "x"}),
         json!({"aud": "x"}),
+        json!({"iss": null}),
         json!({"aud": null}),
+        json!({"aud": []}),
+        json!({"nbf": "now"}),
+        json!({"sub": 7}),
         json!({"exp": now() - 1}),
         json!({"exp": null}),
         json!({"nbf": now() + 300}),
@@ -121,25 +172,32 @@ fn the_keys_of_an_issuer_are_followed_through_an_outage_and_a_rotation() {
         let url = format!("--jwt-url=http://{}/jwks", issuer.local_addr().unwrap());
         std::thread::spawn(move || {
             for mut asked in issuer.incoming().flatten() {
-                let keys = asked.read(&mut [0; 4096]).and_then(|_| std::fs::read_to_string(&file));
+                let mut head = [0; 4096];
+                let keys = asked.read(&mut head).and_then(|_| std::fs::read_to_string(&file));
+                if head.starts_with(b"GET /jwks ") {
+                    drop(asked.write_all(b"HTTP/1.0 302 Found\r\nLocation: /moved\r\n\r\n"));
+                    continue;
+                }
                 drop(keys.and_then(|it| write!(asked, "HTTP/1.0 200 OK\r\n\r\n{it}")));
             }
         });
         url
     });
     let [a, b] = ["-sign a", "-sign b"].map(|it| jwt(&door.world, "RS256", it, &json!({})));
+    wait_for("a warning before any user", || door.world.run_ok(["status"]).contains("--jwt-url"));
     assert_eq!(door.rpc(&a, "app/me", "", "").0, 503);
-    assert!(door.world.run_ok(["status"]).contains("--jwt-url"));
     for (key, good, bad) in [("a", &a, &b), ("b", &b, &a)] {
         let modulus =
             sh(&door.world, &format!("openssl rsa -in {key} -noout -modulus | cut -d= -f2"));
         let n = BASE64URL_NOPAD.encode(&HEXUPPER.decode(modulus.trim_ascii()).unwrap());
         door.world.program(
             "jwks",
-            &json!({"keys": [{"kty": "new"}, {"kty": "RSA", "kid": key, "n": n, "e": "AQAB"}]})
+            &json!({"keys": [{"kty": "new"}, {"kty": "RSA", "kid": key, "alg": "RS256", "n": n, "e": "AQAB"}]})
                 .to_string(),
         );
         wait_for("the new key", || door.rpc(good, "app/me", "", "").0 == 200);
         assert_eq!(door.rpc(bad, "app/me", "", "").0, 401);
+        let other_algorithm = jwt(&door.world, "RS512", &format!("-sign {key}"), &json!({}));
+        assert_eq!(door.rpc(&other_algorithm, "app/me", "", "").0, 401);
     }
 }

@@ -23,6 +23,7 @@ pub static CAPABILITY: Capability = Capability {
         env: "SYNOD_GATEWAY",
         value: None,
         missing: None,
+        is_repeatable: false,
         about: "Give each page that has a write token its own libp2p host, at /libp2p of --web (see `synod help \
                 gateway`)",
         heading: "Web API",

@@ -17,6 +17,7 @@ const FLAG: Flag = Flag {
     env: "SYNOD_INTRODUCER",
     value: None,
     missing: None,
+    is_repeatable: false,
     about: "Act as an introducer: nodes that name this node with --peer register here and find each other",
     heading: "Network",
     is_common: false,

@@ -1,10 +1,8 @@
 //! Users, whom an issuer vouches for by JSON Web Tokens (RFC 7519).
 
 use super::jwt_keys::{Keys, Source, read_secret};
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{
-    EncodingKey, Header, Validation, decode, decode_header, encode, get_current_timestamp,
-};
+use super::jwt_signature::Unverified;
+use jsonwebtoken::{EncodingKey, Header, encode, get_current_timestamp};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::time::Duration;
@@ -39,7 +37,7 @@ impl Issuer {
     pub(crate) fn of(settings: &Settings) -> Result<Option<Self>, String> {
         let one = |name: &str| settings.get(name).and_then(|it| it.last()).cloned();
         let sources = [
-            one("jwt-key").map(Source::Public),
+            settings.get("jwt-key").cloned().map(Source::Public),
             one("jwt-secret").map(Source::Secret),
             one("jwt-url").map(Source::Url),
         ];
@@ -55,49 +53,58 @@ impl Issuer {
         let refused = |why: &str| {
             error(Code::Unauthorized, format!("the JWT is refused, since {why}: sign in again"))
         };
-        let header = decode_header(token).map_err(|_| refused("it is malformed or not signed"))?;
-        let mut rules = Validation::new(header.alg);
-        rules.set_issuer(&[&self.name]);
-        rules.set_audience(&self.audiences);
-        rules.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
-        (rules.leeway, rules.validate_nbf) = (MAX_SKEW_S, true);
+        let token = Unverified::read(token).map_err(|why| refused(&why))?;
         for is_second in [false, true] {
-            for key in self.keys.get(is_second).await?.iter().filter(|it| it.fits(&header)) {
-                let claims: Value = match decode(token, &key.key, &rules).map_err(|e| e.into_kind())
-                {
-                    Ok(verified) => verified.claims,
-                    Err(ErrorKind::ExpiredSignature) => return Err(refused("it has expired")),
-                    Err(ErrorKind::ImmatureSignature) => {
-                        return Err(refused("it is not valid yet"));
-                    }
-                    Err(ErrorKind::InvalidIssuer) => {
-                        return Err(refused("its iss is not the node's --jwt-issuer"));
-                    }
-                    Err(ErrorKind::InvalidAudience) => {
-                        return Err(refused("its aud is not the node's --jwt-audience"));
-                    }
-                    Err(ErrorKind::MissingRequiredClaim(name)) => {
-                        return Err(refused(&format!("it lacks a proper {name}")));
-                    }
-                    Err(_) => continue,
-                };
-                let name = claims["sub"]
-                    .as_str()
-                    .filter(|it| !it.is_empty())
-                    .ok_or_else(|| refused("its sub is empty"))?;
-                let user = User {
-                    name: name.to_owned(),
-                    claims: claims.to_string(),
-                    until: claims["exp"].as_f64().unwrap_or(0.0) as u64,
-                };
-                return if user.time_left().is_zero() {
-                    Err(refused("it has expired"))
-                } else {
-                    Ok(user)
-                };
+            let keys = self.keys.get(is_second).await?;
+            if let Some(claims) = keys.iter().find_map(|key| token.claims_signed_by(key)) {
+                return self.user_of(Value::Object(claims.clone())).map_err(refused);
             }
         }
-        Err(refused("no key of the issuer has signed it"))
+        let algorithm = token.algorithm();
+        Err(refused(&format!("no key of the issuer for {algorithm} has signed it")))
+    }
+
+    /// Checks the claims of a signed token (RFC 7519, section 4.1). The error says why the token is refused.
+    fn user_of(&self, claims: Value) -> Result<User, &'static str> {
+        let now = get_current_timestamp();
+        let until = claims["exp"].as_f64().ok_or("it lacks a proper exp")? as u64;
+        let from = match &claims["nbf"] {
+            Value::Null => 0,
+            from => from.as_f64().ok_or("it lacks a proper nbf")? as u64,
+        };
+        let name = claims["sub"].as_str().ok_or("it lacks a proper sub")?;
+        let issuers = texts(&claims["iss"]).ok_or("it lacks a proper iss")?;
+        let audiences = texts(&claims["aud"]).ok_or("it lacks a proper aud")?;
+        if until <= now {
+            Err("it has expired")
+        } else if from > now + MAX_SKEW_S {
+            Err("it is not valid yet")
+        } else if !issuers.contains(&self.name.as_str()) {
+            Err("its iss is not the node's --jwt-issuer")
+        } else if !self.audiences.iter().any(|own| audiences.contains(&own.as_str())) {
+            Err("its aud is not the node's --jwt-audience")
+        } else if name.is_empty() {
+            Err("its sub is empty")
+        } else {
+            Ok(User { name: name.to_owned(), claims: claims.to_string(), until })
+        }
+    }
+
+    /// Returns a claim among these that [`Issuer::sign`] would replace by another value.
+    pub(crate) fn replaced_claim<'a>(
+        &self,
+        user: &str,
+        claims: &'a Map<String, Value>,
+    ) -> Option<&'a str> {
+        let is_replaced = |name: &str, value: &Value| match name {
+            "iss" => *value != *self.name,
+            "aud" => {
+                !self.audiences.iter().any(|own| value == own) && *value != json!(self.audiences)
+            }
+            "sub" => value != user,
+            _ => name == "exp",
+        };
+        claims.iter().find(|(name, value)| is_replaced(name, value)).map(|(name, _)| name.as_str())
     }
 
     /// Makes a token, if the node shares a secret with the issuer. Blocks.
@@ -117,4 +124,10 @@ impl Issuer {
         };
         Some(read_secret(Path::new(file)).and_then(|it| sign(it).map_err(|e| e.to_string())))
     }
+}
+
+/// Returns the texts of a claim that is one text or a list of them.
+fn texts(claim: &Value) -> Option<Vec<&str>> {
+    let all = claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice);
+    all.iter().map(Value::as_str).collect()
 }

@@ -13,6 +13,8 @@ mod guard;
 mod holder;
 mod jwt;
 mod jwt_keys;
+mod jwt_public_keys;
+mod jwt_signature;
 mod listener;
 mod part;
 mod permissions;

@@ -57,7 +57,10 @@ impl Part for Web {
         Box::pin(async move {
             let Some(opened) = opened else { return };
             let stopping = self.is_stopping.subscribe();
+            let issuer = opened.issuer.clone();
+            let keys = issuer.map(|it| tokio::spawn(async move { it.keys.fetch_first().await }));
             listener::serve(opened, Arc::clone(&self.tokens), api, tabs, stopping).await;
+            keys.inspect(|task| task.abort());
             self.is_stopping.closed().await;
         })
     }

@@ -75,6 +75,11 @@ async fn sign(
     State(issuer): State<Option<Arc<Issuer>>>,
     JsonBody(asked): JsonBody<JwtRequest>,
 ) -> Result<Json<Value>, ApiError> {
+    if let Some(name) = issuer.as_ref().and_then(|it| it.replaced_claim(&asked.user, &asked.claims))
+    {
+        let text = format!("the node sets the claim {name} itself: leave it out");
+        return Err(ApiError::new(Code::BadRequest, text));
+    }
     let signed = blocking(move || {
         let signed = issuer.and_then(|it| {
             it.sign(&asked.user, Duration::from_millis(asked.valid_ms), asked.claims)

@@ -16,6 +16,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB",
         value: Some("ADDR"),
         missing: Some("127.0.0.1:7600"),
+        is_repeatable: false,
         about: "Serve the API and the console to clients that have a token (`synod web token`) [without ADDR: \
                 127.0.0.1:7600]",
         heading: "Web API",
@@ -26,6 +27,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB_CERT",
         value: Some("FILE"),
         missing: None,
+        is_repeatable: false,
         about: "Serve --web over HTTPS with this certificate chain (PEM, the node's certificate first)",
         heading: "Web API",
         is_common: false,
@@ -35,6 +37,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB_KEY",
         value: Some("FILE"),
         missing: None,
+        is_repeatable: false,
         about: "Private key (PEM) for --web-cert",
         heading: "Web API",
         is_common: false,
@@ -44,6 +47,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB_PLAIN",
         value: None,
         missing: None,
+        is_repeatable: false,
         about: "Allow --web without HTTPS on an address that other hosts can reach; tokens can then be read in \
                 transit",
         heading: "Web API",
@@ -54,8 +58,19 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB_ORIGIN",
         value: Some("URL"),
         missing: None,
+        is_repeatable: true,
         about: "Accept requests from pages of this origin, such as https://app.example.org, and accept its host name \
                 as the node's own; may be repeated",
+        heading: "Web API",
+        is_common: false,
+    },
+    Flag {
+        name: "web-host",
+        env: "SYNOD_WEB_HOST",
+        value: Some("NAME"),
+        missing: None,
+        is_repeatable: true,
+        about: "Answer requests for this host name, or with *.DOMAIN for all names below a domain; may be repeated",
         heading: "Web API",
         is_common: false,
     },
@@ -64,6 +79,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_WEB_FILES",
         value: Some("FOLDER"),
         missing: None,
+        is_repeatable: false,
         about: "Serve this folder at /files/ of --web, for pages that use the API; reading the files needs no token",
         heading: "Web API",
         is_common: false,
@@ -73,7 +89,9 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_JWT_ISSUER",
         value: Some("NAME"),
         missing: None,
-        about: "Let users whose JWT has this issuer (iss) call the predicates that are exported to(users)",
+        is_repeatable: false,
+        about: "Let users whose JWT has this issuer (iss) call the predicates that are exported to(users); a node has one \
+                issuer",
         heading: "User authentication (JWT)",
         is_common: false,
     },
@@ -82,6 +100,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_JWT_AUDIENCE",
         value: Some("NAME"),
         missing: None,
+        is_repeatable: true,
         about: "Audience (aud) that a user's JWT must have; may be repeated",
         heading: "User authentication (JWT)",
         is_common: false,
@@ -91,6 +110,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_JWT_URL",
         value: Some("URL"),
         missing: None,
+        is_repeatable: false,
         about: "Verify JWTs with the issuer's keys (JWKS) at this URL",
         heading: "User authentication (JWT)",
         is_common: false,
@@ -100,7 +120,9 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_JWT_KEY",
         value: Some("FILE"),
         missing: None,
-        about: "Verify JWTs with the issuer's public key in this file (PEM or JWKS), instead of --jwt-url",
+        is_repeatable: true,
+        about: "Verify JWTs with the issuer's public keys in this file (PEM or JWKS), instead of --jwt-url; may be \
+                repeated",
         heading: "User authentication (JWT)",
         is_common: false,
     },
@@ -109,6 +131,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         env: "SYNOD_JWT_SECRET",
         value: Some("FILE"),
         missing: None,
+        is_repeatable: false,
         about: "Verify JWTs with the shared secret in this file (HS256), instead of --jwt-url",
         heading: "User authentication (JWT)",
         is_common: false,
@@ -177,7 +200,8 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
     listener.set_nonblocking(true).map_err(|e| refused(&e))?;
     let origins = settings.get("web-origin").cloned().unwrap_or_default();
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let door = Door::new(scheme, origins, "--web-origin")?;
+    let names = settings.get("web-host").map(Vec::as_slice).unwrap_or_default();
+    let door = Door::new(scheme, origins, "--web-origin")?.with_names(names, "--web-host")?;
     let issuer = Issuer::of(settings).map_err(|why| error(Code::BadRequest, why))?.map(Arc::new);
     Ok(Some(Opened { listener, door, issuer, tls, folder }))
 }

@@ -9,12 +9,14 @@ use synod_api::{Code, ErrorBody, error};
 pub struct Door {
     /// `http` or `https`.
     pub scheme: &'static str,
-    /// The host's names, in lower case.
+    /// The host's names, in lower case. `*.example.org` stands for all names below that domain.
     names: Vec<String>,
     /// Other pages that may ask, as `https://app.example.org`.
     origins: Vec<String>,
     /// The flag that names those.
     flag: &'static str,
+    /// The flag that adds a name of the host.
+    name_flag: &'static str,
 }
 
 impl Door {
@@ -36,7 +38,24 @@ impl Door {
             names.push(host);
             *origin = as_sent;
         }
-        Ok(Self { scheme, names, origins, flag })
+        Ok(Self { scheme, names, origins, flag, name_flag: flag })
+    }
+
+    /// Adds names of this host, which `flag` has given. Unlike an origin, a name lets no other page in.
+    pub fn with_names(mut self, names: &[String], flag: &'static str) -> Result<Self, ErrorBody> {
+        for given in names {
+            let name = given.trim_end_matches('.').to_ascii_lowercase();
+            let domain = name.strip_prefix("*.").unwrap_or(&name);
+            let is_wrong = |c: char| !c.is_ascii_graphic() || "/?#@*:".contains(c);
+            if domain.split('.').any(|label| label.is_empty() || label.contains(is_wrong)) {
+                let text = format!(
+                    "{flag} {given}: give a host name without a port, as in bank.example.org or *.example.org"
+                );
+                return Err(error(Code::Address, text));
+            }
+            self.names.push(name);
+        }
+        Ok(Self { name_flag: flag, ..self })
     }
 
     /// The other pages that may ask.
@@ -51,8 +70,8 @@ impl Door {
         // Otherwise any page could have its own name lead here (DNS rebinding).
         if !self.is_known(host) {
             let text = format!(
-                "{host:?} is no name of this node: ask by its address, or name the page with {}",
-                self.flag
+                "{host:?} is no name of this node: ask by its address, or allow the name with {}",
+                self.name_flag
             );
             return Err(error(Code::Misdirected, text));
         }
@@ -80,7 +99,10 @@ impl Door {
         name.parse::<IpAddr>().is_ok()
             || name == "localhost"
             || name.ends_with(".localhost")
-            || self.names.contains(&name)
+            || self.names.iter().any(|known| match known.strip_prefix('*') {
+                Some(domain) => name.ends_with(domain),
+                None => *known == name,
+            })
     }
 }
 
@@ -131,12 +153,36 @@ mod tests {
     }
 
     #[test]
+    fn a_further_name_is_answered_and_lets_no_other_page_in() {
+        let door = |name: &str| {
+            Door::new("http", Vec::new(), "").unwrap().with_names(&[name.to_owned()], "--web-host")
+        };
+        for (given, host, is_known) in [
+            ("Bank.example.", "bank.example:7600", true),
+            ("bank.example", "a.bank.example", false),
+            ("*.example", "a.Bank.example.:7600", true),
+            ("*.bank.example", "bank.example", false),
+            ("*.bank.example", "abank.example", false),
+        ] {
+            let door = door(given).unwrap();
+            let mut headers = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
+            assert_eq!(door.admit(&headers).is_ok(), is_known, "{given} {host}");
+            headers.insert(header::ORIGIN, "http://bank.example".parse().unwrap());
+            assert!(door.admit(&headers).is_err(), "{given} {host}");
+        }
+        for given in ["", "*", "*.", "a*.b", "a.*", ".a", "a:7600", "http://a", "a b"] {
+            assert!(door(given).is_err(), "{given}");
+        }
+    }
+
+    #[test]
     fn only_known_names_and_pages_get_in() {
         let door = Door {
             scheme: "http",
             names: vec!["alpha".to_owned()],
             origins: vec!["https://app.example.org".to_owned()],
             flag: "--web-origin",
+            name_flag: "--web-host",
         };
         let admit = |host: &'static str, origin: Option<&'static str>| {
             let mut headers = HeaderMap::new();

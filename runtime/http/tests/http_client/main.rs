@@ -1,11 +1,14 @@
-//! Requests to servers on loopback. HTTPS and proxies depend on the environment, and are tested with a node.
+//! Requests to servers on loopback. HTTPS depends on the environment, and is tested with a node.
 #![cfg(test)]
 
+mod codings;
+mod proxies;
 mod server;
 
 use server::{Server, response};
 use std::sync::Arc;
-use synod_http::{Client, Failure, Grants, MAX_RESPONSE_BYTES, Request, check_host};
+use std::time::Duration;
+use synod_http::{Client, Failure, Grants, MAX_RESPONSE_BYTES, Request, check_host, get_document};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 use tempfile::NamedTempFile;
@@ -194,6 +197,21 @@ async fn a_redirect_needs_a_grant_and_takes_no_credentials_elsewhere() {
     );
     assert_eq!(agent.why(&first.url, options).await, "response(303,[],\"\")", "the POST was sent");
     assert_eq!(other.requests().len(), 1);
+}
+
+#[tokio::test]
+async fn a_document_is_followed_through_redirects_and_decoded_within_its_limit() {
+    let get = async |url: &str, most| get_document(url, Duration::from_secs(60), most).await;
+    let keys = Server::always("200\nContent-Encoding: gzip", codings::gzip(&[b'k'; 100]));
+    for status in [301, 302, 303, 307, 308] {
+        let moved = Server::always(&format!("{status}\nLocation: {}", keys.url), "");
+        assert_eq!(get(&moved.url, 100).await, Ok(vec![b'k'; 100]));
+    }
+    assert_eq!(get(&keys.url, 99).await.unwrap_err(), "it has more than 99 bytes");
+    let unprotected = format!("302\nLocation: {}", keys.url.replace("127.0.0.1", "0.0.0.0"));
+    for (head, why) in [("302\nLocation: /", "more than 10 times"), (&unprotected, "not HTTPS")] {
+        assert!(get(&Server::always(head, "").url, 100).await.unwrap_err().contains(why));
+    }
 }
 
 #[tokio::test]
