@@ -10,15 +10,16 @@
 #
 # The three run the same command, in any order. One that loses its volume takes its own place again (docs/operating/deploy.md).
 #
-# The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` on its path.
+# The image is built from this checkout, unless SYNOD_IMAGE names another one with `synod` and `sh` on its path.
 # `--wait` returns when all are healthy, which means that each node knows a leader of every space that it
 # is in and has caught up with it.
 x-node: &node
-  image: ${SYNOD_IMAGE:-synod:latest}
-  build:
-    context: ../..
-    dockerfile: packaging/Containerfile
+  image: &image ${SYNOD_IMAGE:-synod:latest}
+  # The service `folders` pulls or builds the image. Builds of one tag by several services would collide.
+  pull_policy: never
   restart: unless-stopped
+  # A stopping node drains for up to 20 s (--drain), and then hands over its work.
+  stop_grace_period: 45s
   depends_on:
     folders: { condition: service_completed_successfully }
   healthcheck: &healthcheck
@@ -45,12 +46,17 @@ x-replica: &replica
     # Plain HTTP will do, as only this host and these containers reach it.
     - --web=0.0.0.0:7600
     - --web-plain
+    - --web-host=alpha,beta,gamma
     - --web-files=/site
 
 services:
   # Makes the secret, once. New volumes are root's, and nodes do not run as root.
   folders:
-    image: docker.io/library/node:22-slim
+    image: *image
+    build:
+      context: ../..
+      dockerfile: packaging/Containerfile
+    user: root
     network_mode: none
     volumes: [secrets:/secrets, site:/site]
     command:

@@ -5,7 +5,9 @@
 #   kubectl apply -f examples/cluster/statefulset.yaml
 #   kubectl exec bank-0 -- synod space members
 #
-# docs/operating/deploy.md says what happens when pods or volumes are lost.
+# Clients use http://bank-api:7600. docs/operating/deploy.md says what happens when pods or volumes are lost.
+#
+# This Service gives each pod its name, such as bank-0.bank.
 apiVersion: v1
 kind: Service
 metadata: { name: bank }
@@ -15,6 +17,14 @@ spec:
   publishNotReadyAddresses: true
   selector: { app: bank }
   ports: [{ name: peers, port: 4001 }]
+---
+# This Service leads clients to the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata: { name: bank-api }
+spec:
+  selector: { app: bank }
+  ports: [{ name: http, port: 7600 }]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -36,7 +46,19 @@ spec:
     spec:
       # Otherwise each start would open the node's files to the group.
       securityContext: { fsGroup: 1000, fsGroupChangePolicy: OnRootMismatch }
-      terminationGracePeriodSeconds: 60
+      # A stopping node drains for up to 20 s (--drain), and then hands over its work.
+      terminationGracePeriodSeconds: 45
+      # Otherwise a Service named synod would set SYNOD_PORT, which is the variable of a flag.
+      enableServiceLinks: false
+      # Two replicas on one machine are lost together, and the quorum with them. These rules are preferences, so that the
+      # example also starts on a single machine. With three or more, require the first.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: bank } } }
+            - weight: 50
+              podAffinityTerm: { topologyKey: topology.kubernetes.io/zone, labelSelector: { matchLabels: { app: bank } } }
       containers:
         - name: synod
           image: synod:latest
@@ -52,9 +74,14 @@ spec:
             - --no-mdns
             - --web=0.0.0.0:7600
             - --web-plain
+            - --web-host=bank-api,bank,*.bank
+            - --web-host=bank-api.$(NAMESPACE),bank.$(NAMESPACE),*.bank.$(NAMESPACE)
+            - --web-host=*.svc,*.cluster.local
             - --log-json
-          # The volume itself belongs to root.
-          env: [{ name: SYNOD_DATA, value: /data/node }]
+          env:
+            # The volume itself belongs to root.
+            - { name: SYNOD_DATA, value: /data/node }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           # A node answers once it has read its log.
           startupProbe: { httpGet: { path: /livez, port: 7600 }, periodSeconds: 2, failureThreshold: 900 }
           livenessProbe: { httpGet: { path: /livez, port: 7600 }, timeoutSeconds: 5 }

@@ -42,6 +42,7 @@ impl Pods {
             world.program("hosts", &names)
         );
         let (_, lines) = STATEFUL_SET.split_once("- synod\n").unwrap();
+        let lines = lines.replace("$(NAMESPACE)", "shop");
         let args = lines.lines().map_while(|line| line.trim().strip_prefix("- "));
         let mut command = self.sites.inside(self.host(n), "unshare");
         command.args(["--uts", "--mount", "sh", "-ec", &enter, "sh", SYNOD]);
@@ -64,10 +65,15 @@ impl Pods {
 
     /// Returns the status.
     fn probe(&self, n: usize, path: &str) -> String {
+        self.get(n, "anything.invalid", path)
+    }
+
+    /// Returns the status of a request for a host name.
+    fn get(&self, n: usize, host: &str, path: &str) -> String {
         let mut answer = String::new();
         if let Ok(mut stream) = self.sites.on(self.host(n), || TcpStream::connect("127.0.0.1:7600"))
         {
-            let request = format!("GET {path} HTTP/1.0\r\nHost: anything.invalid\r\n\r\n");
+            let request = format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n");
             drop(
                 stream
                     .write_all(request.as_bytes())
@@ -119,6 +125,13 @@ fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
     pods.waits(1, "1 of 3");
     pods.sites.cable(1, true);
     let id = pods.formed();
+    for name in ["bank-api", "bank", "bank-0.bank"] {
+        for domain in ["", ".shop", ".shop.svc", ".shop.svc.cluster.local"] {
+            let host = format!("{name}{domain}:7600");
+            assert_eq!(pods.get(0, &host, "/v1/status"), "401", "{host} lacks only a token");
+        }
+    }
+    assert_eq!(pods.get(0, "bank.example.org", "/v1/status"), "421");
     wait_for("the account", || pods.worlds[1].run(["broadcast", "--wait", "open(ann)"]).code == 0);
     let old = pods.worlds[0].run_ok(["peer", "id"]);
     let knows_old = |pods: &Pods| pods.worlds[1].run_ok(["peer", "known"]).contains(old.trim());
