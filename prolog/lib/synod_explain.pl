@@ -50,7 +50,7 @@ perform(proof, goal(Goal, _), M) :-
 perform(thrown(Ball), goal(Goal, _), M) :-
     outcome(threw(Ball), true, First),
     host_do(first(First)),
-    ending(opaque(Goal, M, 0, P), true, P).
+    ending(all_answers(Goal, M), true, 0).
 perform(holds(Generation, M:Goal), _, _) :-
     \+ catch(( synod_explain:table_call(Generation, M, Goal), fail ), _, fail).
 perform(fails(M:Goal), _, _) :-
@@ -68,6 +68,11 @@ perform(handler(Purpose), Given, Program) :-
     ;   true
     ),
     ending(opaque(on(Trigger), M, 0, P), true, P).
+
+% A goal may throw after some of its answers.
+all_answers(Goal, M) :-
+    opaque(Goal, M, 0, _),
+    fail.
 
 ending(Run, Goal, P) :-
     fresh_tables,

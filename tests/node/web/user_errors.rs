@@ -9,7 +9,7 @@ use std::io::BufRead;
 
 const PROGRAM: &str = r#":- use_module(library(synod)).
 :- replicated(pay/2).
-:- exported([total(-n:integer), first(-n:integer), deny/0, own/0], [to(users), to(members)]).
+:- exported([total(-n:integer), first(-n:integer), deny/0, own/0, late/0], [to(users), to(members)]).
 :- exported(raise(+by:integer), [to(users), writes]).
 total(N) :- findall(P, pay(_, P), All), add(All, N).
 add([], 0).
@@ -18,6 +18,8 @@ raise(By) :- assertz(pay(new, By)), total(_).
 first(N) :- pay(_, N).
 deny :- refuse("Not now.").
 own :- throw(sold_out(tea)).
+late.
+late :- total(_).
 "#;
 
 /// Returns the id that a user was given in place of an error.
@@ -71,6 +73,7 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
         for (export, place) in [
             ("total", "add/2 (app.pl:7), from total/1 (app.pl:5)"),
             ("raise", "from raise/1 (app.pl:8)"),
+            ("late", "from late/0 (app.pl:13)"),
             // Its output has the wrong type, so no clause throws.
             ("first", "in first (app.pl:9)"),
         ] {
