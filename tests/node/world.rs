@@ -165,13 +165,24 @@ const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(5);
 impl Process {
     /// Starts a command and reads its stdout, and its stderr if `with_stderr`.
     pub(crate) fn start(mut command: Command, with_stderr: bool) -> Self {
-        command.stderr(if with_stderr { Stdio::piped() } else { Stdio::inherit() });
-        Self::with_streams(command)
+        // One pipe keeps the lines of both in the order in which they were written.
+        let (reader, writer) = std::io::pipe().unwrap();
+        command.stderr(if with_stderr {
+            writer.try_clone().unwrap().into()
+        } else {
+            Stdio::inherit()
+        });
+        Self::reading(command.stdout(writer).spawn().unwrap(), Box::new(reader))
     }
 
     /// The same, with stderr as the command has it.
     pub(crate) fn with_streams(mut command: Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+        let stdout = Box::new(child.stdout.take().unwrap());
+        Self::reading(child, stdout)
+    }
+
+    fn reading(mut child: Child, stdout: Box<dyn Read + Send>) -> Self {
         let (sender, lines) = channel();
         let follow = |stream: Box<dyn Read + Send>| {
             let sender = sender.clone();
@@ -182,7 +193,7 @@ impl Process {
                 }
             });
         };
-        follow(Box::new(child.stdout.take().unwrap()));
+        follow(stdout);
         if let Some(stderr) = child.stderr.take() {
             follow(Box::new(stderr));
         }

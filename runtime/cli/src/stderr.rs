@@ -10,5 +10,6 @@ pub fn eprint(text: &str) {
 
 /// Prints a line.
 pub fn say(line: fmt::Arguments<'_>) {
-    let _ = writeln!(std::io::stderr(), "{line}");
+    // In one piece, since stdout may lead to the same pipe.
+    let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
 }
