@@ -166,6 +166,7 @@ impl Node {
                     .filter(|_| config.accepts_programs != Some(Trust::None))
                     .map(|it| it.space.clone()),
             },
+            config.drain,
         );
         let parts = parts::parts(folder.root(), monitor.as_ref());
         for part in &parts {
@@ -207,9 +208,10 @@ impl Node {
         })))
     }
 
-    /// Stops the agents, then closes the spaces and the network.
+    /// Lets the agents finish their calls to other systems and stops them, then closes the spaces and the network.
     pub async fn shutdown(&self) {
         self.stop.begin();
+        let _drained = self.agents.drain().await;
         let mut tasks = std::mem::take(&mut *lock(&self.tasks));
         tasks.shutdown().await;
         for part in &self.parts {

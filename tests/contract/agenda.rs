@@ -1,5 +1,5 @@
 //! Checks of schedules and activities, by what `agenda.pl` has written to the log: each fires or ends exactly once, never
-//! early, and not after its cancellation. Times are those of the log, since the clocks of nodes go wrong.
+//! early, and not after its cancellation. The writes of a goal happen once. Times are those of the log, since the clocks of nodes go wrong.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ struct Item {
     due: Option<u64>,
     /// The index of its cancellation.
     cancelled: Option<u64>,
+    /// How often the goal of its activity has committed its write.
+    writes: u64,
     ends: u64,
 }
 
@@ -35,6 +37,12 @@ pub(crate) fn check(log: &[Value]) -> Result<String, Vec<String>> {
             match (name, &numbers[..]) {
                 ("e", &[_, id]) => _ = items.entry(id).or_default(),
                 ("asked", &[id, due]) => items.entry(id).or_default().due = Some(due),
+                ("worked", &[id]) => {
+                    let item = items.entry(id).or_default();
+                    demand(item.writes == 0, "is the second");
+                    demand(item.cancelled.is_none(), "was cancelled");
+                    item.writes += 1;
+                }
                 ("cancelled", &[id]) => {
                     let before = items.entry(id).or_default().cancelled.replace(index);
                     demand(before.is_none(), "is the second");
@@ -94,6 +102,8 @@ fn what_is_broken_is_found() {
         "asked(7,1) cancelled(7) ended(7,3,14)",
         "asked(7,1) ended(7,2,14) ended(7,3,14)",
         "asked(7,1) ended(7,2,error(timeout))",
+        "asked(7,1) worked(7) worked(7) ended(7,2,14)",
+        "asked(7,1) cancelled(7) worked(7)",
     ] {
         assert!(!is_right(broken), "{broken}");
     }

@@ -175,3 +175,21 @@ test(results) :-
     let ran = world.run(["test", &program]);
     assert!(ran.code == 0 && ran.stdout.contains("4 "), "{ran:?}");
 }
+
+#[test]
+fn nobody_poses_as_the_schedule_or_replaces_one_unnoticed() {
+    let world = World::new();
+    let node = world.up_with("planner", PLANNER);
+    let refused = node.ask("POST", "/v1/session", &json!({"label": "schedule"})).unwrap();
+    assert!(refused.1.to_string().contains("reserved for scheduled events"), "{refused:?}");
+    let namesake = ":- use_module(library(synod)).
+        on(start) :- broadcast(ring(forged)), schedule_event(every(60), ring(hourly)).";
+    node.wait_query("planner", "started(_)");
+    node.run_agent(&world.program("schedule.pl", namesake), "schedule", json!({}));
+    assert_eq!(node.wait_query("planner", "rang(forged, From, _)"), ["From = 'agent:schedule'"]);
+    assert_eq!(pending(&world, "_")[0]["set_by"], "schedule");
+    for agent in ["planner", "schedule"] {
+        let text = "schedule has replaced the schedule of ring(hourly) that planner had set";
+        wait_for("the warning", || node.log(agent).concat().contains(text));
+    }
+}

@@ -36,7 +36,7 @@ impl Setting {
         let (plain, secure) = ports.trim().split_once(' ').unwrap();
         let (plain, secure) =
             (format!("http://localhost:{plain}"), format!("https://localhost:{secure}"));
-        let mut up = world.command(["up"]);
+        let mut up = world.command(["up", "--drain", "200ms"]);
         up.envs(["HTTP_PROXY", "HTTPS_PROXY"].map(|name| (name, &plain)));
         up.env("NO_PROXY", if is_proxied { "127.0.0.1" } else { "127.0.0.1,localhost" });
         up.envs(is_trusting.then(|| ("SSL_CERT_FILE", keys.path().join("cert.pem"))));

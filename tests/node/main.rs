@@ -15,6 +15,7 @@ mod backups_whole;
 mod bursts;
 mod calls;
 mod chaos;
+mod charges;
 #[cfg(feature = "web")]
 mod clients;
 mod clocks;
@@ -96,6 +97,7 @@ mod placing;
 #[cfg(feature = "tunnels")]
 mod privileges;
 mod programs;
+mod provider;
 #[path = "../cli/pty.rs"]
 #[allow(dead_code, reason = "another test binary uses the rest of it")]
 mod pty;

@@ -232,9 +232,21 @@ solve(call(Kind, Goal, Values, Most), Inferences0) :-
     solved_here(Goal),
     synod:least(Most, Inferences0, Inferences),
     solve(Kind, Kind, Goal, Values, Inferences).
+solve(attempt(Work), Inferences) :-
+    solved_here(Work),
+    synod_program:program_module(Module),
+    expanded(call, Work, Module, Goal),
+    solve_expanded(call, Work, synod:transaction(synod_engine:attempted(Work, Goal, Inferences), [fresh]), [], 0).
 solve(_, _) :-
     host_do(goal_end),
     fail.
+
+% The answer of an activity's goal is told before the commit, so that its result is committed with its writes.
+attempted(Work, Goal, Inferences) :-
+    limited(Inferences, Goal),
+    !,
+    copy_term(Work, Answer, _),
+    host_do(attempted(Answer)).
 
 solve_typed(IsOutside, Kind, Told, Goal0, Names, Inferences0) :-
     (   IsOutside == true -> synod:permitted(Goal0, Goal1, Inferences0, Inferences)

@@ -47,6 +47,18 @@ solve(call(Kind, Asked, Values, Most), Role, Inferences0) :-
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
     answers(limited(Inferences, Module:Goal), Form).
+solve(attempt(Work), Role, Inferences) :-
+    program_module(Module),
+    expand_goal(Work, Goal),
+    solved_here(Role, Module, Goal),
+    answers(synod:transaction(synod_goals:attempted(Work, Module:Goal, Inferences), [fresh]), goal(Work)).
+
+% The answer of an activity's goal is told before the commit, so that its result is committed with its writes.
+attempted(Work, Goal, Inferences) :-
+    limited(Inferences, Goal),
+    !,
+    copy_term(Work, Answer, _),
+    host_do(attempted(Answer)).
 
 % The host knows the names of the outputs of a typed call.
 outputs(Values, terms(Equations)) :-

@@ -38,12 +38,13 @@ event_time(Time) :- host(event_time, Time).
 %   `"0 9 * * * *"` fires hourly. Synod warns of six fields when it loads the program, or in the agent's log and in
 %   `synod test` if the pattern is computed.
 % - A new schedule for the same Term replaces the old one. Repeating the same `every` or `cron` is idempotent, so it is
-%   safe in `on(start)`.
+%   safe in `on(start)`. If one agent replaces the schedule of another, both log a warning.
 % - After downtime of the space, overdue events fire in time order. Missed occurrences of a recurring schedule become
 %   **one** event. A stopped agent misses none.
 % - A time skipped by daylight saving fires at the end of the gap, and a repeated time fires the first time. Patterns
 %   with `*` in the minute or hour run through both, as in cron(8).
-% - Do not trust the sender: any writer can broadcast the same Term under any name.
+% - Only scheduled events come from `schedule`. Clients cannot use that name, and the events of an agent with that name
+%   come from `'agent:schedule'`.
 % - A rebuild handles past scheduled events, and changes no schedules.
 schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 

@@ -249,7 +249,7 @@ fn every_kind_of_trigger_arrives() {
 on(T) :- writeq(T), nl.
 ";
     let mut node = Node::start(&with_chars(program), Options::agent());
-    let position = Position { index: 9, n: 2, time: 0 };
+    let position = Position::new(9, 2, 0);
     let (from, term) = (|| "bert".to_owned(), || encoded("f(X,Y,X)"));
     node.handle(vec![Trigger::Start]);
     node.handle(vec![Trigger::Engine]);
@@ -461,7 +461,7 @@ fn memory_stays_flat_over_100_000_turns() {
 
 fn a_failed_activity_without_a_clause_is_a_failure() {
     let mut node = Node::start(BANK, Options::agent());
-    let position = Position { index: 1, n: 0, time: 0 };
+    let position = Position::new(1, 0, 0);
     let ended = |result| Trigger::Activity {
         position: position.clone(),
         key: encoded("mail"),

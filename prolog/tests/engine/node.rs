@@ -411,7 +411,7 @@ impl Node {
 
     /// Returns an event with this term.
     pub(crate) fn event(&self, text: &str) -> Trigger {
-        let position = Position { index: self.state.index(), n: 0, time: 0 };
+        let position = Position::new(self.state.index(), 0, 0);
         Trigger::Event { position, from: "bert".into(), term: encoded(text) }
     }
 

@@ -26,6 +26,8 @@ pub enum Input<C> {
     Died(Death),
     /// The engine's replica is too old to catch up.
     Behind,
+    /// A handler was about to call another system, and must not, since the agent is about to be stopped.
+    Drained,
     /// The last load has ended.
     Loaded(Result<Program, ErrorBody>),
     /// The log ended at this index or before it at this time.
@@ -136,6 +138,10 @@ pub trait View {
     fn has_second_level(&self) -> bool;
     /// Whether it keeps the spellings of what comes from outside, such as the messages in records.
     fn keeps_spellings(&self) -> bool {
+        false
+    }
+    /// Whether it has ever had a schedule or an activity.
+    fn uses_agenda(&self) -> bool {
         false
     }
     /// Whether this node knows a leader.

@@ -21,6 +21,7 @@ mod input;
 mod letters;
 pub mod partitions;
 mod reports;
+mod results;
 mod standing;
 mod tenure;
 mod triggers;

@@ -8,23 +8,12 @@ use synod_http::{Answer, Client, Failure, Grants, Request};
 use synod_term::Term;
 use synod_udp_shim::network::raise_open_files;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 /// Requests of all agents that are under way at once, at most.
 const MAX_REQUESTS: u64 = 16_384;
 
-/// Makes one attempt of an activity. Dropping the future cancels it.
-pub(crate) async fn attempt(
-    context: &Context,
-    agent: &AgentHandle,
-    url: &Term,
-    options: &Term,
-    idempotency_key: &str,
-) -> Result<Term, Failure> {
-    let request = Request::read(url, options).map_err(Failure::permanent)?;
-    send(context, agent, &request.with_idempotency_key(idempotency_key)).await?.success()
-}
-
-/// Sends a request with the grants of an agent.
+/// Sends a request with the grants of an agent, and tells the pace of its host how it was answered. Dropping the future cancels it.
 pub(crate) async fn send(
     context: &Context,
     agent: &AgentHandle,
@@ -39,7 +28,8 @@ pub(crate) async fn send(
         .map_err(|why| Failure::permanent(Term::structure("system_error", [Term::string(why)])))?;
     let any_host = options.allow_net || !options.sandbox;
     let grants = Grants { any_host, hosts: &options.allow_http, secrets: &options.secrets };
-    client.send(request, grants).await
+    let (lane, began) = (context.paces.of_host(request.place()), Instant::now());
+    client.send(request, grants).await.inspect(|answer| lane.answered(began, answer.throttling()))
 }
 
 async fn client() -> Result<Client, String> {

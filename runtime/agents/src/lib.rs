@@ -27,6 +27,7 @@ mod load;
 mod log;
 mod migrate;
 mod offline;
+mod pacing;
 mod peers;
 mod program;
 pub mod rebuild;
@@ -54,6 +55,7 @@ pub use draft::{Committed, commit_draft};
 pub use effects::topics::Topics;
 pub use import::import;
 pub use letters::Letters;
+pub use lifecycle::drain::Drained;
 pub use lifecycle::in_space::{Presence, agents_in};
 pub use lifecycle::info::resident;
 pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings};
@@ -70,6 +72,7 @@ pub use service::place::{hand_over, place};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::available_parallelism;
+use std::time::Duration;
 use synod_api::{Code, ErrorBody, RunRequest, error};
 use synod_prolog::Template;
 use synod_prolog::frame::Trigger;
@@ -118,9 +121,10 @@ impl Agents {
         folder: PathBuf,
         monitor: Option<Arc<Monitor>>,
         accept: Accept,
+        drain_time: Duration,
     ) -> Self {
         let mut context = Context::new(node, executable, folder);
-        context.deployed.accept = accept;
+        (context.deployed.accept, context.drain_time) = (accept, drain_time);
         let context = Arc::new(context);
         Self {
             goals: Goals::new(Arc::clone(&context)),

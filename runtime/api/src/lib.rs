@@ -293,6 +293,9 @@ pub struct Status {
     pub default_space: Option<String>,
     /// The time since its start, in seconds.
     pub uptime_s: u64,
+    /// How long an orderly stop waits for calls to other systems, in milliseconds.
+    #[serde(default)]
+    pub drain_ms: u64,
     /// Its resident memory in bytes.
     pub memory: u64,
     /// The number of frames and streams from peers that belong to no space of this node, since it started.

@@ -56,6 +56,12 @@ pub struct PendingEntry {
     /// The agent of an activity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
+    /// The agent that has set a schedule, or that has solved the goal that did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set_by: Option<String>,
+    /// The position of an activity's result, if it only waits for the handler of that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result_at: Option<String>,
     /// The beginning of its work, as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub work: Option<String>,

@@ -14,18 +14,25 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// `docs/reference/formats.md` lists what it adds.
     pub const SECOND: Self = Self(2);
+    /// The same page lists what this one adds.
+    pub const THIRD: Self = Self(3);
     /// The highest level that this build supports.
-    pub const SUPPORTED: Self = Self::SECOND;
+    pub const SUPPORTED: Self = Self::THIRD;
 
     /// Fails if this build does not support the level.
     pub fn supported(self) -> Result<Self, TooNew> {
         if self <= Self::SUPPORTED { Ok(self) } else { Err(TooNew(self)) }
     }
 
-    /// The version of a format that may hold this level, where `first` holds the first. Releases that know nothing of
-    /// levels refuse it by that.
-    pub const fn format_version(self, first: u32) -> u32 {
+    /// The version of a data folder that may hold this level, where `first` holds the first. Older releases refuse the
+    /// folder by that, even before one of its logs has risen.
+    pub const fn folder_version(self, first: u32) -> u32 {
         first.saturating_add(self.0.saturating_sub(1))
+    }
+
+    /// The same for an export or a backup. Only releases that know nothing of levels need another version to refuse it.
+    pub const fn format_version(self, first: u32) -> u32 {
+        if self.0 > Self::FIRST.0 { first + 1 } else { first }
     }
 }
 

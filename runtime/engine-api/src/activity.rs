@@ -1,17 +1,24 @@
 //! How an activity is attempted: what engines write into the agenda, and nodes read there.
 
+use crate::frame::Position;
 use crate::terms::arguments::{arguments, chars, number};
 use crate::terms::errors::{self, Ball};
-use synod_term::Term;
+use std::time::Duration;
+use synod_term::{Term, shape};
 
 /// The most HTTP requests of one agent's activities at a time.
 pub const MAX_REQUESTS: u64 = 4096;
 /// The most goals. Each takes a side engine, and queries need some, too.
 pub const MAX_GOALS: u64 = 32;
 const SECOND: u64 = 1_000_000;
+const FROM: &str = "$from";
+const ATTEMPT: &str = "$attempt";
+const ANSWER: &str = "$answer";
+/// The timeout of an attempt, unless an option sets it.
+const DEFAULT_TIMEOUT: u64 = 30 * SECOND;
 
 /// The options of `start_activity/3`. Times are in microseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Policy {
     /// How long an attempt may take.
     pub timeout: u64,
@@ -21,26 +28,53 @@ pub struct Policy {
     pub backoff: (u64, u64),
     /// How many activities of its queue may run with it, itself included.
     pub concurrency: u64,
+    /// The least time between the starts of two attempts; 0 for no limit.
+    pub interval: u64,
+    /// The HTTP statuses that are retried, in place of the usual ones.
+    pub retry_on: Option<Vec<u16>>,
+    /// Whether a goal commits each write by itself, and not all of them with its result.
+    pub commits_each: bool,
 }
 
 impl Policy {
-    /// Reads the options of `start_activity/3`.
-    pub fn of_options(options: &Term, is_http: bool) -> Result<Self, Ball> {
-        let (concurrency, most) = if is_http { (100, MAX_REQUESTS) } else { (8, MAX_GOALS) };
-        let backoff = (SECOND, 60 * SECOND);
-        let mut policy = Self { timeout: 30 * SECOND, retries: 10, backoff, concurrency };
+    /// That of a goal without options.
+    pub const OF_GOAL: Self = Self {
+        timeout: DEFAULT_TIMEOUT,
+        retries: 10,
+        backoff: (SECOND, 60 * SECOND),
+        concurrency: 8,
+        interval: 0,
+        retry_on: None,
+        commits_each: false,
+    };
+
+    /// Reads the options of `start_activity/3` for a goal.
+    pub fn of_goal(options: &Term) -> Result<Self, Ball> {
+        Self::OF_GOAL.with(options, MAX_GOALS, "retry_on")
+    }
+
+    /// Reads them for an HTTP request, which may have a timeout of its own.
+    pub fn of_request(options: &Term, timeout: Option<Duration>) -> Result<Self, Ball> {
+        let timeout = timeout.and_then(|it| u64::try_from(it.as_micros()).ok());
+        let timeout = timeout.unwrap_or(0).max(DEFAULT_TIMEOUT);
+        Self { timeout, concurrency: 100, ..Self::OF_GOAL }.with(options, MAX_REQUESTS, "commit")
+    }
+
+    /// Applies options. `foreign` names the one that is for the other kind of work.
+    fn with(mut self, options: &Term, most: u64, foreign: &str) -> Result<Self, Ball> {
         let Term::List(options) = options else {
             return Err(errors::domain("activity_options", options.clone()));
         };
         // The first of two counts, as is the custom.
         for option in options.iter().rev() {
-            policy.set(option).ok_or_else(|| errors::domain("activity_option", option.clone()))?;
+            let set = self.set(option).filter(|()| option.predicate() != Some((foreign, 1)));
+            set.ok_or_else(|| errors::domain("activity_option", option.clone()))?;
         }
-        if policy.concurrency > most {
+        if self.concurrency > most {
             let domain = format!("concurrency_up_to_{most}");
-            return Err(errors::domain(&domain, Term::integer(policy.concurrency)));
+            return Err(errors::domain(&domain, Term::integer(self.concurrency)));
         }
-        Ok(policy)
+        Ok(self)
     }
 
     fn set(&mut self, option: &Term) -> Option<()> {
@@ -54,29 +88,96 @@ impl Policy {
                     Some((positive(first)?, positive(max)?)).filter(|it| it.0 <= it.1)?;
             }
             ("concurrency", [n]) => self.concurrency = number(n).ok().filter(|n| *n > 0)?,
+            ("rate", [per_second]) => {
+                self.interval = (SECOND * SECOND).div_ceil(positive(per_second)?);
+            }
+            ("retry_on", [list]) => self.retry_on = Some(statuses(list)?),
+            ("commit", [Term::Atom(when)]) if matches!(&**when, "each" | "result") => {
+                self.commits_each = &**when == "each";
+            }
             _ => return None,
         }
         Some(())
     }
 
-    /// Returns the rule of an entry.
-    pub fn term(self) -> Term {
-        let Self { timeout, retries, backoff: (first, max), concurrency } = self;
-        Term::structure("retry", [timeout, retries, first, max, concurrency].map(Term::integer))
+    /// Returns the rule of an entry. It has the short form of the second feature level if that can hold it.
+    pub fn term(&self) -> Term {
+        let Self { timeout, retries, backoff: (first, max), concurrency, interval, .. } = *self;
+        let mut args = Vec::from([timeout, retries, first, max, concurrency].map(Term::integer));
+        if interval > 0 || self.retry_on.is_some() || self.commits_each {
+            let list =
+                |all: &Vec<u16>| Term::List(all.iter().copied().map(Term::integer).collect());
+            let statuses = self.retry_on.as_ref().map_or(Term::atom("usual"), list);
+            args.extend([
+                Term::integer(interval),
+                statuses,
+                Term::Integer(self.commits_each.into()),
+            ]);
+        }
+        Term::Compound("retry".into(), args)
     }
 
     /// Reads the rule of an entry.
     pub fn read(rule: &Term) -> Option<Self> {
         let at = |n: usize| number(arguments(rule).get(n)?).ok();
-        let backoff = (at(2)?, at(3)?);
-        Some(Self { timeout: at(0)?, retries: at(1)?, backoff, concurrency: at(4)? })
+        Some(Self {
+            timeout: at(0)?,
+            retries: at(1)?,
+            backoff: (at(2)?, at(3)?),
+            concurrency: at(4)?,
+            interval: at(5).unwrap_or(0),
+            retry_on: arguments(rule).get(6).and_then(statuses),
+            commits_each: at(7) == Some(1),
+        })
     }
+}
+
+/// Reads a list of HTTP statuses that are no success.
+fn statuses(list: &Term) -> Option<Vec<u16>> {
+    let Term::List(items) = list else { return None };
+    let status =
+        |it: &Term| u16::try_from(number(it).ok()?).ok().filter(|it| (300..600).contains(it));
+    items.iter().map(status).collect()
+}
+
+/// Returns what tells the activities and schedules of one trigger from those of any other.
+pub fn cause_of(at: &Position) -> Term {
+    match at.origin {
+        0 => Term::structure("at", [at.time, at.index, at.n.into()].map(Term::integer)),
+        origin => Term::structure(FROM, [Term::integer(origin)]),
+    }
+}
+
+/// Whether an encoded cause is an origin. The time of its trigger then differs if a restored space repeats that.
+pub fn is_origin(cause: &[u8]) -> bool {
+    shape::predicate(cause) == Some((FROM, 1))
+}
+
+/// Returns the goal that solves the work of an activity as one transaction.
+pub fn attempt_goal(work: Term) -> Term {
+    Term::structure(ATTEMPT, [work])
+}
+
+/// Returns the work in such a goal.
+pub fn work_in_attempt(goal: &Term) -> Option<&Term> {
+    arguments(goal).first().filter(|_| goal.predicate() == Some((ATTEMPT, 1)))
+}
+
+/// Returns the note by which such a goal passes its answer to the node, which commits the result in its place.
+pub fn answer_note(answer: Term) -> Term {
+    Term::structure(ANSWER, [answer])
+}
+
+/// Returns the answer in such a note.
+pub fn answer_in(note: &[u8]) -> Option<Term> {
+    let answer = shape::argument(note, 1).filter(|_| shape::predicate(note) == Some((ANSWER, 1)));
+    Term::decode_spelled(answer?).ok()
 }
 
 /// What has happened to an activity so far.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
-    /// The time and the position of the trigger that has started it, which tell it from earlier ones with its key.
+    /// The [`cause_of`] the trigger that has started it, which tells it from earlier ones with its key.
     pub cause: Term,
     /// How many attempts have failed.
     pub failed: u64,

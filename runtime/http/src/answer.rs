@@ -29,6 +29,11 @@ pub struct Answer {
 }
 
 impl Answer {
+    /// Returns the pause that the server asks for, which may be none, if it says that it gets too many requests.
+    pub fn throttling(&self) -> Option<Duration> {
+        (self.status == 429).then(|| self.retry_after.unwrap_or_default())
+    }
+
     /// Returns the response if its status is 2xx.
     pub fn success(self) -> Result<Term, Failure> {
         match self.status {
@@ -73,7 +78,10 @@ impl Answer {
 }
 
 fn failure(why: Term, status: u16, retry_after: Option<Duration>) -> Failure {
-    Failure { why, is_transient: matches!(status, 408 | 425 | 429 | 500..600), retry_after }
+    // With `Retry-After`, a conflict says that an earlier request with this idempotency key is still running.
+    let is_in_use = status == 409 && retry_after.is_some();
+    let is_transient = is_in_use || matches!(status, 408 | 425 | 429 | 500..600);
+    Failure { why, is_transient, retry_after, status: Some(status) }
 }
 
 fn header(headers: &HeaderMap, name: HeaderName) -> Option<&str> {

@@ -13,12 +13,14 @@ pub struct Failure {
     pub is_transient: bool,
     /// How long the server has asked to wait before that.
     pub retry_after: Option<Duration>,
+    /// The status of the response, if there was one.
+    pub status: Option<u16>,
 }
 
 impl Failure {
     /// A failure that another attempt would repeat.
     pub fn permanent(why: Term) -> Self {
-        Self { why, is_transient: false, retry_after: None }
+        Self { why, is_transient: false, retry_after: None, status: None }
     }
 
     /// `not_allowed(Text)`.
@@ -42,7 +44,7 @@ impl Failure {
     }
 
     pub(crate) fn transient(why: Term) -> Self {
-        Self { why, is_transient: true, retry_after: None }
+        Self { why, is_transient: true, retry_after: None, status: None }
     }
 
     pub(crate) fn network(text: String) -> Self {

@@ -90,6 +90,16 @@ impl Request {
         self
     }
 
+    /// Its own timeout, if it has one.
+    pub fn timeout(&self) -> Option<Duration> {
+        self.timeout
+    }
+
+    /// Its host, and its port unless that is the default.
+    pub fn place(&self) -> String {
+        crate::grants::place_of(&self.url)
+    }
+
     /// Sets the defaults of a request that a goal waits for: a timeout, and all headers of the response.
     pub fn awaited(mut self, timeout: Duration) -> Self {
         self.timeout.get_or_insert(timeout);

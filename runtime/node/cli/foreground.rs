@@ -63,6 +63,15 @@ pub(crate) struct NodeArgs {
           value_parser = election_timeout, hide_env = true)]
     #[arg(help_heading = "Node", hide_short_help = true)]
     election_timeout: Duration,
+    /// How long a stop waits for calls to other systems, up to 1h; 0 breaks them off
+    ///
+    /// Applies when the node shuts down, and to `synod agent stop` and `synod agent move`. Running activities, and
+    /// handlers and goals that have called another system, can finish and commit meanwhile. Give your service manager
+    /// 25 s more than this.
+    #[arg(long, env = "SYNOD_DRAIN", value_name = "TIME", default_value = "20s",
+          value_parser = drain_time, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
+    drain: Duration,
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
     /// Set by `synod run`.
@@ -182,6 +191,7 @@ impl NodeArgs {
             config: None,
             log_json: false,
             election_timeout: synod_space::ELECTION_TIMEOUT,
+            drain: Duration::ZERO,
             cluster: ClusterArgs::default(),
             awaits_agent: false,
             user: None,
@@ -235,6 +245,7 @@ impl NodeArgs {
         let busy_poll = format!("{}us", self.busy_poll.as_micros());
         args.extend(["--busy-poll".into(), busy_poll.into()]);
         args.push(format!("--election-timeout={}ms", self.election_timeout.as_millis()).into());
+        args.push(format!("--drain={}ms", self.drain.as_millis()).into());
         args.extend(self.cluster.to_args());
         let lists = [("--listen", &self.listen), ("--peer", &self.peer), ("--allow", &self.allow)];
         for (flag, values) in lists {
@@ -278,6 +289,13 @@ fn election_timeout(text: &str) -> Result<Duration, String> {
     match units::milliseconds(text)? {
         millis @ 400..=5000 => Ok(Duration::from_millis(millis)),
         _ => Err("give 400ms to 5s".to_owned()),
+    }
+}
+
+fn drain_time(text: &str) -> Result<Duration, String> {
+    match units::milliseconds(text)? {
+        millis @ ..=3_600_000 => Ok(Duration::from_millis(millis)),
+        _ => Err("give at most 1h".to_owned()),
     }
 }
 
@@ -330,6 +348,7 @@ impl Foreground {
         let config = NodeConfig {
             cluster,
             election_timeout: args.election_timeout,
+            drain: args.drain,
             awaits_agent: args.awaits_agent,
             data: data.clone(),
             name,

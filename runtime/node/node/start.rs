@@ -27,6 +27,8 @@ pub struct NodeConfig {
     pub busy_poll: Duration,
     /// See [`OpenSpace::election_timeout`](synod_space::OpenSpace::election_timeout).
     pub election_timeout: Duration,
+    /// How long an orderly stop waits for an agent's calls to other systems.
+    pub drain: Duration,
     /// The cluster of which it is a replica.
     pub cluster: Option<ClusterConfig>,
     /// Whether it is started for an agent, and is not ready until that runs.

@@ -70,6 +70,7 @@ pub(crate) async fn status(node: &Node) -> Status {
         data: node.spaces.folder.root().display().to_string(),
         default_space: Some(node.spaces.default_name().unwrap_or_default()),
         uptime_s: node.started.elapsed().as_secs(),
+        drain_ms: node.agents.drain_time().as_millis() as u64,
         memory: synod_agents::resident(std::process::id()).unwrap_or(0),
         refused_frames: node.network.joined().map_or(0, |net| net.refusals()),
         rejoins: node.memberships.rejoins.load(Ordering::Relaxed),
@@ -132,7 +133,8 @@ pub(crate) async fn ready(node: &Node) -> Ready {
     // First, or a space that comes meanwhile would be looked at by neither.
     let unformed = || node.cluster.as_ref().and_then(|it| it.why_unformed());
     let is_early = node.awaits_agent.load(Ordering::Relaxed);
-    let early = unformed()
+    let early = (node.stop.has_begun().then(|| "the node is shutting down".to_owned()))
+        .or_else(unformed)
         .or_else(|| spaces.default.why_coming())
         .or_else(|| is_early.then(|| "the node's agent has not started yet".to_owned()));
     let open = spaces.all();

@@ -24,6 +24,7 @@ async fn node(folder: &std::path::Path) -> Node {
         min_free: 0,
         busy_poll: synod_space::BUSY_POLL,
         election_timeout: synod_space::ELECTION_TIMEOUT,
+        drain: Duration::ZERO,
         cluster: None,
         awaits_agent: false,
         accepts_programs: None,

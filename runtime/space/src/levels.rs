@@ -75,6 +75,7 @@ impl Space {
             return Ok(());
         }
         // A space without members waits for nobody, so it can stay empty, and open to older builds, until now.
+        let level = Level::SUPPORTED;
         let promised = require_level(self.inner.shared.disk().root(), level);
         promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
         let raise = Command::Raise { level, last_id: membership.last_id() };

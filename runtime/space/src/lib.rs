@@ -445,6 +445,11 @@ impl Space {
         &self.inner.schedule_session
     }
 
+    /// Whether it has ever had a schedule or an activity.
+    pub fn uses_agenda(&self) -> bool {
+        self.inner.shared.agenda.is_used.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// The node's own session.
     pub fn node_session(&self) -> &NodeSession {
         &self.inner.node_session

@@ -9,8 +9,8 @@ use std::time::Duration;
 use synod_api::Status;
 use synod_cli::{CallError, Client, Failure, Global, Verdict};
 
-/// Seconds that the process of the node may take to exit after the reply.
-const EXIT_TIMEOUT_S: i64 = 30;
+/// How long the process of the node may take to exit, beyond the time for which it waits for calls to other systems.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the socket is tried if the process cannot be watched.
 const RETRY: Duration = Duration::from_millis(20);
 
@@ -22,7 +22,8 @@ pub async fn run(global: &Global) -> Result<Verdict, Failure> {
 
 /// The same, for the node of a client.
 pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
-    let Status { pid, .. } = client.check("/v1/status").await?;
+    let Status { pid, drain_ms, .. } = client.check("/v1/status").await?;
+    let limit = EXIT_TIMEOUT + Duration::from_millis(drain_ms);
     if client.url().is_some() {
         client.post::<Value>("/v1/shutdown", &Value::Null).await?;
         return Ok(Verdict::Yes);
@@ -37,31 +38,31 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
         Err(error) => return Err(error.into()),
     }
     let has_stopped = match process {
-        Some(process) => has_ended(&process),
+        Some(process) => has_ended(&process, limit),
         // In another PID namespace, or without pidfd_open(2), only the socket shows whether the node runs.
-        None => has_closed(client).await,
+        None => has_closed(client, limit).await,
     };
     if !has_stopped {
         return Err(Failure::error(format!(
-            "process {pid} has been asked to stop and still runs after {EXIT_TIMEOUT_S} s"
+            "process {pid} has been asked to stop and still runs after {} s",
+            limit.as_secs()
         )));
     }
     Ok(Verdict::Yes)
 }
 
-async fn has_closed(client: &Client) -> bool {
+async fn has_closed(client: &Client, limit: Duration) -> bool {
     let closing = async {
         // A node that stops accepts no more, so these attempts come to fill its backlog.
         while client.is_up().await.unwrap_or(true) {
             tokio::time::sleep(RETRY).await;
         }
     };
-    let limit = Duration::from_secs(EXIT_TIMEOUT_S.unsigned_abs());
     tokio::time::timeout(limit, closing).await.is_ok()
 }
 
-fn has_ended(process: &OwnedFd) -> bool {
-    let timeout = Timespec { tv_sec: EXIT_TIMEOUT_S, tv_nsec: 0 };
+fn has_ended(process: &OwnedFd, limit: Duration) -> bool {
+    let timeout = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: 0 };
     let polled = retry_on_intr(|| poll(&mut [PollFd::new(process, PollFlags::IN)], Some(&timeout)));
     matches!(polled, Ok(1..))
 }

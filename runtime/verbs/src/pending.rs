@@ -68,7 +68,8 @@ fn line(entry: &PendingEntry) -> String {
     let kind = agent.as_ref().map_or("schedule".to_owned(), |it| format!("activity of {it}"));
     let failed =
         attempts.zip(last_error.as_ref()).map(|(n, why)| format!("attempt {n} failed: {why}"));
-    let parts = [&kind, term, due.as_deref().unwrap_or("now")];
+    let ended = entry.result_at.as_ref().map(|at| format!("its result at {at} is not handled yet"));
+    let parts = [&kind, term, ended.as_deref().or(due.as_deref()).unwrap_or("now")];
     parts
         .into_iter()
         .chain(repeats.as_deref())

@@ -1,9 +1,9 @@
 //! The time of what runs, and the schedules and activities that it plans.
 
 use super::Host;
-use crate::activity::{Policy, Progress, http_in};
+use crate::activity::{Policy, Progress, answer_note, cause_of, http_in};
 use crate::engine::run::Phase;
-use crate::frame::{Ask, Effect, Role, Trigger};
+use crate::frame::{Ask, Effect, Position, Role, Trigger};
 use crate::terms::arguments::{encoded, indicator, number, unknown};
 use crate::terms::errors::{self, Ball};
 use std::time::UNIX_EPOCH;
@@ -11,16 +11,19 @@ use synod_calendar::When;
 use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
 use synod_term::Term;
 
+/// The most events of one handler that get an origin. Each takes room in its command.
+const MAX_TRACED_EVENTS: u32 = 1024;
+
 impl Host {
-    /// Returns the time of the running trigger or goal, and the index and number of the trigger if it has a position.
-    pub(super) fn cause(&mut self) -> Result<[u64; 3], Ball> {
+    /// Returns the position of the running trigger. That of a goal, or of a trigger outside the log, has only a time.
+    pub(super) fn cause(&mut self) -> Result<Position, Ball> {
         let time = match (self.run.phase, self.batch.handled_trigger()) {
             _ if self.run.recorded.is_some() => self.run.test_agenda.now(),
             (Phase::Loading | Phase::Engine, _) => {
                 return Err(errors::permission("access", "event_time", Term::atom("load")));
             }
             (Phase::Handler, Some(trigger)) => match (trigger.position(), trigger) {
-                (Some(at), _) => return Ok([at.time, at.index, at.n.into()]),
+                (Some(at), _) => return Ok(at.clone()),
                 (_, &Trigger::Recorded { time: Some(time), .. }) => {
                     *self.batch.told_time.insert(time)
                 }
@@ -28,7 +31,34 @@ impl Host {
             },
             _ => self.goal_time()?,
         };
-        Ok([time, 0, 0])
+        Ok(Position::new(0, 0, time))
+    }
+
+    /// Gives the event that a handler has just broadcast an origin, so that the activities that follow from it keep their
+    /// idempotency keys if a restored space repeats the handler.
+    pub(super) fn trace_event(&mut self) {
+        let at = self.batch.handled_trigger().and_then(Trigger::position);
+        let Some(at) = at.filter(|it| it.is_traced && self.run.phase == Phase::Handler) else {
+            return;
+        };
+        let cause = cause_of(at).encode().unwrap_or_default();
+        self.batch.traced += 1;
+        if self.batch.traced <= MAX_TRACED_EVENTS {
+            // Other agents handle the same trigger.
+            let parts =
+                [self.instance().into_bytes(), cause, self.batch.traced.to_be_bytes().into()];
+            let origin = agenda::derive_origin(&parts.each_ref().map(Vec::as_slice));
+            // A command that is full to the last byte matters more.
+            drop(self.facts.note(&agenda::origin(origin)));
+        }
+    }
+
+    /// Takes the answer of an activity's goal. If the goal has written, its result is committed with those writes.
+    pub(super) fn end_attempt(&mut self, answer: Term) -> Result<(), Ball> {
+        match self.facts.is_read_only() {
+            true => Ok(()),
+            false => self.write_facts(|facts| facts.note(&answer_note(answer.clone()))),
+        }
     }
 
     fn goal_time(&mut self) -> Result<u64, Ball> {
@@ -89,26 +119,29 @@ impl Host {
     }
 
     fn schedule(&mut self, rule: &Term, event: &Term) -> Result<Entry, Ball> {
-        let (when, [now, ..]) = (When::read(rule).map_err(errors::error)?, self.cause()?);
-        let due = when.first(now).filter(|due| i64::try_from(*due).is_ok());
+        let (when, cause) = (When::read(rule).map_err(errors::error)?, self.cause()?);
+        let due = when.first(cause.time).filter(|due| i64::try_from(*due).is_ok());
         let due = due.ok_or_else(|| errors::domain("time_that_comes", rule.clone()))?;
         self.warn_of_pattern(rule);
         let rule = if when.repeats() { rule.clone() } else { Term::atom(ONCE) };
-        Ok(Entry::schedule(event.clone(), due, rule))
+        // The instances of one agent share their schedules.
+        let author = self.agent().split('@').next().unwrap_or_default();
+        let progress = agenda::schedule_progress(author, cause_of(&cause));
+        Ok(Entry { progress, ..Entry::schedule(event.clone(), due, rule) })
     }
 
     fn activity(&mut self, key: &Term, work: &Term, options: &Term) -> Result<Entry, Ball> {
-        match (http_in(work), work) {
+        let policy = match (http_in(work), work) {
             _ if !options.is_ground() => return Err(unbound()),
             (Some((url, of)), _) => {
-                drop(synod_http::Request::read(url, of).map_err(errors::error)?)
+                let request = synod_http::Request::read(url, of).map_err(errors::error)?;
+                Policy::of_request(options, request.timeout())?
             }
-            (_, Term::Atom(_) | Term::Compound(..)) => {}
+            (_, Term::Atom(_) | Term::Compound(..)) => Policy::of_goal(options)?,
             (_, Term::Var(_)) => return Err(unbound()),
             _ => return Err(errors::domain("http_request_or_goal", work.clone())),
-        }
-        let rule = Policy::of_options(options, http_in(work).is_some())?.term();
-        let cause = Term::structure("at", self.cause()?.map(Term::integer));
+        };
+        let (rule, cause) = (policy.term(), cause_of(&self.cause()?));
         let progress = Progress { cause, failed: 0, error: String::new() }.term();
         // The first attempt waits for no clock.
         Ok(Entry {

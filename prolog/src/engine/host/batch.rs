@@ -78,6 +78,8 @@ pub(super) struct Batch {
     /// Whether a handler of the list has called another agent.
     pub(super) has_called: bool,
     pub(super) callers: Callers,
+    /// How many events of the running handler have got an origin.
+    pub(super) traced: u32,
     descriptors: Descriptors,
     /// Whether a handler of an event has run in this engine.
     has_run: bool,
@@ -422,6 +424,7 @@ impl Host {
         self.batch.mark = Some(self.run.mark(&self.facts));
         self.batch.has_passed_limit = false;
         self.batch.has_lost_call = false;
+        self.batch.traced = 0;
         self.batch.callers.begin_handler();
         self.explaining.exchanges.clear();
         self.asked.begin(false);

@@ -1,6 +1,7 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
 use super::{Host, Reply};
+use crate::activity::work_in_attempt;
 use crate::engine::descriptors::Descriptors;
 use crate::engine::exit;
 use crate::engine::exports::CallLimits;
@@ -30,6 +31,8 @@ pub(super) struct Goals {
     /// Whether another agent has called it.
     is_call: bool,
     is_transaction: bool,
+    /// Whether it is the work of an activity, which runs as one transaction.
+    pub(super) is_attempt: bool,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     pub(super) combines: bool,
     /// Whether the transaction is proposed even if it writes nothing. Otherwise a caller who has its writes refused, as by a
@@ -187,6 +190,10 @@ impl Host {
             let exports = Term::structure("$exports", [self.loading.access.indicators()]);
             self.answered_term(false, &Term::structure("answer", [exports, Term::EMPTY]))?;
             return Ok(None);
+        }
+        if let Some(work) = work_in_attempt(&goal).filter(|_| self.goals.caller.is_none()) {
+            self.goals.is_attempt = true;
+            return Ok(Some(Term::structure("attempt", [work.clone()])));
         }
         let (limits, is_exported) = match &self.goals.caller {
             Some(caller) => self.loading.access.permit(caller, &goal)?,

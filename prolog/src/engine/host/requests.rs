@@ -81,7 +81,7 @@ impl Host {
             ("caller_claims", []) => Ok(Reply::Term(self.caller(true))),
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
-            ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?[0] as f64 / 1e6))),
+            ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?.time as f64 / 1e6))),
             ("test_agenda", [request]) => self.run.test_agenda.answer(request).map(Reply::Term),
             ("time", []) => {
                 let since = UNIX_EPOCH.elapsed().unwrap_or_default();
@@ -132,7 +132,9 @@ impl Host {
                 }
                 let event = encoded(event)?;
                 self.write_facts(|facts| facts.emit(&event))?;
+                self.trace_event();
             }
+            ("attempted", [answer]) if self.goals.is_attempt => self.end_attempt(take(answer))?,
             ("schedule_event" | "cancel_event" | "start_activity" | "cancel_activity", args) => {
                 self.plan(name, args)?
             }

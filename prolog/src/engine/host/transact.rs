@@ -129,6 +129,10 @@ impl Host {
 
     /// Brings the replica to the space's newest version, for the goal that follows.
     pub(super) fn linearizable(&mut self) -> Result<Reply, Ball> {
+        // The transaction of an activity's goal has begun with all that was committed.
+        if self.goals.is_attempt && !self.facts.is_past() {
+            return Ok(Reply::Done);
+        }
         if self.run.phase != Phase::Goal || self.facts.is_past() {
             let culprit = Term::atom("transaction");
             return Err(errors::permission("access", "fresh_version", culprit));
@@ -145,7 +149,7 @@ impl Host {
 
     /// Switches to the facts after the command at `index`.
     pub(super) fn as_of(&mut self, index: u64) -> Result<Reply, Ball> {
-        if self.run.phase != Phase::Goal || self.facts.is_past() {
+        if self.run.phase != Phase::Goal && !self.goals.is_attempt || self.facts.is_past() {
             return Err(errors::permission("access", "past", Term::atom("transaction")));
         }
         let base = chars(&self.ask(Ask::AsOf { index })?);

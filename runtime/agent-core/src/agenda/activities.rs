@@ -9,9 +9,10 @@ use synod_api::json::text_of;
 use synod_core::agenda::{self, Entry};
 use synod_core::apply::State;
 use synod_core::command::Op;
+use synod_core::level::Level;
 use synod_core::subject::Subjects;
 use synod_engine_api::activity::{MAX_REQUESTS, Policy, Progress};
-use synod_term::Term;
+use synod_term::{Term, shape};
 
 /// The most bytes that are kept of the error of an attempt.
 const MAX_ERROR_BYTES: usize = 400;
@@ -102,6 +103,7 @@ pub struct Activity {
     /// Whether it is about a subject.
     pub is_sealed: bool,
     number: i64,
+    stored: Bytes,
     progress: Progress,
     /// What it was opened with. With later keys, a subject that is forgotten meanwhile would come back.
     keys: Option<Arc<Subjects>>,
@@ -114,7 +116,8 @@ impl Activity {
         let read = opened.and_then(|opened| {
             let entry = Entry::decode(&opened)?;
             let (policy, progress) = (Policy::read(&entry.rule)?, Progress::read(&entry.progress)?);
-            Some(Self { entry, policy, is_sealed: opened != stored, number, progress, keys })
+            let (is_sealed, stored) = (opened != stored, stored.clone());
+            Some(Self { entry, policy, is_sealed, number, stored, progress, keys })
         });
         read.ok_or_else(|| {
             // Its agent can read this if only the work was about that subject.
@@ -135,21 +138,44 @@ impl Activity {
         u128::from_be_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
     }
 
-    /// Returns what is committed after an attempt: the result, or the next attempt.
-    pub fn end(&self, outcome: Result<Term, Failed>, now: u64) -> Vec<Op> {
-        let Entry { owner, key, .. } = &self.entry;
-        let result = |name: &str, value: Term| {
-            self.sealed(&agenda::result(owner, key.clone(), Term::structure(name, [value])))
+    /// Returns what is committed after an attempt, in a space with this level: the result, or the next attempt.
+    pub fn end(&self, outcome: Result<Term, Failed>, now: u64, level: Level) -> Vec<Op> {
+        let (has_succeeded, value) = match outcome {
+            Ok(value) => (true, value),
+            Err(failed) => match self.retry(&failed, now, level) {
+                Some(retry) => return retry,
+                None => (false, failed.why),
+            },
         };
-        let next = match outcome {
-            Ok(value) => result("ok", value),
-            Err(failed) => self.retry(&failed, now).or_else(|| result("error", failed.why)),
+        let first = match level >= Level::THIRD {
+            true => agenda::ended(self.number, has_succeeded),
+            false => agenda::taken(self.number),
         };
-        let next = next.or_else(|| result("error", Term::atom("too_large")));
-        note(&agenda::taken(self.number)).into_iter().chain(next).collect()
+        let result = self.result(if has_succeeded { "ok" } else { "error" }, value);
+        let result = result.or_else(|| self.result("error", Term::atom("too_large")));
+        [note(&first), result, note(&agenda::origin(self.origin()))].into_iter().flatten().collect()
     }
 
-    fn retry(&self, failure: &Failed, now: u64) -> Option<Op> {
+    /// Returns what cancels it, and tells its agent.
+    pub fn cancel(&self) -> Vec<Op> {
+        let result = self.result("error", Term::atom("cancelled"));
+        note(&agenda::taken(self.number)).into_iter().chain(result).collect()
+    }
+
+    /// That of its result. The key counts as it is stored, since a hash of the opened one would tell of a forgotten subject.
+    fn origin(&self) -> u64 {
+        let key = shape::argument(&self.stored, 2).unwrap_or_default();
+        let cause = self.progress.cause.encode().unwrap_or_default();
+        agenda::derive_origin(&[self.entry.owner.as_bytes(), key, &cause])
+    }
+
+    fn result(&self, name: &str, value: Term) -> Option<Op> {
+        let Entry { owner, key, .. } = &self.entry;
+        let result = agenda::result(owner, key.clone(), Term::structure(name, [value]));
+        Some(Op::Note { note: self.sealed(&result)? })
+    }
+
+    fn retry(&self, failure: &Failed, now: u64, level: Level) -> Option<Vec<Op>> {
         let (Progress { cause, failed, .. }, (first, max)) = (&self.progress, self.policy.backoff);
         let asked = failure.retry_after.filter(|_| *failed < self.policy.retries)?;
         let pause = first.saturating_mul(1 << failed.min(&63)).min(max);
@@ -157,12 +183,20 @@ impl Activity {
         let jitter = self.id().rotate_left((failed % 128) as u32 * 13) as u64 % (pause / 2 + 1);
         let due = now + (pause - jitter).max(asked.min(MAX_RETRY_AFTER).as_micros() as u64);
         let progress = Progress { cause: cause.clone(), failed: failed + 1, error: failure.text() };
-        self.sealed(&Entry { due, progress: progress.term(), ..self.entry.clone() }.note())
+        let next = Entry { due, progress: progress.term(), ..self.entry.clone() };
+        let next = self.sealed(&next.note())?;
+        // The key and the work differ if a subject in them was declared meanwhile.
+        let is_kept = |n: usize| shape::argument(&next, n) == shape::argument(&self.stored, n);
+        if level >= Level::THIRD && is_kept(2) && is_kept(5) {
+            let progress = Term::decode(shape::argument(&next, 6)?).ok()?;
+            return Some(vec![note(&agenda::retried(self.number, due, progress))?]);
+        }
+        Some(vec![note(&agenda::taken(self.number))?, Op::Note { note: next }])
     }
 
-    fn sealed(&self, note: &Term) -> Option<Op> {
+    fn sealed(&self, note: &Term) -> Option<Bytes> {
         let plain = Bytes::from(note.encode().ok()?);
         let sealed = self.keys.as_ref().map(|keys| keys.seal_note(&plain, &mut BTreeSet::new()));
-        Some(Op::Note { note: sealed.transpose().ok()?.flatten().unwrap_or(plain) })
+        Some(sealed.transpose().ok()?.flatten().unwrap_or(plain))
     }
 }

@@ -2,11 +2,13 @@
 //! done, so a driver need not know what became of a command: it looks again.
 
 mod activities;
+mod pace;
 mod schedules;
 #[cfg(test)]
 mod tests;
 
 pub use activities::{Activity, Due, Failed, Slot, due_activities};
+pub use pace::Pace;
 pub use schedules::{due_schedules, fire};
 
 use synod_core::command::Op;

@@ -3,10 +3,13 @@
 use super::{MAX_TAKEN_BYTES, note};
 use bytes::Bytes;
 use synod_calendar::When;
-use synod_core::agenda::{Entry, SCHEDULES, taken};
+use synod_core::agenda::{
+    Entry, ONCE, SCHEDULES, derive_origin, origin as origin_note, schedule_cause, taken,
+};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::subject::{Opened, Subjects};
+use synod_engine_api::activity::is_origin;
 
 /// Returns the first schedules that are due, for one command: their numbers, and how they are stored.
 pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
@@ -31,9 +34,20 @@ pub fn fire(due: Vec<(i64, Bytes)>, now: u64, keys: Option<&Subjects>) -> Vec<Op
         if keys.is_some_and(|keys| keys.open_event(&event) == Opened::Forgotten) {
             continue;
         }
+        let origin = origin_of(&stored, &event, &entry);
         ops.push(Op::Emit { event: event.into() });
+        ops.extend(origin.and_then(|it| note(&origin_note(it))));
         let next = When::read(&entry.rule).ok().and_then(|when| when.next(entry.due, now));
         ops.extend(next.and_then(|due| note(&Entry { due, ..entry }.note())));
     }
     ops
+}
+
+/// Returns the origin of a schedule's event. The due time tells the occurrences of a recurring schedule apart. It is left out
+/// where it follows from the time of a trigger that a restored space would repeat.
+fn origin_of(stored: &[u8], event: &[u8], entry: &Entry) -> Option<u64> {
+    let repeats = entry.rule.predicate() != Some((ONCE, 0));
+    let cause = schedule_cause(stored).or(repeats.then_some(&[][..]))?;
+    let due = if repeats || !is_origin(cause) { entry.due } else { 0 };
+    Some(derive_origin(&[event, cause, &due.to_be_bytes()]))
 }

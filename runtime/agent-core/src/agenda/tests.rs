@@ -3,14 +3,15 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_api::json::text_of;
-use synod_core::agenda::{Entry, result_in};
-use synod_engine_api::activity::{Policy, Progress};
+use synod_core::agenda::{Entry, ONCE, result_in, schedule_progress};
+use synod_core::level::Level;
+use synod_engine_api::activity::{Policy, Progress, cause_of};
+use synod_engine_api::frame::Position;
 
 const SECOND: u64 = 1_000_000;
 
 fn activity(key: i64, cause: i64) -> Activity {
-    let rule =
-        Policy { timeout: 1, retries: 4, backoff: (SECOND, 5 * SECOND), concurrency: 1 }.term();
+    let rule = Policy { retries: 4, backoff: (SECOND, 5 * SECOND), ..Policy::OF_GOAL }.term();
     let progress = Progress { cause: cause.into(), failed: 0, error: String::new() }.term();
     let entry =
         Entry { owner: "a".into(), key: key.into(), due: 0, rule, work: Term::atom("w"), progress };
@@ -24,11 +25,11 @@ fn last(ops: &[Op]) -> &Bytes {
 
 fn retried(activity: &Activity, after: u64) -> Activity {
     let failed = Failed { why: Term::atom("busy"), retry_after: Some(Duration::from_secs(after)) };
-    Activity::open(0, last(&activity.end(Err(failed), 0)), None).unwrap()
+    Activity::open(0, last(&activity.end(Err(failed), 0, Level::SECOND)), None).unwrap()
 }
 
 fn result(activity: &Activity, outcome: Result<Term, Failed>) -> String {
-    text_of(result_in(last(&activity.end(outcome, 0))).unwrap().2)
+    text_of(result_in(last(&activity.end(outcome, 0, Level::THIRD)[..2])).unwrap().2)
 }
 
 #[test]
@@ -67,6 +68,29 @@ fn missed_occurrences_are_one_event_and_the_schedule_keeps_its_phase() {
     let entry =
         Entry::schedule(Term::atom("tick"), 7 * SECOND, Term::structure("every", [10.into()]));
     let ops = fire(vec![(0, entry.note().encode().unwrap().into())], 1000 * SECOND, None);
-    assert!(matches!(ops[..], [_, Op::Emit { .. }, _]), "{ops:?}");
+    assert!(matches!(ops[..], [_, Op::Emit { .. }, _, _]), "{ops:?}");
     assert_eq!(Entry::decode(last(&ops)).unwrap().due, 1007 * SECOND);
+}
+
+#[test]
+fn a_retry_does_not_write_the_work_again() {
+    let mut it = activity(1, 0).entry;
+    it.work = Term::string("x".repeat(100_000));
+    let it = Activity::open(0, &it.note().encode().unwrap().into(), None).unwrap();
+    let ops = it.end(Err(Failed::transient(Term::atom("busy"))), 0, Level::THIRD);
+    assert!(ops.len() == 1 && last(&ops).len() < 100, "{ops:?}");
+}
+
+#[test]
+fn the_origin_of_a_scheduled_event_does_not_depend_on_when_its_cause_was_repeated() {
+    let origin = |origin, due, rule: &Term| {
+        let cause = cause_of(&Position { origin, ..Position::new(1, 0, 1) });
+        let entry = Entry::schedule(Term::atom("tick"), due, rule.clone());
+        let entry = Entry { progress: schedule_progress("a", cause), ..entry };
+        fire(vec![(0, entry.note().encode().unwrap().into())], 9, None).remove(2)
+    };
+    let (once, every) = (Term::atom(ONCE), Term::structure("every", [10.into()]));
+    assert_eq!(origin(7, 1, &once), origin(7, 2, &once));
+    assert_ne!(origin(7, 1, &once), origin(9, 1, &once));
+    assert_ne!(origin(7, 1, &every), origin(7, 2, &every));
 }

@@ -181,6 +181,7 @@ impl<C: Clone> Agent<C> {
             Ok(read) => {
                 self.queue.scan.is_swi =
                     self.program.declared.iter().any(|it| it.predicate == *MARK);
+                self.queue.scan.is_traced = view.uses_agenda();
                 let warnings = self.queue.scan.read(read);
                 warnings.into_iter().for_each(|warning| self.log(Level::Warning, warning));
             }

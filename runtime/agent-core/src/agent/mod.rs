@@ -154,6 +154,10 @@ impl<C: Clone> Agent<C> {
             Input::Frame(frame) => self.on_frame(view, frame),
             Input::Died(death) => self.on_death(view, death),
             Input::Behind => self.replace_engine(view),
+            Input::Drained => {
+                self.replace_engine(view);
+                self.phase = Phase::Paused;
+            }
             Input::Loaded(loaded) => self.on_loaded(loaded),
             Input::LogEnd(at, index) => self.on_log_end(view, at, index),
             Input::Changed => self.wake(view),

@@ -5,6 +5,7 @@ use crate::action::{Action, Failure, Note, Order, Question};
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::{Letters, NewLetter, recorded, storable};
 use crate::reports::Endings;
+use crate::results::note_handled;
 use crate::triggers::{Item, MAX_TIMERS};
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use synod_core::agenda::time_in;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
     Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Origin, Record, Transaction,
+    whole_name,
 };
 use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
@@ -181,6 +183,7 @@ impl<C: Clone> Agent<C> {
             let (first, items) = (run.items.start as u32, self.items_of(&run));
             let endings = Endings { first, items, failed: &run.failed, skipped: &run.skipped };
             endings.report(&mut ops, view.subjects().as_deref());
+            note_handled(whole_name(&self.tenure.agent), items, &mut ops);
         }
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         let transaction = Transaction { origin, version, reads, ops, on_commit };

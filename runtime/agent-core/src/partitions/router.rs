@@ -47,8 +47,7 @@ fn keyed<'a>(change: &Change, effect: &'a Effect) -> Option<Cow<'a, [u8]>> {
             Some(Cow::Borrowed(event))
         }
         Effect::Noted { note } => {
-            let ((_, key, result), position) =
-                (result_in(note)?, frame::Position { index: 0, n: 0, time: 0 });
+            let ((_, key, result), position) = (result_in(note)?, frame::Position::new(0, 0, 0));
             let trigger =
                 frame::Trigger::Activity { position, key: key.to_vec(), result: result.to_vec() };
             trigger_term(&trigger).map(Cow::Owned)

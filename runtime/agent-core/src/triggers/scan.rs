@@ -7,12 +7,14 @@ use crate::partitions::Router;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
-use synod_core::agenda::result_in;
+use synod_api::json::text_of;
+use synod_core::agenda::{Displaced, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::command::split_name;
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
 use synod_core::replies::is_awaited;
+use synod_engine_api::frame::Trigger;
 
 /// Reads whose changes are kept while their triggers wait.
 const MAX_READS: usize = 4;
@@ -46,6 +48,8 @@ pub(crate) struct Scan {
     pub(crate) datagrams: bool,
     /// Whether it runs on SWI-Prolog.
     pub(crate) is_swi: bool,
+    /// Whether the events of its handlers get origins. Only activities need these.
+    pub(crate) is_traced: bool,
     /// The last index whose triggers are taken, if the agent is to stop there.
     pub(crate) last: Option<u64>,
     /// The first position that was not read yet.
@@ -116,17 +120,25 @@ impl Scan {
         self.ready.drain(..len).collect()
     }
 
-    /// Selects triggers from changes. Returns warnings about datagrams and keys that cannot be read.
+    /// Selects triggers from changes. Returns warnings about datagrams and keys that cannot be read, and replaced schedules.
     pub(crate) fn read(&mut self, read: Read) -> Vec<String> {
         let mut warnings = Vec::new();
         for change in &read.changes {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
+                if at >= self.next && warnings.len() < MAX_WARNINGS {
+                    warnings.extend(self.displaced_schedule(effect));
+                }
                 if at >= self.next
                     && self.selects(change, at, effect)
                     && self.router.route(change, *n, effect) == Some(self.partition)
                 {
-                    let (trigger, why) = trigger_of(change, *n, effect, self.is_swi);
+                    let (mut trigger, why) = trigger_of(change, *n, effect, self.is_swi);
+                    if let Trigger::Event { position, .. } | Trigger::Activity { position, .. } =
+                        &mut trigger
+                    {
+                        position.is_traced = self.is_traced;
+                    }
                     let why = why.or_else(|| self.without_key(change, at, effect));
                     warnings.extend(why.filter(|_| warnings.len() < MAX_WARNINGS));
                     let after = Position { n: at.n + 1, ..at };
@@ -142,6 +154,19 @@ impl Scan {
             self.reads.push_back(read);
         }
         warnings
+    }
+
+    /// Returns a warning if this agent has replaced the schedule of another, or another has replaced one of its own.
+    fn displaced_schedule(&self, effect: &Effect) -> Option<String> {
+        let Effect::Noted { note } = effect else { return None };
+        let Displaced { event, old, new } = Displaced::of(note).filter(|_| self.partition == 0)?;
+        let event = event.map_or_else(|| "an event about a subject".to_owned(), text_of);
+        [old, new].contains(&self.agent.split('@').next()?).then(|| {
+            format!(
+                "{new} has replaced the schedule of {event} that {old} had set: the agents of a \
+                 space share one schedule for each term, so use different terms to keep both"
+            )
+        })
     }
 
     fn without_key(&self, change: &Change, at: Position, effect: &Effect) -> Option<String> {

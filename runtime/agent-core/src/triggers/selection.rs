@@ -1,7 +1,7 @@
 //! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
 use std::collections::BTreeMap;
-use synod_core::agenda::result_in;
+use synod_core::agenda::{SENDER, origin_of, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Indicator;
@@ -51,8 +51,8 @@ pub fn trigger_of(
     effect: &Effect,
     is_swi: bool,
 ) -> (Trigger, Option<String>) {
-    let (by, position) =
-        (&change.by, frame::Position { index: change.index, n, time: change.time });
+    let (by, origin) = (&change.by, origin_of(change, n).unwrap_or(0));
+    let position = frame::Position { origin, ..frame::Position::new(change.index, n, change.time) };
     let (what, fact) = match effect {
         Effect::Noted { note } => {
             let (_, key, result) = result_in(note).unwrap_or_default();
@@ -65,8 +65,10 @@ pub fn trigger_of(
             return match Datagram::read(by, event) {
                 Some(datagram) => ordered(position, datagram, is_swi),
                 None => {
-                    let (from, term) = (by.to_owned(), event.to_vec());
-                    (Trigger::Event { position, from, term }, None)
+                    // An agent may have the name by which handlers know scheduled events.
+                    let is_namesake = change.is_by(SENDER);
+                    let from = if is_namesake { format!("agent:{by}") } else { by.to_owned() };
+                    (Trigger::Event { position, from, term: event.to_vec() }, None)
                 }
             };
         }
@@ -138,12 +140,12 @@ mod tests {
             let (tunnel, node) = ("t".to_owned(), "n".to_owned());
             let bytes = bytes.to_vec();
             ordered(
-                frame::Position { index: 4, n: 2, time: 0 },
+                frame::Position::new(4, 2, 0),
                 Datagram { tunnel, node, to, from, bytes },
                 false,
             )
         };
-        let position = frame::Position { index: 4, n: 2, time: 0 };
+        let position = frame::Position::new(4, 2, 0);
         let from = "127.64.0.1:7".to_owned();
         let term = Term::atom("caf\u{e9}").encode().unwrap();
         let (trigger, why) = of(b"%-prolog-\nsend('caf\xe9')");

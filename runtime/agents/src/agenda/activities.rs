@@ -2,6 +2,7 @@
 
 use super::attempt::Attempts;
 use super::writer::{RETRY_INTERVAL, Writer, sleep_towards};
+use crate::agent::outside_calls::CallUnderWay;
 use crate::context::{AgentHandle, Context};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +11,9 @@ use synod_core::command::Op;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
+
+/// What is to be committed after an attempt, and what keeps an orderly stop waiting until then.
+type Ended = (Vec<Op>, Option<CallUnderWay>);
 
 /// A task that ends when this is dropped.
 pub(crate) struct Running(JoinHandle<()>);
@@ -29,8 +33,7 @@ async fn run(attempts: Arc<Attempts>, name: String) {
     let (space, mut writer) = (&attempts.agent.space, Writer::new());
     // Each attempt sends once, so the channel is bounded as they are.
     let (mut agenda, (report, mut reports)) = (space.agenda(), mpsc::unbounded_channel());
-    let (mut begun, mut ended) =
-        (BTreeMap::<Slot, Running>::new(), BTreeMap::<Slot, Vec<Op>>::new());
+    let (mut begun, mut ended) = (BTreeMap::<Slot, Running>::new(), BTreeMap::<Slot, Ended>::new());
     loop {
         let (seen, now) = (agenda.borrow().get(&name).copied(), space.time());
         let (agent, node) = (name.clone(), attempts.context.node.clone());
@@ -47,11 +50,11 @@ async fn run(attempts: Arc<Attempts>, name: String) {
             let keys = space.subjects().is_used().then(|| space.subjects().get());
             let (attempts, report) = (Arc::clone(&attempts), report.clone());
             let task = tokio::spawn(async move {
-                let ops = match Activity::open(slot.1, &stored, keys) {
-                    Ok(activity) => attempts.make(&activity).await,
-                    Err(removal) => removal,
+                let ended = match Activity::open(slot.1, &stored, keys) {
+                    Ok(activity) => attempts.make(activity).await,
+                    Err(removal) => (removal, None),
                 };
-                drop(report.send((slot, ops)));
+                drop(report.send((slot, ended)));
             });
             begun.insert(slot, Running(task));
         }
@@ -71,10 +74,10 @@ async fn run(attempts: Arc<Attempts>, name: String) {
 }
 
 /// Returns as many ends as fit into a command.
-fn first_of(ended: &BTreeMap<Slot, Vec<Op>>, max: usize) -> Vec<Op> {
+fn first_of(ended: &BTreeMap<Slot, Ended>, max: usize) -> Vec<Op> {
     let size = |op: &Op| if let Op::Note { note } = op { note.len() } else { 0 };
     let (mut all, mut bytes) = (Vec::new(), 0);
-    for ops in ended.values().take(max) {
+    for (ops, _) in ended.values().take(max) {
         all.extend_from_slice(ops);
         bytes += ops.iter().map(size).sum::<usize>();
         if bytes >= MAX_TAKEN_BYTES {

@@ -1,16 +1,20 @@
 //! One attempt of an activity: an HTTP request, or a goal in a side engine.
 
+use crate::agent::outside_calls::{CallUnderWay, Caller};
 use crate::context::{AgentHandle, Context};
 use crate::errors::system_error;
+use crate::goal::activity::ops_after;
 use crate::goal::{Goal, SideEvent};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed};
 use synod_api::{ErrorBody, Scope, lock};
+use synod_core::agenda::Entry;
 use synod_core::command::Op;
+use synod_http::{Answer, Request};
 use synod_net::Rights;
-use synod_prolog::activity::{MAX_GOALS, http_in};
+use synod_prolog::activity::{MAX_GOALS, attempt_goal, http_in};
 use synod_term::{Term, shape};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
@@ -32,59 +36,88 @@ impl Attempts {
         Self { context: Arc::clone(context), agent: agent.clone(), goals, quiet_until }
     }
 
-    /// Returns what is to be committed.
-    pub(super) async fn make(&self, activity: &Activity) -> Vec<Op> {
-        let (work, limit) = (&activity.entry.work, Duration::from_micros(activity.policy.timeout));
-        self.agent.status.attempts.fetch_add(1, Ordering::Relaxed);
-        let outcome = match http_in(work) {
+    /// Makes an attempt when it is its turn. Returns what is to be committed, and what keeps an orderly stop waiting for that.
+    pub(super) async fn make(&self, activity: Activity) -> (Vec<Op>, Option<CallUnderWay>) {
+        let (activity, options) = (Arc::new(activity), &self.agent.definition.options);
+        let request =
+            http_in(&activity.entry.work).map(|(url, options)| Request::read(url, options));
+        let (outcome, call) = match request {
             // It may be left over from the session of somebody else, and a toplevel has no sandbox.
-            _ if self.agent.definition.options.toplevel => {
+            _ if options.toplevel => {
                 let why = "a toplevel runs no activities: use `synod run`".to_owned();
-                Ok(Err(Failed::permanent(system_error(why))))
+                (Err(Failed::permanent(system_error(why))), None)
             }
-            Some((url, options)) => timeout(limit, self.request(url, options, activity.id())).await,
+            Some(Err(why)) => (Err(Failed::permanent(why)), None),
+            Some(Ok(request)) => {
+                let host = self.context.paces.of_host(request.place());
+                self.wait_for_rate(&activity, request.place(), host.take_turn(async {})).await;
+                self.attempt(&activity, self.request(&activity, request)).await
+            }
             None => {
-                let _turn = self.goals.acquire().await;
-                timeout(limit, self.solve(activity)).await
+                let Entry { owner, key, .. } = &activity.entry;
+                let queue = format!("{owner} {:?}", key.functor());
+                let _turn = self.wait_for_rate(&activity, queue, self.goals.acquire()).await;
+                self.attempt(&activity, self.solve(&activity)).await
             }
         };
-        let outcome = outcome.unwrap_or_else(|_| Err(Failed::transient(Term::atom("timeout"))));
         if let Err(failed) = &outcome {
             // The node has broken it off, which must not count as the work's failure.
             if self.context.is_stopping() {
                 std::future::pending::<()>().await;
             }
-            self.report(activity, failed);
+            self.report(&activity, failed);
         }
-        let space = &self.agent.space;
-        let outcome = match outcome {
-            outcome if space.keeps_spellings() => outcome,
-            Ok(value) => Ok(value.normalized()),
-            Err(failed) => Err(Failed { why: failed.why.normalized(), ..failed }),
-        };
-        activity.end(outcome, space.time())
+        (ops_after(&activity, outcome, &self.agent.space), call)
     }
 
-    async fn request(&self, url: &Term, options: &Term, id: u128) -> Result<Term, Failed> {
-        let key = format!("{id:032x}");
-        crate::http::attempt(&self.context, &self.agent, url, options, &key).await.map_err(|it| {
-            // A standby may lack a grant, which its owner can add, or the next node has.
-            let may_pass = it.is_transient || it.why.predicate() == Some(("not_allowed", 1));
+    /// Waits until an activity keeps its `rate` among those of the lane with this name, and then for `also`.
+    async fn wait_for_rate<T>(
+        &self,
+        activity: &Activity,
+        lane: String,
+        also: impl Future<Output = T>,
+    ) -> T {
+        match activity.policy.interval {
+            0 => also.await,
+            interval => self.context.paces.lane(lane, interval).take_turn(also).await,
+        }
+    }
+
+    async fn attempt(
+        &self,
+        activity: &Activity,
+        work: impl Future<Output = Result<Term, Failed>>,
+    ) -> (Result<Term, Failed>, Option<CallUnderWay>) {
+        let call = self.agent.outside_calls.begin(Caller::Attempt).await;
+        self.agent.status.attempts.fetch_add(1, Ordering::Relaxed);
+        let outcome = timeout(Duration::from_micros(activity.policy.timeout), work).await;
+        (outcome.unwrap_or_else(|_| Err(Failed::transient(Term::atom("timeout")))), Some(call))
+    }
+
+    async fn request(&self, activity: &Activity, request: Request) -> Result<Term, Failed> {
+        let request = request.with_idempotency_key(&format!("{:032x}", activity.id()));
+        let answer = crate::http::send(&self.context, &self.agent, &request).await;
+        answer.and_then(Answer::success).map_err(|it| {
+            let may_pass = match (it.status, &activity.policy.retry_on) {
+                (Some(status), Some(retried)) => retried.contains(&status),
+                // A standby may lack a grant, which its owner can add, or the next node has.
+                _ => it.is_transient || it.why.predicate() == Some(("not_allowed", 1)),
+            };
             let retry_after = may_pass.then(|| it.retry_after.unwrap_or_default());
             Failed { why: it.why, retry_after }
         })
     }
 
-    async fn solve(&self, activity: &Activity) -> Result<Term, Failed> {
+    async fn solve(&self, activity: &Arc<Activity>) -> Result<Term, Failed> {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
-        let goal = Goal::call(activity.entry.work.encode().unwrap_or_default(), 1, 0);
+        let work = activity.entry.work.clone();
+        let work = if activity.policy.commits_each { work } else { attempt_goal(work) };
+        let goal = Goal::call(work.encode().unwrap_or_default(), 1, 0);
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
         let rights = Rights::Own.within(Some(Scope { space, agent: None }));
-        let mut events = self
-            .agent
-            .solve(&self.context, Goal { limit: Some(1), rights, ..goal })
-            .map_err(broken)?;
+        let goal = Goal { limit: Some(1), rights, activity: Some(Arc::clone(activity)), ..goal };
+        let mut events = self.agent.solve(&self.context, goal).map_err(broken)?;
         let mut answers = Vec::new();
         loop {
             match events.recv().await.ok_or_else(|| broken(crate::stopping()))? {

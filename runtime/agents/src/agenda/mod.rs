@@ -4,4 +4,5 @@ pub(crate) mod activities;
 mod attempt;
 pub mod pending;
 pub(crate) mod schedules;
+pub(crate) mod sealing;
 mod writer;

@@ -3,7 +3,7 @@
 use super::writer::Writer;
 use crate::stopping;
 use bytes::Bytes;
-use synod_agent_core::agenda::{Activity, Failed, note};
+use synod_agent_core::agenda::{Activity, note};
 use synod_api::json::text_of;
 use synod_api::{
     Code, ErrorBody, Pending, PendingEntry, PendingKind, PendingRequest, error, rfc3339,
@@ -60,7 +60,11 @@ pub async fn cancel(
         let keys = space.subjects().is_used().then(|| space.subjects().get());
         let ops = entries.iter().flat_map(|(number, stored)| {
             match Activity::open(*number, stored, keys.clone()) {
-                Ok(activity) => activity.end(Err(Failed::permanent(Term::atom("cancelled"))), 0),
+                // Its agent has got a result already.
+                _ if agenda::ended_in(stored).is_some() => {
+                    Vec::from_iter(note(&agenda::taken(*number)))
+                }
+                Ok(activity) => activity.cancel(),
                 Err(ended) if Entry::decode(stored).is_some_and(|it| it.owner != SCHEDULES) => {
                     ended
                 }
@@ -130,7 +134,9 @@ async fn find(
                 && request.kind.is_none_or(|it| it == kind)
             {
                 let slots = state.agenda().queues(&owner).flat_map(|it| it.iter().take(of_each));
-                found.extend(slots.filter_map(|it| Some((kind, *it, state.planned(it.1)?))));
+                let ended = state.agenda().ended(&owner).take(of_each).map(|it| (u64::MAX, it.0));
+                let slots = slots.copied().chain(ended);
+                found.extend(slots.filter_map(|it| Some((kind, it, state.planned(it.1)?))));
                 total += summary.len;
             }
         }
@@ -177,13 +183,14 @@ async fn described(
 ) -> Result<Pending, ErrorBody> {
     let space = space.clone();
     let entries = move || {
-        found.iter().take(limit).filter_map(|it| opened(&space, it)).map(describe).collect()
+        let described = |it: &Bytes| Some(describe(opened(&space, it)?, it));
+        found.iter().take(limit).filter_map(described).collect()
     };
     let entries = tokio::task::spawn_blocking(entries).await.map_err(|_| stopping())?;
     Ok(Pending { entries, total: total as u64 })
 }
 
-fn describe(Entry { owner, key, due, rule, work, progress }: Entry) -> PendingEntry {
+fn describe(Entry { owner, key, due, rule, work, progress }: Entry, stored: &[u8]) -> PendingEntry {
     let text = |term: &Term| text_of(&term.encode().unwrap_or_default());
     let (kind, progress, mut work) = (kind_of(&owner), Progress::read(&progress), text(&work));
     if work.len() > MAX_WORK_BYTES {
@@ -196,6 +203,8 @@ fn describe(Entry { owner, key, due, rule, work, progress }: Entry) -> PendingEn
         due: (!is_activity || due > 0).then(|| rfc3339::format(due)),
         repeats: (!is_activity && rule != Term::atom(ONCE)).then(|| text(&rule)),
         agent: is_activity.then_some(owner),
+        set_by: agenda::author_in(stored).map(str::to_owned),
+        result_at: agenda::ended_in(stored).map(|it| it.at.to_string()),
         work: is_activity.then_some(work),
         attempts: progress.as_ref().map(|it| it.failed),
         last_error: progress.map(|it| it.error).filter(|it| !it.is_empty()),

@@ -1,12 +1,39 @@
 //! Emits the scheduled events of a space, while this node leads it.
 
+use super::sealing::seal_rest;
 use super::writer::{RETRY_INTERVAL, Writer, sleep_towards};
+use std::time::Duration;
 use synod_agent_core::agenda::{due_schedules, fire};
 use synod_core::agenda::SCHEDULES;
 use synod_space::{Space, Summaries};
+use tokio::time::sleep;
+
+/// How often the leader looks for entries that are still to be sealed.
+const SEAL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs until the space is closed, and does not keep it open.
 pub async fn fire_schedules(space: Space) {
+    let upgrade = space.clone().into_weak();
+    let sealing = async move {
+        let mut told = None;
+        loop {
+            sleep(SEAL_INTERVAL).await;
+            let Some(space) = upgrade() else { return };
+            if space.leader().role == "leader"
+                && let Err(why) = seal_rest(&space).await
+                && told.replace(why.message.clone()).as_ref() != Some(&why.message)
+            {
+                tracing::warn!("space {}: {}", space.name(), why.message);
+            }
+        }
+    };
+    tokio::select! {
+        () = fire_while_open(space) => {}
+        () = sealing => {}
+    }
+}
+
+async fn fire_while_open(space: Space) {
     let (mut agenda, upgrade, mut writer) = (space.agenda(), space.into_weak(), Writer::new());
     let first = |all: &Summaries| all.get(SCHEDULES).map(|it| it.due);
     while let Some(space) = upgrade().filter(|space| !space.is_closed()) {

@@ -4,6 +4,7 @@ pub(crate) mod exports;
 pub(crate) mod mailbox;
 pub(crate) mod missed;
 pub(crate) mod multicast;
+pub(crate) mod outside_calls;
 pub(crate) mod partitions;
 pub(crate) mod request;
 pub(crate) mod status;

@@ -14,6 +14,8 @@ use synod_term::Term;
 use tokio::time::timeout;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a request waits for a host that has asked for fewer requests.
+const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Checks that what an engine runs may use the agent's grants. Returns what makes the request.
 pub(super) fn request(
@@ -47,7 +49,12 @@ pub(super) fn request(
     let (context, request) = (Arc::clone(context), request.awaited(DEFAULT_TIMEOUT));
     Ok(async move {
         let limit = max_micros.map_or(Duration::MAX, Duration::from_micros);
-        let ended = timeout(limit, http::send(&context, &agent, &request)).await;
+        let sent = async {
+            let lane = context.paces.of_host(request.place());
+            lane.take_turn_within(MAX_WAIT.min(limit / 4)).await;
+            http::send(&context, &agent, &request).await
+        };
+        let ended = timeout(limit, sent).await;
         let answer = ended.map_err(|_| out_of_time())?.map_err(|failure| failure.thrown(&url))?;
         let both = Term::structure("-", [answer.response, answer.url]);
         both.encode().map(|_| both).map_err(|_| limit_error("term_size"))

@@ -30,6 +30,11 @@ pub(crate) async fn answer(
     engine: &mut Engine,
     frame: FromEngine,
 ) -> Result<(), EngineError> {
+    if matches!(frame, FromEngine::Http { .. } | FromEngine::Ask { ask: Ask::Outside { .. } })
+        && let Some(agent) = context.agent(agent.split('@').next().unwrap_or(agent))
+    {
+        engine.begin_outside_call(&agent.outside_calls)?;
+    }
     match frame {
         FromEngine::Pull { since } => engine.answer_pull(since).await,
         FromEngine::Http { url, options, max_micros } => {

@@ -6,6 +6,7 @@ pub(crate) mod folders;
 pub(crate) mod listeners;
 
 use crate::agent::mailbox::Mailbox;
+use crate::agent::outside_calls::OutsideCalls;
 use crate::agent::partitions::Partitions;
 use crate::agent::request::TaskRequest;
 use crate::agent::status::Status;
@@ -14,6 +15,7 @@ use crate::begun::{Begun, ExpectedAgents};
 use crate::engine::outside_lock::OutsideLocks;
 use crate::engine::side_engines::SideEngines;
 use crate::log::{AgentLog, level_name};
+use crate::pacing::Paces;
 use crate::peers::lookup::KnownLocations;
 use crate::peers::outbox::Outbox;
 use crate::peers::stream::IdleStreams;
@@ -57,6 +59,9 @@ pub(crate) struct Context {
     pub(crate) outside_locks: OutsideLocks,
     /// Connections to other systems, from the first request on.
     pub(crate) http: OnceCell<synod_http::Client>,
+    pub(crate) paces: Paces,
+    /// How long an orderly stop waits for an agent's calls to other systems.
+    pub(crate) drain_time: Duration,
     /// Clients that listen to topics.
     pub(crate) listeners: Listeners,
     /// Notified when the topics with listeners on this node change.
@@ -87,6 +92,8 @@ pub(crate) struct AgentHandle {
     pub(crate) side_engines: Arc<SideEngines>,
     pub(crate) requests: mpsc::Sender<TaskRequest>,
     pub(crate) partitions: Arc<Partitions>,
+    /// Those of all its engines and activities on this node.
+    pub(crate) outside_calls: Arc<OutsideCalls>,
     /// If it stands for a partition: its number, and the whole agent. Only its task has such a handle.
     pub(crate) partition: Option<(u32, Arc<Self>)>,
     /// When its start here began, unless it was told where in the log to begin.
@@ -107,6 +114,8 @@ impl Context {
             expected: ExpectedAgents::default(),
             outside_locks: OutsideLocks::default(),
             http: OnceCell::new(),
+            paces: Paces::default(),
+            drain_time: Duration::ZERO,
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
             outbox: Outbox::default(),
@@ -274,6 +283,7 @@ impl AgentHandle {
             side_engines: Arc::default(),
             requests,
             partitions: Arc::default(),
+            outside_calls: Arc::default(),
             partition: None,
             begun: None,
             topics: Arc::default(),

@@ -4,6 +4,7 @@ pub(crate) mod contention;
 pub(crate) mod outside_lock;
 pub(crate) mod side_engines;
 
+use crate::agent::outside_calls::{CallUnderWay, Caller, OutsideCalls};
 use crate::file_names::as_original;
 use crate::goal::Goal;
 use crate::goal::open_call::OpenCall;
@@ -47,6 +48,10 @@ pub(crate) struct Engine {
     pub(crate) contention: Contention,
     /// The keys of the goals of `once_outside/2` that it is within, the innermost last.
     pub(crate) outside: Vec<OutsideLock>,
+    /// Makes an orderly stop wait until what it runs has ended or is committed, once that has called another system.
+    pub(crate) outside_call: Option<CallUnderWay>,
+    /// Whether its goal is part of an attempt, or of the call of another agent.
+    is_nested: bool,
     /// How many calls between agents led to its current goal.
     pub(crate) depth: u32,
     /// Whether what it runs may change nothing, also by other agents.
@@ -93,6 +98,9 @@ pub(crate) enum EngineError {
     /// Its replica is older than the feed, so only a fresh engine can catch up.
     #[error("the engine is too far behind the space to catch up")]
     Behind,
+    /// It is about to call another system, and its agent is being stopped.
+    #[error("the agent is being stopped")]
+    Drained,
 }
 
 impl Engine {
@@ -124,6 +132,8 @@ impl Engine {
         let mut engine = Self {
             contention: Contention::new(space.clone()),
             outside: Vec::new(),
+            outside_call: None,
+            is_nested: false,
             space,
             child: Arc::new(Mutex::new(child)),
             pid,
@@ -185,10 +195,21 @@ impl Engine {
                     // A limit on inferences ends a goal without a word.
                     self.outside.clear();
                 }
+                self.outside_call.take_if(|_| is_over || matches!(frame, FromEngine::Group { .. }));
                 Ok(frame)
             }
             None => Err(EngineError::Dead(self.end().await)),
         }
+    }
+
+    /// Lets what it runs call another system, unless an orderly stop of its agent has begun.
+    pub(crate) fn begin_outside_call(&mut self, of: &Arc<OutsideCalls>) -> Result<(), EngineError> {
+        self.outside_call = Some(match self.outside_call.take() {
+            Some(call) => call,
+            None if self.is_nested => of.continue_call(Caller::Engine),
+            None => of.try_begin(Caller::Engine).ok_or(EngineError::Drained)?,
+        });
+        Ok(())
     }
 
     /// Has a slow reply made in the background, so that the agent stays responsive. [`Self::receive`] sends it, and the end of
@@ -216,6 +237,7 @@ impl Engine {
         // Its calls have the same numbers as those of the last goal.
         self.calls.clear();
         self.depth = goal.depth;
+        self.is_nested = goal.depth > 0 || goal.activity.is_some();
         self.rights = goal.rights.clone();
         self.is_read_only = goal.is_read_only;
         self.for_rebuild.clone_from(&goal.for_rebuild);

@@ -1,5 +1,6 @@
 //! A goal to be solved, and the events that come of it.
 
+pub(crate) mod activity;
 pub(crate) mod frames;
 pub(crate) mod group_member;
 pub(crate) mod open_call;
@@ -12,6 +13,7 @@ use rebuild_calls::CallingRebuild;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use step::Step;
+use synod_agent_core::agenda::Activity;
 use synod_api::{Credential, ErrorBody, Once, Scope, Visitor};
 use synod_core::receipt::Receipt;
 use synod_net::Rights;
@@ -48,6 +50,8 @@ pub(crate) struct Goal {
     pub(crate) step: Option<Arc<Step>>,
     /// Receives what a goal of [`GoalKind::Live`] has read.
     pub(crate) reads: Option<Arc<Reads>>,
+    /// The activity whose work it is.
+    pub(crate) activity: Option<Arc<Activity>>,
 }
 
 /// What the answers of a goal depend on.
@@ -80,6 +84,7 @@ impl Goal {
             rights: Rights::Own,
             step: None,
             reads: None,
+            activity: None,
         }
     }
 

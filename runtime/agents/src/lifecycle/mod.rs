@@ -1,5 +1,6 @@
 //! Starts, lists, reloads and stops agents.
 
+pub(crate) mod drain;
 pub(crate) mod in_space;
 pub(crate) mod info;
 mod partitions;
@@ -17,6 +18,7 @@ use crate::program::definition::{Definition, definition_of};
 use crate::program::{LoadError, describe, warning};
 use crate::task::{self, HALTED};
 use crate::{Agents, MAX_QUEUED_EVENTS, StartReason};
+use drain::end_now;
 use info::info;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -318,7 +320,7 @@ impl Agents {
             // If the agent is released, another node can take over at once.
             let is_shared = agent.space.membership().members().len() > 1;
             let release = if is_shared { Release::ToAny } else { Release::No };
-            self.end(&agent, release).await;
+            end_now(&agent, release).await;
         }
     }
 
@@ -332,7 +334,7 @@ impl Agents {
     /// Ends the agents of a space without releasing them.
     pub async fn end_agents_of(&self, space: &str) {
         for agent in self.context.agents().iter().filter(|a| a.definition.space == space) {
-            self.end(agent, Release::No).await;
+            end_now(agent, Release::No).await;
         }
     }
 
@@ -347,11 +349,6 @@ impl Agents {
             from: None,
             elapsed_ms: None,
         }
-    }
-
-    pub(crate) async fn end(&self, agent: &AgentHandle, release: Release) {
-        agent.drop_warm();
-        request(&agent.requests, Request::Stop(release)).await;
     }
 
     /// Has the running agents of a space check whether this node still holds them, if the space says that it does not.

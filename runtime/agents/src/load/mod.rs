@@ -424,6 +424,9 @@ async fn load_once(
     match timeout(limit, exchange).await {
         Err(_) => Err(LoadFailure::Other(LoadError::TooSlow(limit))),
         Ok(Err(EngineError::Behind)) => Err(LoadFailure::Behind),
+        Ok(Err(why @ EngineError::Drained)) => {
+            Err(LoadFailure::Other(LoadError::NotClaimed(why.to_string())))
+        }
         Ok(Err(EngineError::Dead(death))) => {
             Err(LoadFailure::Other(LoadError::Died(death.to_string())))
         }

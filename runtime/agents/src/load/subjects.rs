@@ -1,6 +1,7 @@
 //! Tells a space which facts and events of a program name subjects, before the program writes any of them.
 
 use super::beginning::check_members;
+use crate::agenda::sealing::seal_agenda;
 use crate::context::Context;
 use crate::draft::{Committed, commit_draft};
 use crate::program::alias::prefix;
@@ -9,8 +10,6 @@ use crate::program::{LoadError, Loaded};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use synod_agent_core::agenda::note;
-use synod_core::agenda;
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::invariant::exemption;
@@ -52,7 +51,7 @@ pub(crate) async fn declare_subjects(
                 for of in subjects.iter().map(indicator) {
                     seal_facts(space, &of, new.contains(&of)).await?;
                 }
-                seal_agenda(space, subjects.iter().map(indicator).collect(), !new.is_empty())
+                seal_old_entries(space, subjects.iter().map(indicator).collect(), !new.is_empty())
                     .await?;
             }
             return Ok(!new.is_empty());
@@ -181,48 +180,22 @@ async fn seal_facts(space: &Space, of: &Indicator, is_new: bool) -> Result<(), L
     }
 }
 
-/// Seals the schedules and activities that are older than the declarations. They are replaced and cancelled by their sealed keys.
-async fn seal_agenda(space: &Space, of: Vec<Indicator>, is_new: bool) -> Result<(), LoadError> {
+/// Seals the schedules and activities that are older than the declarations.
+async fn seal_old_entries(
+    space: &Space,
+    of: Vec<Indicator>,
+    is_new: bool,
+) -> Result<(), LoadError> {
     if of.is_empty() {
         return Ok(());
     }
     let last = space.read_state(move |state| match is_new {
-        true => state.index(),
+        // A retry that was under way has moved its entry to the end.
+        true => u64::MAX,
         false => of.iter().map(|it| declared_at(state, it)).max().unwrap_or(0),
     });
-    let (last, mut after, mut max) = (last.await.ok_or(LoadError::NoQuorum)?, None, MAX_SEALED);
-    loop {
-        let next = space.read_state(move |state| {
-            let all = state.kb().predicate(&agenda::predicate()).into_iter();
-            let old =
-                all.flat_map(|it| it.facts_after(after)).take_while(|(_, it)| it.id.index <= last);
-            old.take(max).map(|(number, it)| (number, it.bytes.clone())).collect::<Vec<_>>()
-        });
-        let (entries, keys) = (next.await.ok_or(LoadError::NoQuorum)?, space.subjects().get());
-        let Some(&(end, _)) = entries.last() else { return Ok(()) };
-        let mut ops = Vec::new();
-        for (number, stored) in entries {
-            let Some(plain) = keys.open(&stored).of(&stored) else { continue };
-            let sealed = keys.seal_note(&plain, &mut BTreeSet::new()).map_err(|e| {
-                LoadError::NotClaimed(format!("{e}: cancel it with `synod pending`, and try again"))
-            })?;
-            if let Some(sealed) = sealed.filter(|sealed| *sealed != stored) {
-                ops.extend(
-                    note(&agenda::taken(number)).into_iter().chain([Op::Note { note: sealed }]),
-                );
-            }
-        }
-        if ops.is_empty() {
-            after = Some(end);
-            continue;
-        }
-        match commit_draft(space, &[], Draft { version: 0, reads: Vec::new(), ops }).await {
-            Committed::At(_) => after = Some(end),
-            Committed::NotProposed(NotProposed::TooLarge) => max = max.div_ceil(2),
-            Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
-            _ => sleep(RETRY_INTERVAL).await,
-        }
-    }
+    let sealed = seal_agenda(space, last.await.ok_or(LoadError::NoQuorum)?).await;
+    sealed.map_err(|why| LoadError::NotClaimed(why.message))
 }
 
 /// Returns the index of the last declaration of a predicate's subjects.

@@ -8,6 +8,7 @@ use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
+use crate::goal::activity::add_result;
 use crate::goal::frames::{halted, past_error, problems, read_only_error, reply};
 use crate::goal::{Goal, SideEvent, rebuild_calls};
 use crate::{ask, effects};
@@ -123,6 +124,7 @@ impl<'a> GoalRun<'a> {
                 format!("{death}: {most} MiB (--max-memory of the agent){}", self.own_limit())
             }
             EngineError::Dead(death) => death.to_string(),
+            EngineError::Drained => return self.stopped(),
             EngineError::Behind => {
                 "could not keep up with the changes in the space, or the program has changed"
                     .to_owned()
@@ -138,6 +140,16 @@ impl<'a> GoalRun<'a> {
         self.lost_answer(&text)
             .or_else(|| self.failure.clone())
             .unwrap_or_else(|| error(Code::Engine, text))
+    }
+
+    /// Returns the error for a goal that was about to call another system while its agent is being stopped.
+    fn stopped(&self) -> ErrorBody {
+        let name = &self.agent.definition.name;
+        let text = format!("{name} is being stopped on this node, and calls no other system now");
+        match self.goal.has_written.load(Relaxed) {
+            true => error(Code::Engine, format!("{text}; the goal's earlier writes are committed")),
+            false => error(Code::Stopping, format!("{text}: try again, or ask another member")),
+        }
     }
 
     /// Notes that the goal would change something, and returns the error, if a rebuild has called it.
@@ -414,6 +426,7 @@ impl<'a> GoalRun<'a> {
         if let Ok(draft) = &mut draft {
             on_commit.answers = senders.keep(space, draft, answers, self.destroyed);
             draft.ops.extend(switch::fence(self.context, self.agent, &engine.program));
+            self.goal.activity.iter().for_each(|it| add_result(it, &mut draft.ops, space));
         }
         let outcome = match draft {
             _ if self.goal.as_of.is_some() => {

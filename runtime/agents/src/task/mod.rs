@@ -161,8 +161,15 @@ impl Task {
 
     async fn tell_engine(&mut self, order: Order) -> Result<(), EngineError> {
         let (Some(engine), space) = (&mut self.engine, &self.handle.space) else { return Ok(()) };
+        // The node does not see the sockets and files by which such a program reaches other systems.
+        let options = &self.handle.definition.options;
+        let calls_unseen =
+            engine.has_sockets || !options.sandbox || !options.allow_write.is_empty();
         match order {
             Order::Batch(batch, items, about) => {
+                if calls_unseen {
+                    engine.begin_outside_call(&self.handle.outside_calls)?;
+                }
                 // What is logged from now on is sealed by the keys of the batch's subjects.
                 let subjects = (!about.is_empty()).then(|| Arc::clone(space.subjects()));
                 let seal =
@@ -179,7 +186,15 @@ impl Task {
             Order::Locate(trigger, counts) => {
                 engine.send(&ToEngine::Locate { trigger, counts }).await?
             }
-            Order::Outcome(proposal, outcome) => engine.send_outcome(proposal, outcome).await?,
+            Order::Outcome(proposal, outcome) => {
+                if matches!(outcome, Outcome::Committed { .. }) {
+                    engine.outside_call = None;
+                    if calls_unseen {
+                        engine.begin_outside_call(&self.handle.outside_calls)?;
+                    }
+                }
+                engine.send_outcome(proposal, outcome).await?
+            }
             Order::Refuse(proposal, why) => {
                 let error = resource_error(&why);
                 engine.send_outcome(proposal, Outcome::Refused { error }).await?;
@@ -235,6 +250,7 @@ fn ended(how: EngineError) -> Input<Client> {
     match how {
         EngineError::Dead(death) => Input::Died(death),
         EngineError::Behind => Input::Behind,
+        EngineError::Drained => Input::Drained,
     }
 }
 

@@ -31,6 +31,10 @@ impl View for Task {
         self.handle.space.keeps_spellings()
     }
 
+    fn uses_agenda(&self) -> bool {
+        self.handle.space.uses_agenda()
+    }
+
     fn has_leader(&self) -> bool {
         self.handle.space.leader().leader.is_some()
     }

@@ -1,8 +1,8 @@
 //! Finds entries by their keys and by their times. It follows from the stored entries, and is not stored itself.
 
 use super::SCHEDULES;
-use super::notes::{Head, Instruction};
-use crate::kb::Indicator;
+use super::notes::{Ended, Head};
+use crate::kb::{Indicator, Position};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::{shape, spelling};
 
@@ -21,6 +21,8 @@ struct Owned {
     /// By the hashes of their keys.
     numbers: BTreeMap<[u8; 16], i64>,
     queues: BTreeMap<Option<Indicator>, Queue>,
+    /// The activities that wait for the handlers of their results, by the positions of these.
+    ended: BTreeMap<Position, (i64, Ended)>,
     /// The highest number so far.
     last: i64,
 }
@@ -30,7 +32,7 @@ struct Owned {
 pub struct Summary {
     /// How many there are.
     pub len: usize,
-    /// When the first is due.
+    /// When the first is due; `u64::MAX` if all have ended.
     pub due: u64,
     last: i64,
 }
@@ -41,6 +43,16 @@ impl Agenda {
         self.owners.get(owner).into_iter().flat_map(|it| it.queues.values())
     }
 
+    /// Returns the numbers of an agent's activities that have ended, by the positions of their results.
+    pub fn ended(&self, owner: &str) -> impl Iterator<Item = (i64, Ended)> + use<'_> {
+        self.owners.get(owner).into_iter().flat_map(|it| it.ended.values().copied())
+    }
+
+    /// Returns the number of the activity whose result is at a position.
+    pub(crate) fn ended_at(&self, owner: &str, at: Position) -> Option<i64> {
+        Some(self.owners.get(owner)?.ended.get(&at)?.0)
+    }
+
     /// Returns the number of the entry with a key, which is encoded as it is stored.
     pub fn number_of(&self, owner: &str, key: &[u8]) -> Option<i64> {
         self.owners.get(owner)?.numbers.get(&hash(key)).copied()
@@ -49,10 +61,10 @@ impl Agenda {
     /// Returns a summary for each owner that has entries.
     pub fn summaries(&self) -> BTreeMap<String, Summary> {
         let of = |(owner, it): (&String, &Owned)| {
-            let (due, _) = *it.queues.values().filter_map(Queue::first).min()?;
-            Some((owner.clone(), Summary { len: it.numbers.len(), due, last: it.last }))
+            let due = it.queues.values().filter_map(Queue::first).min().map_or(u64::MAX, |it| it.0);
+            (owner.clone(), Summary { len: it.numbers.len(), due, last: it.last })
         };
-        self.owners.iter().filter_map(of).collect()
+        self.owners.iter().map(of).collect()
     }
 
     /// How often this index has changed.
@@ -61,23 +73,30 @@ impl Agenda {
     }
 
     pub(crate) fn insert(&mut self, number: i64, stored: &[u8]) {
-        let Some(Instruction::Plan(head)) = Instruction::of(stored) else { return };
+        let Some(head) = Head::of(stored) else { return };
         let owned = self.owners.entry(head.owner.to_owned()).or_default();
         owned.numbers.insert(hash(head.key), number);
-        owned.queues.entry(kind(&head)).or_default().insert((head.due, number));
+        if let Some(ended) = head.ended {
+            owned.ended.insert(ended.at, (number, ended));
+        } else {
+            owned.queues.entry(kind(&head)).or_default().insert((head.due, number));
+        }
         owned.last = number;
         self.changes += 1;
     }
 
     pub(crate) fn remove(&mut self, number: i64, stored: &[u8]) {
-        let Some(Instruction::Plan(head)) = Instruction::of(stored) else { return };
+        let Some(head) = Head::of(stored) else { return };
         let (Some(owned), kind) = (self.owners.get_mut(head.owner), kind(&head)) else { return };
         owned.numbers.remove(&hash(head.key));
         let queue = owned.queues.get_mut(&kind);
         if queue.is_some_and(|it| it.remove(&(head.due, number)) && it.is_empty()) {
             owned.queues.remove(&kind);
         }
-        if owned.queues.is_empty() {
+        if let Some(ended) = head.ended {
+            owned.ended.remove(&ended.at);
+        }
+        if owned.numbers.is_empty() {
             self.owners.remove(head.owner);
         }
         self.changes += 1;

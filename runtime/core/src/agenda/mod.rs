@@ -4,15 +4,25 @@
 //! writers do not conflict over it. Whoever carries an entry out commits what came of it together with [`taken`]. That
 //! conflicts if the entry is gone, so the event or the result enters the log once, and never after a cancellation.
 //!
+//! An activity stays in the agenda after its last attempt, until its agent has handled the result. To its program it is
+//! pending for so long, and starting it again must not repeat the work.
+//!
 //! Entries are stored as facts, which puts them into snapshots and digests. Only notes can write these, and changes do not
 //! report them.
 
 mod index;
 mod notes;
+mod origins;
 
 pub use index::{Agenda, Queue, Summary};
-pub use notes::{Entry, ONCE, cancelled, predicate, result, result_in, taken, time, time_in};
-pub(crate) use notes::{Instruction, PLANNED, RESULT};
+pub use notes::{
+    Ended, Entry, ONCE, cancelled, ended, ended_in, handled, is_bookkeeping, owner_in, predicate,
+    result, result_in, retried, taken, time, time_in,
+};
+pub(crate) use notes::{Head, Instruction, PLANNED, RESULT, needs_third_level};
+pub use origins::{
+    Displaced, author_in, derive_origin, origin, origin_of, schedule_cause, schedule_progress,
+};
 
 /// The owner of all schedules. That of an activity is its agent.
 pub const SCHEDULES: &str = "";

@@ -1,11 +1,15 @@
 //! The notes about time and the agenda, as terms. `commands.cddl` lists them.
 
-use crate::kb::Indicator;
+use super::origins::{DISPLACED, ORIGIN};
+use crate::kb::{Indicator, Position};
 use synod_term::{Term, shape};
 
 pub(crate) const PLANNED: &str = "$planned";
 const CANCELLED: &str = "$cancelled";
 const TAKEN: &str = "$taken";
+const RETRIED: &str = "$retried";
+const ENDED: &str = "$ended";
+const HANDLED: &str = "$handled";
 pub(crate) const RESULT: &str = "$result";
 const TIME: &str = "$time";
 /// The rule of a schedule that does not repeat.
@@ -29,8 +33,44 @@ pub struct Entry {
     pub rule: Term,
     /// What an activity does.
     pub work: Term,
-    /// What has happened to an activity so far.
+    /// What has happened to an activity so far, or [who has set a schedule](super::schedule_progress).
     pub progress: Term,
+}
+
+/// What an entry has in place of its due time once its result is in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ended {
+    /// The position of the result.
+    pub at: Position,
+    /// Whether the work has succeeded. Then the entry also stays while its result is a dead letter.
+    pub has_succeeded: bool,
+}
+
+impl Ended {
+    /// A list, since a program could declare that any compound term names a subject, which would seal it.
+    pub(crate) fn term(self) -> Term {
+        let numbers = [self.at.index, self.at.n.into(), self.has_succeeded.into()];
+        Term::List(numbers.map(Term::integer).into())
+    }
+
+    fn read(term: &[u8]) -> Option<Self> {
+        let Term::List(items) = Term::decode(term).ok()? else { return None };
+        let [Term::Integer(index), Term::Integer(n), Term::Integer(success)] = items[..] else {
+            return None;
+        };
+        let at = Position { index: index.try_into().ok()?, n: n.try_into().ok()? };
+        Some(Self { at, has_succeeded: success != 0 })
+    }
+}
+
+/// Returns the owner of the entry that a note adds.
+pub fn owner_in(note: &[u8]) -> Option<&str> {
+    Some(Head::of(note)?.owner)
+}
+
+/// Returns how a stored entry has ended, if it only waits for the handler of its result.
+pub fn ended_in(stored: &[u8]) -> Option<Ended> {
+    Head::of(stored)?.ended
 }
 
 impl Entry {
@@ -49,9 +89,7 @@ impl Entry {
 
     /// Reads such a note, which is also how the entry is stored.
     pub fn decode(note: &[u8]) -> Option<Self> {
-        let Instruction::Plan(Head { owner, due, .. }) = Instruction::of(note)? else {
-            return None;
-        };
+        let Head { owner, due, .. } = Head::of(note)?;
         let Ok(Term::Compound(_, args)) = Term::decode_spelled(note) else { return None };
         let [_, key, _, rule, work, progress] = args.try_into().ok()?;
         Some(Self { owner: owner.to_owned(), key, due, rule: rule.normalized(), work, progress })
@@ -66,6 +104,36 @@ pub fn cancelled(owner: &str, key: Term) -> Term {
 /// Returns the note that removes the entry with a number. Its transaction conflicts if there is none.
 pub fn taken(number: i64) -> Term {
     Term::structure(TAKEN, [Term::Integer(number)])
+}
+
+/// Returns the note that gives the entry with a number its next attempt. It conflicts as [`taken`] does.
+pub fn retried(number: i64, due: u64, progress: Term) -> Term {
+    Term::structure(RETRIED, [Term::Integer(number), Term::integer(due), progress])
+}
+
+/// Returns the note that precedes the [`result`] of the entry with a number. It conflicts as [`taken`] does.
+pub fn ended(number: i64, has_succeeded: bool) -> Term {
+    Term::structure(ENDED, [Term::Integer(number), Term::Integer(has_succeeded.into())])
+}
+
+/// Returns the note that an agent has handled the result at a position. Later operations may start that activity again.
+pub fn handled(agent: &str, at: Position) -> Term {
+    Term::structure(HANDLED, [Term::atom(agent), Term::integer(at.index), Term::integer(at.n)])
+}
+
+/// Whether a note of an agent's command is about the agenda, and yet nothing that its program has asked for.
+pub fn is_bookkeeping(note: &[u8]) -> bool {
+    matches!(shape::predicate(note), Some((HANDLED | ORIGIN | DISPLACED, _)))
+}
+
+/// Whether a member of the second level would pass over a note, or over options of the activity that it plans.
+pub(crate) fn needs_third_level(note: &[u8]) -> bool {
+    let rule = || shape::predicate(shape::argument(note, 4)?);
+    match shape::predicate(note) {
+        Some((RETRIED, 3) | (ENDED, 2)) => true,
+        Some((PLANNED, 6)) => rule().is_some_and(|(_, arity)| arity > 5),
+        _ => false,
+    }
 }
 
 /// Returns the note that tells an agent how its activity has ended.
@@ -95,15 +163,21 @@ pub(crate) struct Head<'a> {
     pub(crate) owner: &'a str,
     pub(crate) key: &'a [u8],
     pub(crate) due: u64,
+    pub(crate) ended: Option<Ended>,
     rule: &'a [u8],
     work: &'a [u8],
 }
 
-impl Head<'_> {
+impl<'a> Head<'a> {
+    pub(crate) fn of(stored: &'a [u8]) -> Option<Self> {
+        let Instruction::Plan(head) = Instruction::of(stored)? else { return None };
+        Some(head)
+    }
+
     /// Whether it asks for what a stored entry with its key does already.
     pub(crate) fn repeats(&self, stored: &[u8]) -> bool {
         shape::predicate(self.rule) != Some((ONCE, 0))
-            && matches!(Instruction::of(stored), Some(Instruction::Plan(it)) if (it.rule, it.work) == (self.rule, self.work))
+            && Head::of(stored).is_some_and(|it| (it.rule, it.work) == (self.rule, self.work))
     }
 }
 
@@ -112,19 +186,33 @@ pub(crate) enum Instruction<'a> {
     Plan(Head<'a>),
     Cancel(&'a str, &'a [u8]),
     Take(i64),
+    /// The number of an entry, and its next due time and progress, encoded.
+    Retry(i64, &'a [u8], &'a [u8]),
+    /// The number of an entry, and whether its work has succeeded.
+    End(i64, bool),
+    Handled(&'a str, Position),
 }
 
 impl<'a> Instruction<'a> {
     pub(crate) fn of(note: &'a [u8]) -> Option<Self> {
         let mut args = shape::arguments(note);
         Some(match shape::predicate(note)? {
-            (PLANNED, 6) => Self::Plan(Head {
-                owner: shape::predicate(args.next()?)?.0,
-                key: args.next()?,
-                due: u64::try_from(integer(args.next()?)?).ok()?,
-                rule: args.next()?,
-                work: args.next()?,
-            }),
+            (PLANNED, 6) => {
+                let (owner, key) = (shape::predicate(args.next()?)?.0, args.next()?);
+                let when = args.next()?;
+                let (due, ended) = match integer(when) {
+                    Some(due) => (u64::try_from(due).ok()?, None),
+                    None => (0, Some(Ended::read(when)?)),
+                };
+                Self::Plan(Head { owner, key, due, ended, rule: args.next()?, work: args.next()? })
+            }
+            (RETRIED, 3) => Self::Retry(integer(args.next()?)?, args.next()?, args.next()?),
+            (ENDED, 2) => Self::End(integer(args.next()?)?, integer(args.next()?)? != 0),
+            (HANDLED, 3) => {
+                let owner = shape::predicate(args.next()?)?.0;
+                let index = integer(args.next()?)?.try_into().ok()?;
+                Self::Handled(owner, Position { index, n: integer(args.next()?)?.try_into().ok()? })
+            }
             (CANCELLED, 2) => Self::Cancel(shape::predicate(args.next()?)?.0, args.next()?),
             (TAKEN, 1) => Self::Take(integer(args.next()?)?),
             _ => return None,
@@ -132,6 +220,6 @@ impl<'a> Instruction<'a> {
     }
 }
 
-fn integer(term: &[u8]) -> Option<i64> {
+pub(super) fn integer(term: &[u8]) -> Option<i64> {
     if let Ok(Term::Integer(n)) = Term::decode(term) { Some(n) } else { None }
 }

@@ -119,6 +119,7 @@ impl State {
             }
             agent.last = Some((seq, outcome.clone()));
         }
+        self.remove_passed_results(&name);
         outcome
     }
 

@@ -80,7 +80,7 @@ impl State {
             |op| matches!(op, Op::Assert { end: End::Last, fact } if is_mark(fact) || Definition::of(fact).is_some()),
         );
         for (n, op) in (0..).zip(old.chain(new.cloned()).collect::<Vec<_>>()) {
-            self.write(n, &op);
+            self.write(n, &op, &mut None);
         }
     }
 }

@@ -43,7 +43,7 @@ pub use crate::command::MAX_LETTERS;
 use crate::command::{ClientNumber, Command, Op, Origin, RangeRead, Transaction, whole_name};
 use crate::invariant;
 use crate::kb::{FACT_OVERHEAD, Fact, Indicator, Kb, MAX_PREDICATES, Position};
-use crate::subject::FORGOTTEN;
+use crate::subject::{Declared, FORGOTTEN};
 pub use agents::{Agent, DeadLetter, MAX_AGENTS, MAX_LETTER_BYTES, Partitioning};
 pub use answers::MAX_TOTAL_ANSWER_BYTES;
 use bytes::Bytes;
@@ -106,6 +106,8 @@ pub struct State {
     chain: [u8; 32],
     kb: Kb,
     agenda: Agenda,
+    /// The declarations for which the keys of the agenda are known to be sealed. It only saves a search.
+    sealed_agenda: Declared,
     /// Computed from the facts of invariants when it is needed.
     guards: Option<guards::Guards>,
     key_versions: KeyVersions,
@@ -136,6 +138,7 @@ impl Default for State {
             // Calls read from replicas. This state is mostly written.
             kb: Kb::unindexed(),
             agenda: Agenda::default(),
+            sealed_agenda: Declared::default(),
             guards: None,
             key_versions: KeyVersions::default(),
             sessions: sessions::Sessions::default(),
@@ -258,6 +261,7 @@ impl State {
                 if let Some(agent) = self.agents.get_mut(&agent) {
                     positions.iter().for_each(|position| drop(agent.letters.remove(position)));
                 }
+                self.remove_passed_results(&agent);
                 (Outcome::Committed(self.index), None)
             }
             Command::PublishModule { name, text, after } => (self.publish(name, text, after), None),
@@ -297,6 +301,7 @@ impl State {
                     }
                     agent.last = Some((*seq, outcome.clone()));
                 }
+                self.remove_passed_results(name);
                 (outcome, change)
             }
         }
@@ -382,9 +387,13 @@ impl State {
         if let Some(id) = transaction.on_commit.ends {
             self.unreserve(id, self.index);
         }
+        if let Origin::Agent { name, letter: Some(letter), .. } = &transaction.origin {
+            self.handle_dead_result(name, *letter);
+        }
+        let mut displaced = None;
         if self.skips_changes {
             for (n, op) in (0..).zip(&transaction.ops) {
-                self.write(n, op);
+                self.write(n, op, &mut displaced);
             }
             return (Outcome::Committed(self.index), None);
         }
@@ -392,12 +401,13 @@ impl State {
             Origin::Agent { name, .. } => Some(whole_name(name).to_owned()),
             origin => {
                 let session = origin.session().and_then(|id| self.session(id));
-                session.map(|session| session.label.clone())
+                session.map(|session| agenda::sender_of(&session.label, &transaction.ops))
             }
         };
         let mut effects = Vec::with_capacity(transaction.ops.len());
         for (n, op) in (0..).zip(&transaction.ops) {
-            effects.extend(self.write(n, op).map(|effect| (n, effect)));
+            effects.extend(self.write(n, op, &mut displaced).map(|effect| (n, effect)));
+            effects.extend(displaced.take().map(|note| (n, Effect::Noted { note })));
         }
         let is_by_agent = matches!(transaction.origin, Origin::Agent { .. });
         let change = Change {
@@ -420,15 +430,16 @@ impl State {
         self.kb.predicates().len() + new.len() <= MAX_PREDICATES
     }
 
-    /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect.
-    fn write(&mut self, n: u32, op: &Op) -> Option<Effect> {
+    /// Carries out an operation. If a transaction retracts a fact twice, the second time has no effect. `displaced`
+    /// receives a note if it replaces the schedule of another agent.
+    fn write(&mut self, n: u32, op: &Op, displaced: &mut Option<Bytes>) -> Option<Effect> {
         let index = self.index;
         match op {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
             Op::Note { note } if RangeRead::is_one(note) => None,
             Op::Note { note } => {
                 let note = Bytes::copy_from_slice(note);
-                self.follow_note(Position { index, n }, &note);
+                *displaced = self.follow_note(Position { index, n }, &note);
                 self.follow_record(Position { index, n }, &note);
                 Some(Effect::Noted { note })
             }

@@ -33,8 +33,9 @@ impl State {
         {
             return Some(refusal);
         }
-        if let Some(refusal) =
-            self.check_migrated(transaction).or_else(|| self.check_guards(transaction))
+        if let Some(refusal) = (self.check_migrated(transaction))
+            .or_else(|| self.check_guards(transaction))
+            .or_else(|| self.check_agenda_keys(ops))
         {
             return Some(refusal);
         }

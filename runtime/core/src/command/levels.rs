@@ -3,6 +3,7 @@
 use super::codec::{RAISE, TRANSACT};
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
+use crate::agenda::needs_third_level;
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
@@ -13,7 +14,9 @@ impl Command {
     /// The level that a space must have for this command. Below it, the command is refused as malformed, as it is by a
     /// build that does not know it.
     pub fn level(&self) -> Level {
+        let is_third = |op: &Op| matches!(op, Op::Note { note } if needs_third_level(note));
         match self {
+            Self::Transact(it) if it.ops.iter().any(is_third) => Level::THIRD,
             Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
             Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
             Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {

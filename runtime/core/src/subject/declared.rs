@@ -4,6 +4,7 @@ use crate::change::Effect;
 use crate::kb::{Indicator, Kb};
 use std::collections::BTreeMap;
 use synod_term::Term;
+use synod_term::spelling::SEALED;
 
 /// The functor of `$subject(Name, Arity, Arguments)`: these arguments of a predicate, or of an event, name subjects.
 pub const DECLARED: &str = "$subject";
@@ -54,6 +55,23 @@ impl Declared {
         self.0.get(of).map(Vec::as_slice)
     }
 
+    /// Whether an encoded term names a subject, and nothing in it is sealed.
+    pub fn is_unsealed_in(&self, term: &[u8]) -> bool {
+        let plain = (!is_sealed(term)).then(|| Term::decode_spelled(term));
+        let Some(Ok(term)) = plain else { return false };
+        let mut pending = vec![&term];
+        while let Some(term) = pending.pop() {
+            pending.extend(term.parts());
+            let Term::Compound(name, args) = term else { continue };
+            let named = self.arguments(&Indicator::new(name, args.len() as u32));
+            let is_subject = |n: &u32| args.get(*n as usize - 1).is_some_and(Term::is_data);
+            if named.unwrap_or_default().iter().any(is_subject) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// All declared terms.
     pub fn all(&self) -> impl Iterator<Item = (&Indicator, &[u32])> {
         self.0.iter().map(|(of, arguments)| (of, arguments.as_slice()))
@@ -78,6 +96,11 @@ impl Declared {
         known.dedup();
         known.len() > before
     }
+}
+
+/// Whether a term may have sealed parts: a cheap test.
+pub(crate) fn is_sealed(term: &[u8]) -> bool {
+    term.windows(SEALED.len()).any(|part| part == SEALED.as_bytes())
 }
 
 /// Returns the number in a fact `$forgotten(Number)` or `$keys(Fingerprint)`.

@@ -26,6 +26,7 @@ mod seal;
 mod tests;
 
 pub use answer::AnswerKey;
+pub(crate) use declared::is_sealed;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
 pub use ring::{KeyId, KeyRing};
 pub use seal::SealError;

@@ -1,8 +1,8 @@
 //! Sealing the arguments of terms, and opening them.
 
-use super::declared::{Declared, forgotten};
+use super::declared::{Declared, forgotten, is_sealed};
 use super::ring::{KeyId, KeyRing};
-use crate::agenda::{PLANNED, RESULT, result_in};
+use crate::agenda::{PLANNED, RESULT, SCHEDULES, owner_in, result_in};
 use crate::change::{Change, Effect};
 use crate::kb::Indicator;
 use aes_siv::aead::{Aead, KeyInit};
@@ -47,11 +47,6 @@ impl Opened {
             Self::Forgotten => None,
         }
     }
-}
-
-/// Whether a term may have sealed parts: a cheap test.
-fn is_sealed(term: &[u8]) -> bool {
-    term.windows(SEALED.len()).any(|part| part == SEALED.as_bytes())
 }
 
 /// Adds the numbers of the keys that a fact needs to be opened. They are all in arguments that are subjects.
@@ -109,7 +104,8 @@ impl Subjects {
         let Some(sealed) = self.seal_event(note, &mut ids)? else { return Ok(None) };
         used.extend(&ids);
         let (key, first_private) = match shape::predicate(note).filter(|_| !ids.is_empty()) {
-            Some((PLANNED, 6)) => (2, 4),
+            // A schedule has nothing private beside its event.
+            Some((PLANNED, 6)) if owner_in(note) != Some(SCHEDULES) => (2, 4),
             Some((RESULT, 3)) => (2, 2),
             Some(("activity", 2)) => (1, 1),
             _ => return Ok(Some(sealed)),

@@ -37,6 +37,17 @@ wire_struct! {
         pub n: u32,
         /// The command's time, in microseconds since 1970.
         pub time: u64,
+        /// What identifies the event also when a restored space repeats it at another position; 0 if it has none.
+        pub origin: u64,
+        /// Whether the events of its handler get origins.
+        pub is_traced: bool,
+    }
+}
+
+impl Position {
+    /// Returns one without an origin.
+    pub const fn new(index: u64, n: u32, time: u64) -> Self {
+        Self { index, n, time, origin: 0, is_traced: false }
     }
 }
 

@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn one_that_is_an_event_has_its_place_before_all_else() {
-        let position = Position { index: 17, n: 3, time: 0 };
+        let position = Position::new(17, 3, 0);
         let (group, port, from) = ("239.0.0.2".to_owned(), 20005, "127.64.2.3:999".to_owned());
         let trigger = Trigger::OrderedDatagram {
             position: position.clone(),

@@ -9,6 +9,7 @@ use crate::node::spaces::Spaces;
 use bytes::Bytes;
 use synod_agents::{Agents, Committed, commit_draft};
 use synod_api::{Code, ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
+use synod_core::agenda::SENDER;
 use synod_core::apply;
 use synod_core::apply::Refusal;
 use synod_core::command::{Command, MAX_NAME_BYTES, Op, Origin, Transaction};
@@ -37,6 +38,11 @@ pub(crate) async fn open(space: &Space, label: &str) -> Result<SessionOpened, Er
     if label.starts_with(SESSION_PREFIX) {
         let text =
             format!("a session's label does not begin with {SESSION_PREFIX}: tunnels have those");
+        return Err(error(Code::Name, text));
+    }
+    if label == SENDER {
+        let text =
+            format!("the sender {SENDER} is reserved for scheduled events: choose another name");
         return Err(error(Code::Name, text));
     }
     let proof = random()

@@ -10,7 +10,7 @@ use synod_core::level::Level;
 /// The version of a folder whose spaces are all of the first level.
 pub const FIRST_VERSION: u32 = 4;
 /// The highest version that this build opens.
-pub const VERSION: u32 = Level::SUPPORTED.format_version(FIRST_VERSION);
+pub const VERSION: u32 = Level::SUPPORTED.folder_version(FIRST_VERSION);
 
 const FILE: &str = "version";
 
@@ -31,7 +31,7 @@ pub fn require_level(space: &Path, level: Level) -> Result<(), FolderError> {
     // Each space has its own threads.
     static WRITING: Mutex<()> = Mutex::new(());
     let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
-    let version = level.format_version(FIRST_VERSION);
+    let version = level.folder_version(FIRST_VERSION);
     match root_of(space) {
         Some(root) if check_version(root)? < version => {
             write(root, version).or_else(|e| overwrite(root, version).map_err(|_| e))

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use std::collections::BTreeMap;
 use synod_api::json::text_of;
-use synod_core::agenda::time_in;
+use synod_core::agenda::{Entry, is_bookkeeping, time_in};
 use synod_core::apply::Effect;
 use synod_core::command::Op;
 use synod_core::command::RangeRead;
@@ -103,8 +103,13 @@ impl Line {
                 Ending::Failed | Ending::Handled | Ending::Skipped => None,
             };
         }
-        (time_in(note).or(checked_in(note)).is_none() && !RangeRead::is_one(note))
-            .then(|| Self(text_of(note)))
+        // The progress of an entry is Synod's own, and differs between its versions.
+        if let Some(entry) = Entry::decode(note) {
+            let asked = Entry { progress: Term::EMPTY, ..entry }.note();
+            return Some(Self(text_of(&asked.encode().ok()?)));
+        }
+        let is_own = RangeRead::is_one(note) || is_bookkeeping(note);
+        (time_in(note).or(checked_in(note)).is_none() && !is_own).then(|| Self(text_of(note)))
     }
 
     /// Returns a line for an operation of a draft. `kb` has the facts that it retracts.

@@ -6,7 +6,7 @@ import { carefulButton, choice, notice, repeated } from '../parts.js';
 
 const MOST = 100;
 
-/** @typedef {{kind: string, term: string, due?: string, repeats?: string, agent?: string, attempts?: number, last_error?: string}} Entry */
+/** @typedef {{kind: string, term: string, due?: string, repeats?: string, agent?: string, result_at?: string, attempts?: number, last_error?: string}} Entry */
 
 /** @type {import('./list.js').TabModule['create']} */
 export function create(panel, api) {
@@ -83,7 +83,7 @@ function card(title, kind, cancel) {
 }
 
 /** @param {Entry} entry */
-function describe({ agent, due, repeats, attempts, last_error: error }) {
-  const when = due ? `due ${new Date(due).toLocaleString()}` : 'first attempt';
+function describe({ agent, due, repeats, attempts, result_at: result, last_error: error }) {
+  const when = due ? `due ${new Date(due).toLocaleString()}` : result ? 'its result is not handled yet' : 'first attempt';
   return [agent, when, repeats, error && `attempt ${attempts} failed: ${error}`].filter(Boolean).join(' · ');
 }

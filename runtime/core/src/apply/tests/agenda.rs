@@ -1,10 +1,13 @@
 use super::*;
-use crate::agenda::{Entry, ONCE, SCHEDULES, cancelled, predicate, taken};
+use crate::agenda::{
+    Displaced, Entry, ONCE, SCHEDULES, SENDER, cancelled, ended, handled, predicate, result,
+    retried, schedule_progress, taken,
+};
 use crate::level::Level;
 
 fn raised() -> Space {
     let mut space = Space::new();
-    space.expect(&Command::Raise { level: Level::SECOND, last_id: 0 });
+    space.expect(&Command::Raise { level: Level::THIRD, last_id: 0 });
     space
 }
 
@@ -73,4 +76,108 @@ fn only_notes_write_entries_and_only_at_the_second_level() {
     let stored = space.state.planned(order).unwrap();
     assert!(is_malformed(space.write(vec![assert(stored)])));
     assert!(is_malformed(space.write(vec![Op::Retract { predicate: predicate(), order }])));
+}
+
+fn start(key: Term) -> Op {
+    let entry = Entry::schedule(key, 0, Term::atom("retry"));
+    note(&Entry { owner: "a".into(), work: Term::atom("charge"), ..entry }.note())
+}
+
+fn attempts(space: &Space) -> Vec<(u64, i64)> {
+    space.state.agenda().queues("a").flatten().copied().collect()
+}
+
+/// A space with the agent `a`, whose activity has just ended. Returns the agent's epoch, and the position of the result.
+fn with_result(has_succeeded: bool) -> (Space, u64, Position) {
+    let mut space = raised();
+    space.expect(&Command::Claim(claim("a", 0)));
+    let epoch = space.state.index();
+    space.write(vec![start(1.into())]);
+    let end = ended(attempts(&space)[0].1, has_succeeded);
+    space.write(vec![note(&end), note(&result("a", 1.into(), Term::atom("done")))]);
+    let at = position(space.state.index(), 1);
+    (space.restored(), epoch, at)
+}
+
+#[test]
+fn an_activity_is_pending_until_its_result_is_handled() {
+    for (ops, is_started) in [("s", false), ("sh", false), ("hs", true), ("cs", true)] {
+        let (mut space, epoch, at) = with_result(true);
+        let op = |it| match it {
+            's' => start(1.into()),
+            'h' => note(&handled("a", at)),
+            _ => note(&cancelled("a", 1.into())),
+        };
+        let draft = Draft { ops: ops.chars().map(op).collect(), ..nothing(0) };
+        space.expect(&by_agent(epoch, 1, (position(epoch, 0), Position { n: 2, ..at }), draft));
+        assert_eq!(attempts(&space).len(), usize::from(is_started), "{ops}");
+        assert_eq!(space.state.kb().len(), usize::from(is_started), "the cursor has passed it");
+    }
+}
+
+#[test]
+fn a_success_stays_pending_while_its_result_is_a_dead_letter() {
+    for has_succeeded in [true, false] {
+        let (mut space, epoch, at) = with_result(has_succeeded);
+        let (from, to) = (position(epoch, 0), Position { n: 2, ..at });
+        let (agent, event, reason) = ("a".to_owned(), p(1, 1), String::new());
+        let letter = Letter { agent, epoch, seq: 1, from, to, event, reason, time: None };
+        space.expect(&Command::Letter(letter));
+        space.write(vec![start(1.into())]);
+        assert_eq!(attempts(&space).is_empty(), has_succeeded);
+        space.expect(&Command::DropLetters { agent: "a".to_owned(), positions: vec![at] });
+        assert_eq!(space.state.kb().is_empty(), has_succeeded);
+    }
+}
+
+#[test]
+fn a_retry_keeps_the_work_and_needs_the_third_level() {
+    let mut space = raised();
+    space.write(vec![start(1.into())]);
+    let retry = vec![note(&retried(attempts(&space)[0].1, 7, Term::atom("failed")))];
+    assert!(matches!(space.write(retry.clone()), Outcome::Committed(_)));
+    assert_eq!(Command::level_of(&space.last), Level::THIRD);
+    assert!(matches!(space.write(retry), Outcome::Refused(_, Refusal::Conflict(_))));
+    let Entry { due, work, progress, .. } =
+        Entry::decode(&space.state.planned(attempts(&space)[0].1).unwrap()).unwrap();
+    assert_eq!((due, work, progress), (7, Term::atom("charge"), Term::atom("failed")));
+}
+
+#[test]
+fn no_key_misses_its_entry_while_subjects_are_being_sealed() {
+    let mail = |to: Term| Term::structure("mail", [to]);
+    let sealed = mail(Term::structure(synod_term::spelling::SEALED, [Term::string("x")]));
+    let mut space = raised();
+    space.write(vec![start(mail(1.into()))]);
+    space.write(vec![assert(encoded(&Declared::fact(&Indicator::new("mail", 1), &[1])))]);
+    let mut conflicts = |op| matches!(space.write(vec![op]), Outcome::Refused(..));
+    assert!(conflicts(note(&cancelled("a", sealed.clone()))) && conflicts(start(sealed.clone())));
+    assert!(conflicts(start(mail(2.into()))) && !conflicts(note(&cancelled("a", 3.into()))));
+    space.write(vec![note(&taken(attempts(&space)[0].1)), start(sealed.clone())]);
+    assert!(!space.state.has_unsealed_entries());
+    space.write(vec![note(&cancelled("a", sealed))]);
+    assert_eq!(attempts(&space), []);
+}
+
+#[test]
+fn a_change_tells_of_a_replaced_schedule_and_of_a_false_sender() {
+    let mut space = raised();
+    space.expect(&open(SENDER, 1));
+    let (session, mut seq) = (space.state.index(), 0);
+    let mut change = |space: &mut Space, ops| {
+        seq += 1;
+        let command = by_session(session, seq, 0, Draft { ops, ..nothing(0) });
+        space.state.apply(0, &command.encode()).change.unwrap()
+    };
+    let set = |by| {
+        let progress = schedule_progress(by, Term::EMPTY);
+        note(&Entry { progress, ..Entry::schedule(1.into(), 5, Term::atom(ONCE)) }.note())
+    };
+    let Change { by, effects, .. } = change(&mut space, vec![set("a"), set("a"), set("b")]);
+    let [_, _, _, (2, Effect::Noted { note: told })] = &effects[..] else { panic!("{effects:?}") };
+    let event = encoded(&1.into());
+    assert_eq!(Displaced::of(told), Some(Displaced { event: Some(&event), old: "a", new: "b" }));
+    assert_eq!(by, "client:schedule");
+    let firing = vec![note(&taken(queue(&space)[0].1)), Op::Emit { event: p(1, 1) }];
+    assert_eq!(change(&mut space, firing).by, SENDER);
 }

@@ -16,7 +16,8 @@ use synod_core::order::Role;
 use synod_engine_api::activity::{Policy, Progress};
 use synod_term::{Term, shape};
 
-const POLICY: Policy = Policy { timeout: 1, retries: 2, backoff: (20_000, 50_000), concurrency: 2 };
+const POLICY: Policy =
+    Policy { retries: 2, backoff: (20_000, 50_000), concurrency: 2, ..Policy::OF_GOAL };
 
 /// What the handler of a position plans. The keys are few, so that replacements and cancellations race with the rest.
 pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
@@ -78,9 +79,10 @@ impl Driver {
         for (slot, stored) in due.begin.into_iter().filter(|_| is_holder) {
             assert!(slot.0 <= now, "a retry is early");
             let activity = Activity::open(slot.1, &stored, None).unwrap();
+            assert!(Progress::read(&activity.entry.progress).unwrap().failed <= POLICY.retries);
             let (work, end) = (activity.entry.work.clone(), now + world.rng.below(60_000));
             let outcome = if world.rng.one_in(3) { Err(Failed::transient(work)) } else { Ok(work) };
-            self.attempts.insert(slot, (end, activity.end(outcome, end)));
+            self.attempts.insert(slot, (end, activity.end(outcome, end, state.level())));
         }
         assert!(self.attempts.len() as u64 <= POLICY.concurrency, "too many run at a time");
         let ended = self.attempts.values().filter(|(end, _)| *end <= now);
@@ -142,6 +144,9 @@ impl Promised {
                     } else if !is_same || new.rule == Term::atom(ONCE) {
                         self.0.insert(key, new);
                     }
+                }
+                Op::Note { note } if shape::predicate(note) == Some(("$retried", 3)) => {
+                    checker.count("retries", 1);
                 }
                 Op::Note { note } if shape::predicate(note) == Some(("$cancelled", 2)) => {
                     checker.count(

@@ -1,0 +1,84 @@
+//! Where triggers and schedules come from.
+//!
+//! The idempotency key of an activity follows from the trigger that started it. A position will not do for a trigger that
+//! pending work brings about: after a restore the work ends again, at another position. So results, scheduled events and
+//! the events of handlers are followed by a note with their *origin*, a hash that is derived from their own cause.
+
+use super::notes::integer;
+use crate::change::{Change, Effect};
+use synod_term::{Term, shape};
+
+pub(super) const ORIGIN: &str = "$origin";
+pub(super) const DISPLACED: &str = "$displaced";
+const SET_BY: &str = "$by";
+
+/// Returns a positive number that stands for some encoded terms or numbers.
+pub fn derive_origin(parts: &[&[u8]]) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
+    }
+    let hash = hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default();
+    (u64::from_be_bytes(hash) >> 1) | 1
+}
+
+/// Returns the note that gives the operation before it an origin.
+pub fn origin(origin: u64) -> Term {
+    Term::structure(ORIGIN, [Term::integer(origin)])
+}
+
+/// Returns the origin of the operation with a number.
+pub fn origin_of(change: &Change, n: u32) -> Option<u64> {
+    let next = change.effects.get(change.effects.partition_point(|(it, _)| *it <= n))?;
+    let (_, Effect::Noted { note }) = Some(next).filter(|(it, _)| *it == n + 1)? else {
+        return None;
+    };
+    let origin = shape::argument(note, 1).filter(|_| shape::predicate(note) == Some((ORIGIN, 1)));
+    u64::try_from(integer(origin?)?).ok()
+}
+
+/// Returns the progress of a schedule's entry: the agent that has set it, and the cause of that. Version 0.3.0 has none.
+pub fn schedule_progress(agent: &str, cause: Term) -> Term {
+    Term::structure(SET_BY, [Term::atom(agent), cause])
+}
+
+/// Returns the agent that has set a stored schedule.
+pub fn author_in(stored: &[u8]) -> Option<&str> {
+    Some(shape::predicate(part_of_progress(stored, 1)?)?.0)
+}
+
+/// Returns the encoded cause of a stored schedule.
+pub fn schedule_cause(stored: &[u8]) -> Option<&[u8]> {
+    part_of_progress(stored, 2)
+}
+
+fn part_of_progress(stored: &[u8], n: usize) -> Option<&[u8]> {
+    let progress = shape::argument(stored, 6)?;
+    shape::argument(progress, n).filter(|_| shape::predicate(progress) == Some((SET_BY, 2)))
+}
+
+/// A schedule of one agent that another agent has replaced. The state reports it as a note, which is not in the log.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Displaced<'a> {
+    /// The encoded event, unless it is about a subject.
+    pub event: Option<&'a [u8]>,
+    /// The agent that had set it.
+    pub old: &'a str,
+    /// The agent that has replaced it.
+    pub new: &'a str,
+}
+
+impl<'a> Displaced<'a> {
+    /// Reads such a note.
+    pub fn of(note: &'a [u8]) -> Option<Self> {
+        let mut args = (shape::predicate(note)?.0 == DISPLACED).then(|| shape::arguments(note))?;
+        let (old, new) = (shape::predicate(args.next()?)?.0, shape::predicate(args.next()?)?.0);
+        Some(Self { old, new, event: args.next() })
+    }
+
+    pub(crate) fn note(&self) -> Term {
+        let mut args = vec![Term::atom(self.old), Term::atom(self.new)];
+        args.extend(self.event.and_then(|it| Term::decode(it).ok()));
+        Term::Compound(DISPLACED.into(), args)
+    }
+}
