@@ -137,6 +137,7 @@ mod stock_apps;
 mod stored;
 mod story;
 mod stream;
+mod switches;
 mod tables;
 mod timers;
 mod together;

@@ -79,7 +79,7 @@ matches(Head, Fact) :-
         assertz(warned(Name, Arity)),
         % Values may be about subjects, so they stay out of the log.
         format(user_error, 'a call of ~q has missed a fact that is written differently: here "ab" is not [a,b], and "" is not []; \c
-            write both the same way, or set the flag double_quotes to chars~n', [Name/Arity]),
+            write both the same way, declare which is meant with agent(read_as(...)), or set the flag double_quotes to chars~n', [Name/Arity]),
         fail
     ).
 

@@ -23,6 +23,7 @@
 % | `each` | Each node that runs the program has an active instance, `Name@Node`. |
 % | `partitions(N)` | N engines [share the events](../guides/partitions.md). Events with the same `partition_key(Event, Key)` stay in order. |
 % | `engine(swi)`, `engine(scryer)` | Selects the [engine](../concepts/engines.md), overriding `--engine`. Put it in the main file; `:- if` is allowed. |
+% | `read_as(user(_, string, list))` | Says whether the text in each argument of a fact or event is a string or a list, for [a switch of engine](../concepts/engines.md#switch-engines). Also takes a list of such patterns. |
 % | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. |
 % | `letters(errors)` | Keeps events whose handlers fail or throw as [dead letters](#dead-letters). |
 % | `events([registered/3+subject(1)])` | Declares the subject of events, as in `replicated/1`. |
@@ -49,6 +50,7 @@ agent_option(Option) :-
     (   var(Option) -> instantiation_error(agent/1)
     ;   member(Option, [one, each]) -> host_do(mode(Option))
     ;   Option = engine(Name), member(Name0, [scryer, swi]), Name == Name0 -> host_do(engine(Name))
+    ;   Option = read_as(Patterns) -> forall(item(Patterns, agent/1, Pattern), host_do(read_as(Pattern)))
     ;   Option = record(Bool), member(Bool0, [true, false]), Bool == Bool0 -> host_do(records(Bool))
     ;   Option = letters(Which), member(Which0, [fatal, errors]), Which == Which0 -> host_do(letters(Which))
     ;   Option = events(PIs) -> forall(item(PIs, agent/1, Item), event_subjects(Item))

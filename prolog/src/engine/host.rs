@@ -37,6 +37,7 @@ use super::run::{Phase, RunState};
 use super::values::Shape;
 use super::watchdog::Watchdog;
 use crate::frame::{Effect, FromEngine, Role, Run, Start, VERSION};
+use crate::reading::Reading;
 use crate::terms::arguments::signed;
 use crate::terms::errors::{self, Ball};
 use batch::Batch;
@@ -80,6 +81,8 @@ pub(crate) struct Host {
     pub(crate) has_spellings: bool,
     /// The cron patterns of six fields that this engine has explained.
     warned_patterns: BTreeSet<String>,
+    /// The `read_as` rules of the program.
+    pub(crate) reading: Reading,
     next_call: u64,
     asked: Asked,
     explaining: explaining::Explaining,
@@ -132,6 +135,7 @@ impl Host {
         loading.letters = start.letters;
         let host = Self {
             has_spellings: start.swi.is_some(),
+            reading: Reading::default(),
             start,
             link,
             output,

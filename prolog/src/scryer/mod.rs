@@ -26,6 +26,8 @@ use notation::Notation;
 use std::io;
 use std::os::unix::net::UnixStream;
 
+pub use swi_hint::HINT as SWI_HINT;
+
 /// Runs the machine on this thread until the engine ends.
 pub(crate) fn run(socket: UnixStream, start: Start) -> io::Result<()> {
     host(socket, start).map(|host| machine::run(|| host))

@@ -6,7 +6,8 @@ use synod_term::Term;
 /// SWI-Prolog's libraries, predicates and functions, as `prolog/tests/swi/names.pl` prints them.
 const NAMES: &str = include_str!("../../lib/scryer/swi_names.txt");
 
-pub(super) const HINT: &str = "SWI-Prolog has that: use `--engine swi`";
+/// What a problem ends with if SWI-Prolog would not have it.
+pub const HINT: &str = "SWI-Prolog has that: use `--engine swi`";
 
 fn has(name: &str) -> bool {
     NAMES.split_ascii_whitespace().any(|known| known == name)

@@ -41,7 +41,10 @@ impl Adapter {
             Reply::Term(term) => Answer::Term(term),
             Reply::Facts(page) => Answer::Facts(page),
             Reply::Triggers(range) => {
-                Answer::Terms(self.host.triggers(range).iter().map(trigger).collect())
+                let mut triggers: Vec<Term> =
+                    self.host.triggers(range).iter().map(trigger).collect();
+                triggers.iter_mut().for_each(|it| read_arguments(&self.host, it));
+                Answer::Terms(triggers)
             }
         })
     }
@@ -84,6 +87,18 @@ impl Adapter {
             ("use_chars", []) => {
                 host.has_spellings = false;
                 self.machine.use_chars();
+            }
+            ("read_as", args @ [_]) => {
+                host.request(name, args)?;
+                self.machine.reading().clone_from(&host.reading);
+            }
+            // What a migration converts, each fact in a wrapper.
+            ("about", args @ [_]) if args[0].predicate() == Some(("old_facts", 0)) => {
+                let mut reply = host.request(name, args)?;
+                if let Reply::Term(facts) = &mut reply {
+                    facts.parts_mut().for_each(|it| read_arguments(host, it));
+                }
+                return Ok(reply);
             }
             ("declare", [name, arity, keys]) if !self.is_loaded => {
                 let keys = keys_of(keys)?;
@@ -154,6 +169,11 @@ impl Adapter {
         }
         Ok(Term::String(text.into()))
     }
+}
+
+/// Applies the program's rules within a term of Synod's own, whose name a fact may have too.
+fn read_arguments(host: &Host, term: &mut Term) {
+    term.parts_mut().for_each(|it| host.reading.apply(it));
 }
 
 /// Makes `4/2` an integer in the arithmetic of an invariant, as it is in the program.

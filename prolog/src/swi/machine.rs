@@ -6,13 +6,14 @@ use super::import::Import;
 use crate::engine::exit;
 use crate::engine::facts::Page;
 use crate::frame::Swi;
+use crate::reading::Reading;
 use crate::terms::arguments::parts;
 use crate::terms::errors::{self, Ball};
 use std::cell::Cell;
 use std::ffi::{CString, c_int};
 use std::ptr::NonNull;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use synod_core::transaction::Found;
 use synod_term::Term;
 
@@ -34,6 +35,8 @@ pub(super) struct Machine {
     output: Handle,
     /// Whether the program wants all text as lists of characters.
     has_chars: AtomicBool,
+    /// The program's rules for facts. They are here, since nested goals get their facts past the adapter.
+    reading: Mutex<Reading>,
 }
 
 static MACHINE: OnceLock<Machine> = OnceLock::new();
@@ -67,11 +70,16 @@ impl Machine {
             (api.exit_hook)(halted, 0);
             *(api.streams)().add(1)
         };
-        Ok(MACHINE.get_or_init(|| Self { api, output, has_chars: AtomicBool::new(false) }))
+        let (has_chars, reading) = Default::default();
+        Ok(MACHINE.get_or_init(|| Self { api, output, has_chars, reading }))
     }
 
     pub(super) fn use_chars(&self) {
         self.has_chars.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn reading(&self) -> MutexGuard<'_, Reading> {
+        self.reading.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn has_chars(&self) -> bool {
@@ -139,7 +147,7 @@ extern "C" fn host(request: Ref, result: Ref) -> usize {
             Ok(Answer::Term(term)) => import.copy(&term),
             Ok(Answer::Terms(terms)) => import.apart(terms.into_iter(), &Term::EMPTY),
             Ok(Answer::Facts(page)) => {
-                let facts = page.facts.iter().map(|found| fact(found, page.are_handles));
+                let facts = page.facts.iter().map(|found| fact(machine, found, page.are_handles));
                 import.apart(facts, &page.more.map_or(Term::EMPTY, Term::integer))
             }
             Err(ball) => return import.copy(&ball).map_or(0, |ball| (api.raise)(ball).into()),
@@ -148,12 +156,12 @@ extern "C" fn host(request: Ref, result: Ref) -> usize {
     }
 }
 
-fn fact(found: &Found, is_handle: bool) -> Term {
-    match Term::decode_spelled(&found.fact) {
-        Ok(fact) if is_handle => Term::structure("h", [found.order.into(), fact]),
-        Ok(fact) => fact,
-        Err(_) => exit::fail(exit::SETUP, "a fact of the replica is no term"),
-    }
+fn fact(machine: &Machine, found: &Found, is_handle: bool) -> Term {
+    let Ok(mut fact) = Term::decode_spelled(&found.fact) else {
+        exit::fail(exit::SETUP, "a fact of the replica is no term")
+    };
+    machine.reading().apply(&mut fact);
+    if is_handle { Term::structure("h", [found.order.into(), fact]) } else { fact }
 }
 
 /// The end of the machine's own `halt/1`, which has run the program's hooks and closed its files.

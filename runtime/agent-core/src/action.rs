@@ -68,7 +68,7 @@ pub enum Order {
     /// Send the engine why a proposal cannot be committed.
     Refuse(u64, String),
     /// Answer a request that the engine makes in the middle of a run.
-    Serve(FromEngine),
+    Serve(Box<FromEngine>),
 }
 
 /// What an agent has to know before it goes on.

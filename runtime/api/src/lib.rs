@@ -482,7 +482,7 @@ pub struct PublishRequest {
     pub name: String,
     /// Its Prolog text.
     pub text: String,
-    /// The engine that checks it, unless it names one itself.
+    /// An engine that checks it, unless it names one itself. The engines of the agents that load it always do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engine: Option<EngineKind>,
     /// The space.

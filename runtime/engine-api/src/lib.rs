@@ -3,11 +3,13 @@
 //! - [`frame`] is the protocol between the two, and [`death`] says why an engine has ended.
 //! - [`terms`] are the arguments and errors of host calls.
 //! - [`activity`] has the options of activities, and [`invariant`] checks the invariants of programs.
+//! - [`reading`] says how a program reads stored terms.
 
 pub mod activity;
 pub mod death;
 pub mod frame;
 pub mod invariant;
+pub mod reading;
 pub mod terms;
 
 pub use death::Death;

@@ -8,7 +8,7 @@ use super::spaces::losses::{loss_warnings, lost_end};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use synod_agents::{autostart, deploy};
+use synod_agents::{autostart, deploy, module_users};
 use synod_api::{MonitorInfo, Ready, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
 use synod_space::{Reading, Space};
@@ -45,6 +45,7 @@ pub(crate) async fn status(node: &Node) -> Status {
     };
     warnings.extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
     warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
+    warnings.extend(module_users::failures(&node.agents).await);
     warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
     for agent in &agents {
         if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {
@@ -127,7 +128,7 @@ fn with_members(network: &Network, space: &Space, info: SpaceInfo) -> SpaceInfo 
 }
 
 /// Whether this node is ready: each space has a leader, this node has applied all writes that were acknowledged
-/// before the call, and each agent that it keeps runs or stands by.
+/// before the call, each agent that it keeps runs or stands by, and all its agents load with the present modules.
 pub(crate) async fn ready(node: &Node) -> Ready {
     let (spaces, agents) = (&node.spaces, &node.agents);
     // First, or a space that comes meanwhile would be looked at by neither.
@@ -169,5 +170,6 @@ pub(crate) async fn ready(node: &Node) -> Ready {
             why.push(missing);
         }
     }
+    why.extend(module_users::failures(agents).await);
     Ready { ready: why.is_empty(), why }
 }

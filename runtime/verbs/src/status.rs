@@ -23,8 +23,8 @@ pub(crate) struct Status {
     watch: bool,
     /// Only check whether the node is ready: exit with 0 if it is, and with 1 if not
     ///
-    /// A node is ready if each space has a leader, the node has caught up with each leader, and the agents that start
-    /// with the node are running.
+    /// A node is ready if each space has a leader, the node has caught up with each leader, the agents that start
+    /// with the node are running, and all agents load with the current modules.
     #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
           conflicts_with = "watch")]
     ready: bool,

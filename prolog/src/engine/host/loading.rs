@@ -10,6 +10,7 @@ use crate::engine::{exit, sandbox};
 use crate::frame::{
     Ask, Declaration, Export, FromEngine, MAX_FRAME, Mode, Problem, Role, Severity, SourceFile,
 };
+use crate::reading::{Rule, RuleError};
 use crate::terms::arguments::{arity_of, chars, encoded, keys_of};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
@@ -231,6 +232,19 @@ impl Host {
         Ok(())
     }
 
+    /// Declares how the arguments of a fact or an event are read.
+    pub(super) fn declare_rule(&mut self, pattern: &Term) -> Result<(), Ball> {
+        let rule = Rule::of(pattern).ok_or_else(|| {
+            let why = "read_as takes a fact or an event whose arguments are _, list, string, term or list(…) of the last three";
+            let formal = Term::structure("domain_error", [Term::atom("read_as"), pattern.clone()]);
+            Term::structure("error", [formal, Term::atom(why)])
+        })?;
+        self.reading.add(rule).map_err(|why| match why {
+            RuleError::Conflict => errors::permission("redefine", "read_as", pattern.clone()),
+            RuleError::TooMany => errors::resource("read_as_rules"),
+        })
+    }
+
     /// Fills the replica anew, for all predicates that are declared so far.
     pub(crate) fn fetch_facts(&mut self) -> Result<(), Ball> {
         let predicates = self.facts.replica.wanted();
@@ -284,6 +298,7 @@ impl Host {
             let name = export.predicate.rsplit_once('/').map_or("", |(name, _)| name);
             export.about = comment_of(text, name);
         }
+        let rules = self.reading.rules().iter();
         self.link.send(&FromEngine::Loaded {
             declared: self.facts.replica.declarations(),
             subjects: std::mem::take(&mut self.loading.subjects),
@@ -291,6 +306,8 @@ impl Host {
             partitions,
             key_rule,
             migrations: self.loading.migrations.drain(..).map(|(_, encoded)| encoded).collect(),
+            read_as: rules.filter_map(|it| it.pattern().encode().ok()).collect(),
+            has_chars: !self.has_spellings,
             mode: if self.loading.is_each { Mode::Each } else { Mode::One },
             records: self.loading.records,
             letters: self.loading.letters,

@@ -177,6 +177,7 @@ impl Host {
 
             ("declare", [name, arity, keys]) => self.declare(predicate(name, arity)?, keys)?,
             ("migration", [it]) => self.declare_migration(it)?,
+            ("read_as", [pattern]) => self.declare_rule(pattern)?,
             ("wants", [name, arity]) => {
                 self.facts.replica.declare(predicate(name, arity)?, Vec::new());
             }

@@ -72,7 +72,7 @@ impl<C: Clone> Agent<C> {
             FromEngine::Halted { status, .. } => {
                 self.engine_died(&format!("called halt({status})"))
             }
-            frame => self.order(Order::Serve(frame)),
+            frame => self.order(Order::Serve(frame.into())),
         }
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod exports;
 pub(crate) mod mailbox;
 pub(crate) mod missed;
+pub(crate) mod modules;
 pub(crate) mod multicast;
 pub(crate) mod outside_calls;
 pub(crate) mod partitions;

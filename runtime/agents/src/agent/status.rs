@@ -1,7 +1,9 @@
 //! An agent's status: its state and counters. Its task updates them.
 
 use super::exports::Exports;
+use super::modules::LoadedModules;
 use crate::goal::rebuild_calls::Doubts;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
@@ -38,6 +40,7 @@ pub(crate) struct Status {
     /// The events that the program has clauses for, if these are all.
     events: Mutex<Option<Vec<String>>>,
     exports: Mutex<Arc<Exports>>,
+    pub(crate) modules: Mutex<Arc<LoadedModules>>,
     /// Whether its engine tells spellings apart.
     pub(crate) has_spellings: AtomicBool,
     /// The agent's name in the space, and the epoch in which this node holds it.
@@ -230,6 +233,10 @@ impl Status {
 
     pub(crate) fn events(&self) -> Option<Vec<String>> {
         self.events.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_modules(&self, known: BTreeMap<String, u64>) {
+        *lock(&self.modules) = Arc::new(LoadedModules { known, ..LoadedModules::default() });
     }
 
     pub(crate) fn set_exports(&self, exports: Vec<Export>) {

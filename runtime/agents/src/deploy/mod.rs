@@ -10,6 +10,7 @@ use crate::program::choice::{engine_in, identity};
 use crate::program::definition::{Definition, check_name};
 use crate::program::deployment::{Seen, retire, text_name, update};
 use crate::program::{NO_EXPORTS, versions, warning};
+use crate::reading::{self, Scope};
 use crate::{Agents, stopping};
 pub use follow::{Follower, missing};
 use futures_util::future::BoxFuture;
@@ -291,7 +292,11 @@ async fn check(
             let opened = (had_exports && loaded.exports.is_empty())
                 .then(|| warning(&version.main, NO_EXPORTS.to_owned()));
             loaded.warnings.extend(twin.into_iter().chain(opened));
-            check_shapes(&handle, &loaded).await.map(|()| loaded.warnings)
+            let fits = async {
+                check_shapes(&handle, &loaded).await?;
+                reading::check(context, &handle, &loaded, Scope::FactsAndEvents).await
+            };
+            fits.await.map(|()| loaded.warnings)
         }
         Err(why) => Err(why),
     };

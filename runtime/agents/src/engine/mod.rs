@@ -333,6 +333,10 @@ impl Engine {
         self.modules.insert(name, known);
     }
 
+    pub(crate) fn modules(&self) -> &BTreeMap<String, u64> {
+        &self.modules
+    }
+
     pub(crate) fn has_modules(&self) -> bool {
         !self.modules.is_empty()
     }

@@ -4,6 +4,7 @@ use crate::Agents;
 use crate::agent::status;
 use crate::context::Context;
 use crate::program::alias::prefix;
+use crate::program::marks::is_mark;
 use crate::task::has_event_from;
 use synod_agent_core::MAX_CURSOR_LAG;
 use synod_api::{AgentBehind, REBUILD_SUFFIX};
@@ -11,7 +12,6 @@ use synod_core::apply::State;
 use synod_core::command::whole_name;
 use synod_core::kb::Position;
 use synod_core::retention::Retention;
-use synod_core::spellings::MARK;
 use synod_space::Space;
 
 /// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
@@ -76,7 +76,7 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
     let look = space.read_state(|state| {
         let idle = state.agents().iter().filter(|(name, agent)| {
             agent.holder.is_none()
-                && agent.declared.iter().any(|it| it.predicate != *MARK)
+                && agent.declared.iter().any(|it| !is_mark(&it.predicate))
                 && !name.ends_with(REBUILD_SUFFIX)
         });
         idle.filter_map(|(name, _)| Some((name.clone(), state.cursor_of(name)?.index)))

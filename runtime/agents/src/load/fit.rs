@@ -1,9 +1,11 @@
-//! Keeps goals from a program that does not fit the facts: one from before a migration, or one whose migration is still due.
+//! Keeps goals from a program that does not fit the facts: one from before a migration, one whose migration is still due,
+//! or one that would misread them.
 //!
 //! No engine follows the space across a migration, so it is enough to look when one is loaded.
 
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
 use crate::program::{LoadError, Loaded, shapes};
+use crate::reading::{self, Scope};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -18,14 +20,19 @@ const INTERVAL: Duration = Duration::from_millis(10);
 
 /// Returns whether goals may be solved with a program; false if the agent has replaced the `accepted` one meanwhile.
 pub(super) async fn for_goals(
+    context: &Context,
     handle: &AgentHandle,
     loaded: &Loaded,
     accepted: Option<Arc<[SourceFile]>>,
 ) -> Result<bool, LoadError> {
+    let misread = reading::check(context, handle, loaded, Scope::Facts).await.err();
     let (engines, since) = (&handle.side_engines, Instant::now());
     while handle.definition.has_shapes() {
         let why = match shapes::due(&handle.space, loaded).await.map(|due| due.into_iter().next()) {
-            Ok(None) => break,
+            Ok(None) => match &misread {
+                Some(why) => why.body(),
+                None => break,
+            },
             Ok(Some(due)) => {
                 let advice = match engines.is_migrating.load(Ordering::Relaxed) {
                     true => "for its progress on this node",

@@ -14,8 +14,10 @@ use crate::program::alias::alias;
 use crate::program::choice::{engine_in, identity, installation_for, overruled};
 use crate::program::definition::{COPY_AFTER, Definition};
 use crate::program::deployment::{Seen, give_up};
+use crate::program::marks::native;
 use crate::program::shapes::{self, Shapes};
 use crate::program::{LoadError, Loaded, program_text, warning, with_printed};
+use crate::reading::{self, Scope};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,7 +29,9 @@ use synod_core::command::{Declaration, Layout, Mode, partition_name};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
+use synod_prolog::reading::Reading;
 use synod_space::Space;
+use synod_term::Term;
 use tokio::time::{sleep, timeout};
 
 /// How long loading may take beyond the program's own time limit.
@@ -104,6 +108,9 @@ pub(crate) async fn declare_subjects_of(
     loaded: &Loaded,
 ) -> Result<bool, LoadError> {
     let subjects = subjects_of(&handle.definition, loaded, &handle.space);
+    if subjects::has_new(&handle.space, &subjects) {
+        reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
+    }
     subjects::declare_subjects(context, &handle.space, &subjects).await
 }
 
@@ -241,7 +248,7 @@ pub(crate) async fn load_side(
     loop {
         let accepted = handle.side_engines.accepted();
         let (engine, loaded) = load_any_side(context, handle).await?;
-        if fit::for_goals(handle, &loaded, accepted).await? {
+        if fit::for_goals(context, handle, &loaded, accepted).await? {
             return Ok((engine, loaded));
         }
     }
@@ -347,6 +354,8 @@ async fn load_once(
                     partitions,
                     key_rule,
                     migrations,
+                    read_as,
+                    has_chars,
                     mode,
                     records,
                     letters,
@@ -371,6 +380,7 @@ async fn load_once(
                             Layout { count: partitions, rule: key_rule.into(), ..Layout::default() }
                         }
                     };
+                    let patterns = read_as.iter().filter_map(|it| Term::decode(it).ok());
                     return Ok(Ok(Loaded {
                         layout,
                         declared,
@@ -388,6 +398,8 @@ async fn load_once(
                         program,
                         files: files.into(),
                         has_spellings,
+                        reading: Reading::new(native(kind, has_chars), patterns),
+                        modules: engine.modules().clone(),
                         warnings,
                     }));
                 }

@@ -29,16 +29,23 @@ const MAX_SEALED_BYTES: usize = 1 << 20;
 /// How often this is tried while others write to the space.
 const MAX_ATTEMPTS: usize = 50;
 
+/// Whether [`declare_subjects`] would tell a space anything.
+pub(super) fn has_new(space: &Space, subjects: &[frame::Declaration]) -> bool {
+    let declared = space.subjects().declared();
+    subjects.iter().any(|of| !is_known(&declared, of))
+}
+
+fn is_known(declared: &Declared, of: &frame::Declaration) -> bool {
+    let known = declared.arguments(&indicator(of)).unwrap_or_default();
+    of.keys.iter().all(|argument| known.contains(argument))
+}
+
 /// Declares what names subjects, and seals the facts from before. Returns whether the space did not know it.
 pub(crate) async fn declare_subjects(
     context: &Context,
     space: &Space,
     subjects: &[frame::Declaration],
 ) -> Result<bool, LoadError> {
-    let is_known = |declared: &Declared, of: &frame::Declaration| {
-        let known = declared.arguments(&indicator(of)).unwrap_or_default();
-        of.keys.iter().all(|argument| known.contains(argument))
-    };
     let mut new = BTreeSet::new();
     for _ in 0..MAX_ATTEMPTS {
         let known = space.subjects().declared();

@@ -25,12 +25,12 @@ const MEMORY_BYTES: u64 = 1 << 30;
 /// The name of the engine's node and space.
 const NAME: &str = "check";
 
-/// Returns the problems in the text of a module, which may load the others. Blocks.
+/// Returns the problems that an engine has with the text of a module, which may load the others. Blocks.
 pub fn module(
     template: &Template,
     name: &str,
     text: &str,
-    asked: Option<EngineKind>,
+    engine: EngineKind,
     others: &BTreeMap<String, String>,
 ) -> Result<Vec<Problem>, PastGoalError> {
     let files = Files::create()?;
@@ -48,7 +48,7 @@ pub fn module(
     let start = Start {
         limits: Limits { time_ms: TIME_MS, memory_bytes: MEMORY_BYTES, inferences: 0 },
         evaluates: false,
-        swi: installation(EngineKind::of(text, asked), &[]).map_err(EngineFailure::from)?,
+        swi: installation(engine, &[]).map_err(EngineFailure::from)?,
         ..plain_start(Role::Check, NAME, &program, &modules)
     };
     let spawned = null.and_then(|null| template.spawn_for(&start, null.into()));

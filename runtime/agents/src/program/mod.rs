@@ -4,6 +4,7 @@ pub(crate) mod alias;
 pub mod choice;
 pub(crate) mod definition;
 pub(crate) mod deployment;
+pub(crate) mod marks;
 pub(crate) mod modules;
 pub(crate) mod rebuilder;
 pub(crate) mod rebuilt;
@@ -12,6 +13,7 @@ pub mod sources;
 pub mod versions;
 
 use crate::file_names::as_original;
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use synod_agent_core::Program;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Layout, Mode};
 use synod_core::migration::Migration;
+use synod_prolog::reading::Reading;
 use synod_prolog::{NoSwi, decoded_source, frame};
 use synod_space::NotProposed;
 
@@ -47,6 +50,9 @@ pub(crate) struct Loaded {
     pub(crate) datagrams: bool,
     /// Whether its engine tells spellings apart.
     pub(crate) has_spellings: bool,
+    pub(crate) reading: Reading,
+    /// The space's modules that it has loaded, each with an index at which its text was current.
+    pub(crate) modules: BTreeMap<String, u64>,
     /// The facts and events whose arguments name subjects.
     pub(crate) subjects: Vec<frame::Declaration>,
     /// The events that the program has clauses for, if these are all.
@@ -68,7 +74,7 @@ impl Loaded {
     pub(crate) fn for_core(&self) -> Program {
         let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
         let (files, mut declared) = (Arc::clone(&self.files), self.declared.clone());
-        declared.extend(self.has_spellings.then(synod_core::spellings::declaration));
+        declared.extend(marks::of(&self.reading, self.modules.keys()));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         let invariants = Arc::clone(&self.invariants);
         let mut layout = self.layout.clone();
@@ -160,7 +166,7 @@ pub(crate) enum LoadError {
     /// Its invariants cannot be declared.
     #[error("{}", .0.message)]
     Invariants(Box<ErrorBody>),
-    /// It does not fit the facts, and they cannot be migrated.
+    /// It does not fit the facts: they cannot be migrated, or it would misread them.
     #[error("{}", .0.message)]
     Migration(Box<ErrorBody>),
     /// There is no quorum that could accept the claim.

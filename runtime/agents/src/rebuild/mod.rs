@@ -32,7 +32,7 @@ use crate::log::AgentLog;
 use crate::program::alias::prefix;
 use crate::program::definition::definition_of;
 use crate::program::warning;
-use crate::{Agents, stopping};
+use crate::{Agents, reading, stopping};
 use difference::Difference;
 pub use difference::was_forgotten;
 pub(crate) use exchange::Exchanges;
@@ -109,9 +109,7 @@ async fn try_program(
     run: &RunRequest,
 ) -> Result<(), ErrorBody> {
     let space = &agent.space;
-    if let Some(from) = &run.from {
-        beginning::find(space, from).await?;
-    }
+    let first = beginning::find(space, run.from.as_deref().unwrap_or(beginning::BEGINNING)).await?;
     let definition = definition_of(space, run)?;
     let folder = context.folders.make(&definition.name)?;
     let log = AgentLog::open_in(&folder, space);
@@ -120,7 +118,8 @@ async fn try_program(
     let loaded = load_as(context, &handle, role, None).await;
     handle.log.close();
     let (_, loaded) = loaded.map_err(|e| e.body())?;
-    sealing::check(agent, &definition, &loaded).await
+    sealing::check(agent, &definition, &loaded).await?;
+    reading::check_new_rebuild(agent, &loaded, first.index).await
 }
 
 /// Returns how far a rebuild is, and how its facts differ from the agent's.

@@ -3,13 +3,13 @@
 use crate::ask::outside;
 use crate::program::alias::prefix;
 use crate::program::definition::Definition;
+use crate::program::marks::is_mark;
 use crate::stopping;
 use std::collections::BTreeSet;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::migration;
-use synod_core::spellings::MARK;
 use synod_space::Space;
 
 /// A predicate by the name that programs know, and by the one under which the space has the rebuild's facts.
@@ -18,7 +18,7 @@ pub(super) type Pair = (Indicator, Indicator);
 /// Returns the predicates that an agent has declared, by their names in the space.
 pub(super) fn declared<'a>(state: &'a State, agent: &str) -> BTreeSet<&'a Indicator> {
     let all = state.agents().get(agent).into_iter().flat_map(|known| &known.declared);
-    all.map(|declared| &declared.predicate).filter(|it| **it != *MARK).collect()
+    all.map(|declared| &declared.predicate).filter(|it| !is_mark(it)).collect()
 }
 
 /// Returns the predicates that other agents of a space declare, and that of the answers which all of them keep, as `name/arity`.

@@ -1,7 +1,7 @@
 //! A rebuild takes the place of its agent, and back.
 
 use super::difference::last_forgotten;
-use super::exchange::{PREVIOUS_FILE, PREVIOUS_FILES};
+use super::exchange::{PREVIOUS_FILE, PREVIOUS_FILES, has_previous};
 use super::loaded_files::LoadedFiles;
 use super::predicates::shared_by;
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
@@ -14,7 +14,7 @@ use crate::errors::is_no_outside;
 use crate::letters::opened;
 use crate::program::definition::Definition;
 use crate::program::rebuilt;
-use crate::{Agents, stopping};
+use crate::{Agents, reading, stopping};
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_agent_core::{Release, Request};
@@ -40,6 +40,10 @@ pub fn accept<'a>(
         nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
         let rebuild = rebuild_of(&agents.context, name).ok_or_else(|| not_rebuilt(name))?;
         nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
+        // The program from before the last exchange gets back the facts that it has written itself.
+        if !has_previous(&agents.context.folders.of(&rebuild.definition.name)) {
+            reading::check_swap(&agent).await?;
+        }
         swap(agents, agent, rebuild).await
     })
 }

@@ -199,10 +199,12 @@ impl Task {
                 let error = resource_error(&why);
                 engine.send_outcome(proposal, Outcome::Refused { error }).await?;
             }
-            Order::Serve(FromEngine::Pull { since }) => engine.answer_pull(since).await?,
-            Order::Serve(frame) => {
-                ask::answer(&self.context, space, whole_name(&self.name), engine, frame).await?
-            }
+            Order::Serve(frame) => match *frame {
+                FromEngine::Pull { since } => engine.answer_pull(since).await?,
+                frame => {
+                    ask::answer(&self.context, space, whole_name(&self.name), engine, frame).await?
+                }
+            },
             Order::KeepModules => engine.keep_modules(),
             Order::Shutdown => drop(engine.send(&ToEngine::Shutdown).await),
         }
@@ -226,6 +228,7 @@ impl Task {
         // First, since calls that wait for the program then look for its exports.
         self.handle.status.set_exports(self.loaded.exports.clone());
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
+        self.handle.status.set_modules(self.loaded.modules.clone());
         self.handle.status.set_events(self.loaded.events.clone());
         self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();

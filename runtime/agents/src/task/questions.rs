@@ -9,6 +9,7 @@ use crate::load::{check_shapes, next_hash};
 use crate::program::deployment::{Seen, give_up};
 use crate::program::rebuilt::is_outdated;
 use crate::program::{LoadError, Loaded};
+use crate::reading::{self, Scope};
 use crate::{invariants, migrate};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -248,6 +249,7 @@ async fn claim_migrated(
     loaded: &Loaded,
     ending: impl Future<Output = ()>,
 ) -> Result<(u64, Position), LoadError> {
+    reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
     let prepared = tokio::select! {
         prepared = migrate::prepare(context, handle, &it, loaded) => prepared,
         () = ending, if !loaded.migrations.is_empty() => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),

@@ -21,6 +21,10 @@ wire_enum! {
             key_rule: Vec<u8>,
             /// Its migrations, as encoded terms.
             migrations: Vec<Vec<u8>>,
+            /// The patterns of its `read_as` rules, as encoded terms.
+            read_as: Vec<Vec<u8>>,
+            /// Whether it gets all text as lists of characters.
+            has_chars: bool,
             /// Whether one node or each node runs an instance.
             mode: Mode,
             /// Whether the log records all that the agent handles and sends.

@@ -142,6 +142,8 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             partitions: 2,
             key_rule: vec![0x80],
             migrations: Vec::new(),
+            read_as: vec![vec![0x80]],
+            has_chars: true,
             mode: Mode::Each,
             records: true,
             letters: false,

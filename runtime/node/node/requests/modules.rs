@@ -4,13 +4,14 @@ use crate::node::outcome::{committed, stopping_error};
 use crate::node::spaces::Spaces;
 use std::sync::Arc;
 use synod_agents::versions::ModuleVersion;
-use synod_agents::{Agents, Committed, check, versions};
+use synod_agents::{Agents, Committed, check, module_users, versions};
 use synod_api::{
     Code, EngineKind, ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error,
     rfc3339,
 };
 use synod_core::apply::{Outcome, Refusal, State};
 use synod_core::command::{Command, MAX_NAME_BYTES};
+use synod_prolog::SWI_HINT;
 use synod_space::{Ended, Space};
 use tokio::task::spawn_blocking;
 
@@ -33,7 +34,7 @@ pub(crate) async fn publish(
     space.check_writes().map_err(|why| why.body())?;
     // A byte order mark is not part of the text.
     let text = text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned();
-    check_module(agents, &space, &name, &text, engine).await?;
+    check_on_engines(agents, &space, &name, &text, engine).await?;
     if let Some(unrecorded) = history(&space, &name).await?.unrecorded {
         record(&space, &name, &unrecorded).await?;
     }
@@ -111,13 +112,56 @@ pub(crate) async fn texts(space: &Space) -> Result<Vec<(String, String)>, ErrorB
     Ok(modules.into_iter().map(|(name, module)| (name, module.text)).collect())
 }
 
-/// Fails if a module's text has errors.
+/// Fails if a module's text has errors on the engine of an agent that loads it, or on the one that it is meant for.
+async fn check_on_engines(
+    agents: &Agents,
+    space: &Space,
+    name: &str,
+    text: &str,
+    asked: Option<EngineKind>,
+) -> Result<(), ErrorBody> {
+    let users = module_users::users(space, name).await?;
+    let named = EngineKind::declared_in(text).or(asked);
+    let named = named.or_else(|| users.is_empty().then(EngineKind::default));
+    for engine in EngineKind::ALL {
+        let on_it: Vec<&str> = users.iter().filter(|it| it.1 == engine).map(|it| &*it.0).collect();
+        if !on_it.is_empty() {
+            let checked = check_module(agents, space, name, text, engine).await;
+            checked.map_err(|why| because_of_users(why, name, engine, &on_it))?;
+        } else if named == Some(engine) {
+            check_module(agents, space, name, text, engine).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Adds to an error why the module was checked on an engine. No flag would help, so the hint at one is dropped.
+fn because_of_users(
+    mut why: ErrorBody,
+    module: &str,
+    engine: EngineKind,
+    users: &[&str],
+) -> ErrorBody {
+    let texts = why.problems.iter_mut().map(|it| &mut it.text).chain([&mut why.message]);
+    texts.for_each(|text| *text = text.replace(&format!("; {SWI_HINT}"), ""));
+    let (engine, users) = (engine.name(), users.join(", "));
+    let remedy = match why.code {
+        Code::Program => format!(
+            "fix the module for that engine, or first pin its version there: `net({module}@VERSION)`"
+        ),
+        _ => format!("publish it on a node that has {engine}"),
+    };
+    why.message += &format!(", because it must load on {engine} for {users}: {remedy}");
+    why
+}
+
+/// Fails if a module's text has errors on an engine.
 async fn check_module(
     agents: &Agents,
     space: &Space,
     name: &str,
     text: &str,
-    engine: Option<EngineKind>,
+    engine: EngineKind,
 ) -> Result<(), ErrorBody> {
     let (template, text) = (Arc::clone(agents.template()), text.to_owned());
     let of = name.to_owned();

@@ -1,0 +1,62 @@
+//! What a claim says of its program beside the predicates: how it reads stored terms, and which modules it has loaded.
+//!
+//! Each is a *mark*: the declaration of a predicate without facts, which every level of a space can hold. So all members
+//! know it from the same command that makes the program the agent's.
+
+use super::choice::engine_in;
+use synod_api::{EngineKind, REBUILD_SUFFIX};
+use synod_core::apply::{Agent, State};
+use synod_core::command::Declaration;
+use synod_core::kb::Indicator;
+use synod_core::spellings;
+use synod_prolog::reading::{Native, Reading};
+use synod_term::text::{Dialect, read};
+
+const CHARS: &str = "$chars";
+/// What the names of the other marks begin with.
+const RULE: &str = "$read_as:";
+const MODULE: &str = "$module:";
+
+/// Returns the marks of a program.
+pub(super) fn of<'a>(
+    reading: &Reading,
+    modules: impl Iterator<Item = &'a String>,
+) -> Vec<Declaration> {
+    let chars = (reading.native == Native::SwiChars).then(|| CHARS.to_owned());
+    let rules = reading.rules().iter().map(|it| format!("{RULE}{}", it.pattern()));
+    // A pinned version never changes.
+    let modules = modules.filter(|name| !name.contains('@')).map(|name| format!("{MODULE}{name}"));
+    let mark = |name: String| Declaration { predicate: Indicator::new(&name, 0), keys: Vec::new() };
+    let spelled = (reading.native != Native::Scryer).then(spellings::declaration);
+    spelled.into_iter().chain(chars.into_iter().chain(rules).chain(modules).map(mark)).collect()
+}
+
+/// Whether a declared predicate is a mark.
+pub(crate) fn is_mark(of: &Indicator) -> bool {
+    let is_named = &*of.name == CHARS || [RULE, MODULE].iter().any(|it| of.name.starts_with(it));
+    is_named && of.arity == 0 || *of == *spellings::MARK
+}
+
+/// Returns what an engine makes of text.
+pub(crate) fn native(engine: EngineKind, has_chars: bool) -> Native {
+    match engine {
+        EngineKind::Scryer => Native::Scryer,
+        EngineKind::Swi if has_chars => Native::SwiChars,
+        EngineKind::Swi => Native::Swi,
+    }
+}
+
+/// Returns how the program of an agent reads stored terms.
+pub(crate) fn reading_of(state: &State, name: &str, agent: &Agent) -> Reading {
+    // An exchange gives the agent the program of its rebuild, and both the same epoch. It moves no declarations.
+    let rebuild = state.agents().get(&format!("{name}{REBUILD_SUFFIX}"));
+    let marked = rebuild.filter(|it| it.epoch == agent.epoch).unwrap_or(agent);
+    let names = || marked.declared.iter().map(|it| &*it.predicate.name);
+    let patterns = names().filter_map(|it| read(it.strip_prefix(RULE)?, Dialect::Scryer).ok());
+    Reading::new(native(engine_in(&agent.program), names().any(|it| it == CHARS)), patterns)
+}
+
+/// Whether the program of an agent loads the newest version of a module, itself or through other modules.
+pub(crate) fn loads(agent: &Agent, module: &str) -> bool {
+    agent.declared.iter().any(|it| it.predicate.name.strip_prefix(MODULE) == Some(module))
+}
