@@ -114,6 +114,7 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     module!("scryer", "synod_listing"),
     module!("scryer/workarounds", "synod_negation"),
     module!("scryer/workarounds", "synod_tabling"),
+    module!("scryer/workarounds", "when"),
     ("synod_test", text!(".": "synod_test"; "scryer": "synod_test")),
 ];
 

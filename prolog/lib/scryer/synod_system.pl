@@ -57,8 +57,11 @@ post_residual(Sent) :-
     (   Residual = Library:_,
         member(Library, [clpb, clpz, dif, freeze, when]),
         \+ '$module_exists'(Library) ->
-        '$load_library_as_stream'(Library, Stream, Path),
-        loader:file_load(Stream, Path)
+        synod_host:fetch_library(Library),
+        (   '$module_exists'(Library) -> true
+        ;   '$load_library_as_stream'(Library, Stream, Path),
+            loader:file_load(Stream, Path)
+        )
     ;   true
     ),
     call(Residual).

@@ -2,6 +2,8 @@
 //!
 //! `SEEDS=N` sets the number of programs, and `SEED` the first one. A failure names its seed.
 
+mod constraints;
+
 use super::node::{Node, Options, either, is_swi};
 use super::support::{installed, skip};
 use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
@@ -13,6 +15,7 @@ use std::time::Duration;
 crate::tests! {
     answers_are_those_of_scryer_alone
     answers_are_those_of_swi_prolog
+    constraints_hold_as_in_swi_prolog
 }
 
 /// The number of programs by default.
@@ -270,16 +273,28 @@ fn answers_are_those_of_swi_prolog() {
     }
     for seed in seeds() {
         let program = Program::generate(seed, System::Any);
-        let flag = either(":- set_prolog_flag(double_quotes, chars).", "");
-        let head = format!("{flag}\n:- dynamic([f/1, g/2]).\n");
-        let wanted = alone(&format!("{head}{COMMON}{program}"), |path, first| {
-            let mut swipl = Command::new("swipl");
-            let goal = format!("forall(between({first}, {}, N), run(N))", GOALS - 1);
-            swipl.args(["-q", "-g", &goal, "-t", "halt"]).arg(path);
-            swipl
-        });
-        hold(seed, &program, &wanted);
+        hold(seed, &program, &in_swipl(&program));
     }
+}
+
+fn constraints_hold_as_in_swi_prolog() {
+    if !installed("swipl") {
+        return skip("constraints_hold_as_in_swi_prolog", "`swipl` is not installed");
+    }
+    for seed in seeds() {
+        let program = constraints::program(seed, GOALS);
+        hold(seed, &program, &in_swipl(&program.replace("library(clpz)", "library(clpfd)")));
+    }
+}
+
+fn in_swipl(program: &str) -> Vec<Option<String>> {
+    let flag = either(":- set_prolog_flag(double_quotes, chars).", "");
+    alone(&format!("{flag}\n:- dynamic([f/1, g/2]).\n{COMMON}{program}"), |path, first| {
+        let mut swipl = Command::new("swipl");
+        let goal = format!("forall(between({first}, {}, N), run(N))", GOALS - 1);
+        swipl.args(["-q", "-g", &goal, "-t", "halt"]).arg(path);
+        swipl
+    })
 }
 
 /// Returns what each goal prints in another system; none for a goal that crashes the system or does not end.

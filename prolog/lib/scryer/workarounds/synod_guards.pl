@@ -139,6 +139,16 @@ in_library(crypto, '$crypto_random_byte'(Byte), random_byte(Byte)).
 in_library(crypto, '$ed25519_verify_raw'(A, B, C, D), verified(A, B, C, D)).
 in_library(random, '$set_seed'(Seed), seeded(Seed)).
 in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
+in_library(dif, X \= Y, apart(X, Y)).
+
+% The terms do not unify, whatever their constraints. To try with these would run frozen goals, and clpz would throw at a
+% term that is no integer.
+apart(X, Y) :-
+    (   ( var(X) ; var(Y) ) -> fail
+    ;   ( atomic(X) ; atomic(Y) ) -> X \== Y
+    ;   '$copy_term_without_attr_vars'(X-Y, PlainX-PlainY),
+        PlainX \= PlainY
+    ).
 
 missing(Feature, Context) :-
     throw(error(existence_error(feature, Feature), Context)).

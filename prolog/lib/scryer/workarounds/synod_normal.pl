@@ -435,9 +435,13 @@ is_moved([Operand|_], [Argument,_|_], Parameters, Rest) :-
 is_moved([_|Operands], [_|Arguments], [_|Parameters], Rest) :-
     is_moved(Operands, Arguments, Parameters, Rest).
 
+% Nothing is unified: the variables of a rule that is being asserted may have constraints.
 occurs(Var, Term) :-
     '$term_variables_under_max_depth'([Term], 0x7fffffffffff, Vars),
-    \+ unify_with_occurs_check(Var, Vars).
+    is_among(Vars, Var).
+
+is_among([First|Vars], Var) :-
+    ( First == Var -> true ; is_among(Vars, Var) ).
 
 %%%% Loading.
 

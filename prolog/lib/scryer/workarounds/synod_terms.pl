@@ -21,8 +21,10 @@ numbers are ordered by value, as they are there.
 variables(Term, Vars) :-
     (   compound(Term) ->
         builtins:can_be_list(Vars, term_variables/2),
-        % It walks the term in another way. No term is so deep.
-        '$term_variables_under_max_depth'(Term, 0x7fffffffffff, Vars)
+        % This instruction looks behind strings; no term is so deep. But it also lists variables that have been bound, or
+        % given an attribute, if it meets them twice. The other one follows these to what they are now.
+        '$term_variables_under_max_depth'(Term, 0x7fffffffffff, Cells),
+        '$term_variables'(Cells, Vars)
     ;   term_variables(Term, Vars)
     ).
 
