@@ -1,15 +1,15 @@
-% Calls predicates with arguments of every kind. sweep.py puts the imports in front, and reads the record.
+% Calls predicates with arguments of every kind. sweep.py puts the imports and scryer.pl or swi.pl in front, and reads the record.
 
 % sweep(+Cases, +From, +Step, +File): tries every so many cases, and records each before it runs. It has an answer now and then,
 % since the time limit is for each answer.
 sweep(Cases, From, Step, File) :-
     open(File, write, Record),
-    bb_put(sweep_count, 0),
-    bb_put(sweep_seed, 1),
+    sweep_put(sweep_count, 0),
+    sweep_put(sweep_seed, 1),
     sweep_case(Cases, Case),
-    bb_get(sweep_count, Last),
+    sweep_get(sweep_count, Last),
     N is Last+1,
-    bb_put(sweep_count, N),
+    sweep_put(sweep_count, N),
     N >= From,
     N mod Step =:= 0,
     sweep_record(Record, N),
@@ -19,14 +19,10 @@ sweep(Cases, From, Step, File) :-
     sweep_record(Record, Outcome),
     N mod 50 =:= 0.
 
-sweep_record(Record, Term) :-
-    '$write_term'(Record, Term, false, false, true, [], 40, false),
-    '$put_char'(Record, '\n').
-
 sweep_outcome(Goal, Outcome) :-
     catch(call_with_inference_limit(sweep_call(Goal), 2000, Result), Ball, true),
     !,
-    (   \+ synod_terms:is_acyclic(Goal-Ball, 12, refused) -> Outcome = deep
+    (   \+ sweep_is_shallow(Goal-Ball) -> Outcome = deep
     ;   nonvar(Ball) -> Outcome = threw(Ball)
     ;   Result == inference_limit_exceeded -> Outcome = endless
     ;   Outcome = true(Goal)
@@ -61,9 +57,9 @@ sweep_all([Argument|Arguments], Values) :-
 % The plain values come more often, or the first check of a predicate would refuse nearly every case.
 sweep_some([], _).
 sweep_some([Argument|Arguments], Values) :-
-    bb_get(sweep_seed, Last),
+    sweep_get(sweep_seed, Last),
     Seed is Last * 48271 mod 2147483647,
-    bb_put(sweep_seed, Seed),
+    sweep_put(sweep_seed, Seed),
     length(Values, Count),
     ( Seed mod 2 =:= 0 -> N is Seed // 2 mod 6 ; N is Seed // 2 mod Count ),
     nth0(N, Values, Argument),
@@ -72,7 +68,7 @@ sweep_some([Argument|Arguments], Values) :-
 sweep_changed(Term, Value, Changed) :-
     compound(Term),
     Term \= '$made'(_),
-    \+ '$is_partial_string'(Term),
+    \+ sweep_is_long_text(Term),
     Term =.. [Name|Arguments],
     append(Before, [Old|After], Arguments),
     ( New = Value ; sweep_changed(Old, Value, New) ),
@@ -89,22 +85,14 @@ sweep_values([
 sweep_filled(Term, Filled) :-
     (   \+ compound(Term) -> Filled = Term
     ;   Term = '$made'(Kind) -> sweep_made(Kind, Filled)
-    ;   Term = [First|_], atom(First) -> Filled = Term
+    ;   Term = [First|_], atom(First), \+ sweep_has_made(Term) -> Filled = Term
     ;   Term =.. [Name|Arguments],
         same_length(Arguments, Others),
         Filled =.. [Name|Others],
         maplist(sweep_filled, Arguments, Others)
     ).
 
-sweep_made(rational, X) :- X is 1 rdiv 3.
-sweep_made(boxed, X) :- builtins:(X is 100000000000000000002 - 100000000000000000000).
-sweep_made(attributed, X) :- freeze(X, true).
-sweep_made(stream, X) :- current_output(X).
-sweep_made(input, X) :- sweep_file(text, X).
-sweep_made(bytes, X) :- sweep_file(binary, X).
-sweep_made(no_bytes, X) :- sweep_file(binary, X), get_n_chars(X, 12, _).
-
-sweep_file(Type, Stream) :-
-    ( bb_get(sweep_file, Old) -> catch(close(Old), _, true) ; true ),
-    open('input.txt', read, Stream, [type(Type), reposition(true)]),
-    bb_put(sweep_file, Stream).
+sweep_has_made(Term) :-
+    compound(Term),
+    ( Term = '$made'(_) ; Term = [First|Rest], ( sweep_has_made(First) ; sweep_has_made(Rest) ) ),
+    !.

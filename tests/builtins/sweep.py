@@ -1,5 +1,8 @@
 """Calls built-in predicates with ill-typed, unbound and shared arguments. None may end its engine.
 
+Those of COMPARED must also have the outcome that they have in `swipl`, unless differences.txt says why not. The dialects are
+the "libraries" `builtins` (Scryer alone), `swi` (Scryer with library(swi)) and `engine` (the SWI-Prolog engine).
+
     sweep.py SYNOD [--quick] [--record FILE] [LIBRARY | LIBRARY:NAME]...
 
 Run it in a network namespace of its own: it also calls the predicates that send.
@@ -8,6 +11,7 @@ Run it in a network namespace of its own: it also calls the predicates that send
 import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -40,9 +44,23 @@ REPLACED = {
         assertz/1 clause/2 retract/1""",
     "synod": "assertz/1 retract/1 retractall/1 clause/2 abolish/1 consult/1 set_prolog_flag/2",
 }
+# Predicates without effects, whose first answer `swipl` can check.
+PURE = """
+=.. atom_chars atom_codes atom_concat atom_length atom_number atom_string atom_to_term atomic_list_concat atomics_to_string
+char_code char_type code_type concat_atom downcase_atom format functor ground keysort msort name normalize_space number_chars
+number_codes number_string sort split_string string_chars string_code string_codes string_concat string_length string_lower
+string_to_atom string_upper sub_atom sub_string subsumes_term term_string term_to_atom term_variables text_concat
+text_to_string unify_with_occurs_check upcase_atom
+"""
+COMPARED = set(PURE.split())
+DIALECTS = {"builtins": "scryer", "swi": "scryer", "engine": "swi"}
 # The first two are slow on purpose, and those of tests work only in `synod test`.
 LEFT_OUT = {"sleep", "crypto_password_hash", "synod_test"}
-QUICK = ["builtins", "functions:<<"]
+QUICK = ["builtins", "functions:<<"] + [
+    f"{dialect}:{name}"
+    for dialect in ("swi", "engine")
+    for name in ("atom_chars", "atom_string", "atomic_list_concat", "format", "number_codes", "string_codes", "string_concat")
+]
 # No divisor of the number of values, so that each argument gets all of them.
 QUICK_STEP = 7
 # Each costs a new engine.
@@ -62,6 +80,9 @@ def libraries() -> dict[str, str]:
         text = next(LIB.glob(f"**/{name}/module.pl")).read_text()
         exports = text.split(f":- module({name}, [")[1].split("\n]).")[0]
         found[name] = " ".join(re.findall(r"[^\s,']+/\d", re.sub(r"%.*|[()]", "", exports))) + " " + replaced
+    if shutil.which("swipl"):
+        both = dict.fromkeys((found["builtins"] + " " + found["swi"]).split())
+        found["engine"] = " ".join(it for it in both if it.rsplit("/", 1)[0] in COMPARED)
     return found
 
 
@@ -74,8 +95,26 @@ def cases(library: str, indicators: str) -> Iterator[tuple[str, str]]:
             quoted = name.replace("\\", "\\\\")
             if name not in LEFT_OUT and int(arity) <= 6:
                 yield name, f"{kind}(('{quoted}'), {arity})"
-    for sample in re.findall(rf"^{library}: (.*)", (HERE / "samples.txt").read_text(), re.MULTILINE):
-        yield sample.split("(")[0], f"sample(({sample}))"
+    for owners, sample in re.findall(r"^([\w ]+): (.*)", (HERE / "samples.txt").read_text(), re.MULTILINE):
+        if library in owners.split():
+            yield sample.split("(")[0], f"sample(({sample}))"
+
+
+def unexplained(dialect: str, results: list[Result]) -> Iterator[str]:
+    """Yields the goals whose outcome differs from that in `swipl` for no known reason."""
+    # The systems write streams and rationals differently, and what is printed is not recorded.
+    apart = re.compile(r"'\$made'\((stream|rational)\)|^format\((?!(atom|string|codes|chars)\(.*,.*,)")
+    record = "".join(f"{goal}\t{outcome}\n" for goal, outcome in results if not apart.search(goal))
+    swipl = ["swipl", "-q", "-g", f"compare_record({DIALECTS[dialect]})", "-t", "halt", str(HERE / "compare.pl")]
+    utf8 = os.environ | {"LC_ALL": "C.UTF-8"}
+    ran = subprocess.run(swipl, input=record, env=utf8, stdout=subprocess.PIPE, errors="replace", check=True)
+    rules = re.findall(r"^  ([\w ]+): (.*)", (HERE / "differences.txt").read_text(), re.MULTILINE)
+    intended = [re.compile(pattern) for dialects, pattern in rules if dialect in dialects.split()]
+    for line in ran.stdout.split("\n")[:-1]:
+        goal, found, wanted = line.split("\t")
+        difference = f"{goal} gives {found} for {wanted}"
+        if not any(pattern.match(difference) for pattern in intended):
+            yield difference
 
 
 class Node:
@@ -101,6 +140,9 @@ class Node:
     def load(self, library: str) -> None:
         imports = "" if library in ("builtins", "functions") else f":- use_module(library({library})).\n"
         imports += ":- replicated(fact/1).\n" if library == "synod" else ""
+        if library == "engine":
+            imports = ":- use_module(library(synod)).\n:- agent(engine(swi)).\n"
+        imports += (HERE / f"{DIALECTS.get(library, 'scryer')}.pl").read_text()
         program = self.folder / f"of_{library}.pl"
         program.write_text(imports + (HERE / "sweep.pl").read_text())
         ran = self.run("run", "--detach", "--max-time", "4s", "--allow-write", str(self.record.parent), str(program))
@@ -129,17 +171,18 @@ def main() -> int:
     parser.add_argument("only", nargs="*")
     args = parser.parse_intermixed_args()
     only, step = (args.only or QUICK, QUICK_STEP) if args.quick else (args.only, 1)
-    count = wrong = 0
+    count = compared = wrong = 0
     with tempfile.TemporaryDirectory() as folder, open(args.record, "w") as record:
         node = Node(args.synod, Path(folder))
         try:
             for library, indicators in libraries().items():
                 is_whole = not only or library in only
-                wanted = [it for name, it in cases(library, indicators) if is_whole or f"{library}:{name}" in only]
+                wanted = [it for it in cases(library, indicators) if is_whole or f"{library}:{it[0]}" in only]
                 if library in LEFT_OUT or not wanted:
                     continue
                 node.load(library)
-                for which in wanted:
+                results = []
+                for name, which in wanted:
                     for goal, outcome in node.sweep(library, which, step):
                         count += 1
                         print(library, goal, outcome, sep="\t", file=record)
@@ -147,11 +190,18 @@ def main() -> int:
                         if outcome.startswith("died") and "than allowed" not in outcome:
                             wrong += 1
                             print(f"{library}: {goal} {outcome}", flush=True)
+                        elif name in COMPARED and not outcome.startswith("died"):
+                            results.append(Result(goal, outcome))
+                if library in DIALECTS and shutil.which("swipl"):
+                    compared += len(results)
+                    for difference in unexplained(library, results):
+                        wrong += 1
+                        print(f"{library}: {difference}", flush=True)
                 node.run("agent", "stop", f"of_{library}")
         finally:
             node.process.terminate()
             node.process.wait()
-    print(f"{count} calls, {wrong} wrong")
+    print(f"{count} calls, {compared} for comparison with swipl, {wrong} wrong")
     return 1 if wrong or not count else 0
 
 

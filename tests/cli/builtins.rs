@@ -95,10 +95,11 @@ fn odd_arguments_give_an_error_or_the_right_answer() {
     check_outcomes("arguments.txt");
 }
 
-/// `tests/long/builtins` has all cases, and the other libraries.
+/// `tests/long/builtins` has all cases, and the other libraries. The comparison needs `swipl`.
 #[test]
-fn no_argument_ends_an_engine() {
-    const TEST: &str = "builtins::no_argument_ends_an_engine";
+fn no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog() {
+    const TEST: &str =
+        "builtins::no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog";
     if !installed("python3") {
         return skip(TEST, "`python3` is not installed");
     }

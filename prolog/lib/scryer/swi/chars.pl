@@ -16,7 +16,7 @@ char_type(Char, Type) :-
         ),
         member(Char-Type, Answers)
     ;   text_([Char], [Char1]) -> type(Type, Char1)
-    ;   Char = [Char1], text_(Char, _) -> type(Type, Char1)
+    ;   text_(Char, [Char1]), Char = [_|_] -> type(Type, Char1)
     ;   throw(error(type_error(character, Char), _))
     ).
 
@@ -24,7 +24,7 @@ char_type(Char, Type) :-
 %
 % As char_type/2; the argument of a type like `upper(Lower)` is a code, too.
 code_type(Code, Type) :-
-    (   integer(Code), Code < 0 -> Type = end_of_file
+    (   Code == -1 -> Type = end_of_file
     ;   integer(Code) ->
         synod_guards:code_of(Char, Code),
         char_type_of_code(Char, Type)

@@ -8,7 +8,7 @@ atom_length_(Text, Length) :-
 atom_chars_(Atom, Chars) :-
     (   nonvar(Atom) ->
         text(Atom, atomic, Chars0),
-        cells(Chars0, Chars)
+        spelled(chars, Chars0, Chars)
     ;   listed(Chars, Chars0),
         atom_chars(Atom, Chars0)
     ).
@@ -16,7 +16,7 @@ atom_chars_(Atom, Chars) :-
 atom_codes_(Atom, Codes) :-
     (   nonvar(Atom) ->
         text(Atom, atomic, Chars),
-        chars_codes(Chars, Codes)
+        spelled(codes, Chars, Codes)
     ;   listed(Codes, Chars),
         atom_chars(Atom, Chars)
     ).
@@ -52,7 +52,7 @@ with_function(E) :-
 
 is_function(_/_).
 is_function(_**_).
-is_function([_]).
+is_function([_|Tail]) :- Tail == [].
 is_function(integer(_)).
 is_function(random(_)).
 is_function(random_float).
@@ -75,9 +75,7 @@ eval(E, X) :-
     (   number(E) -> X = E
     ;   ( var(E) ; atom(E), \+ is_function(E) ) -> X is E
     ;   E = [E1|Tail], Tail == [] ->
-        (   atom(E1) -> char_code(E1, X)
-        ;   eval(E1, X)
-        )
+        ( text_(E, [Char]) -> char_code(Char, X) ; must_be(nonvar, E1), type_error(character, E1) )
     ;   E =.. [Name|Es],
         all_eval(Es, Xs),
         E1 =.. [Name|Xs],

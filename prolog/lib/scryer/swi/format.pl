@@ -124,7 +124,7 @@ directive(a, _, A, Is0, Is) :-
     ;   wrong(a, A)
     ).
 directive(s, _, A, Is0, Is) :-
-    (   nonvar(A), text_(A, Cs) -> append(Cs, Is, Is0)
+    (   nonvar(A), \+ number(A), text_(A, Cs) -> append(Cs, Is, Is0)
     ;   wrong(s, A)
     ).
 directive(c, N0, A, Is0, Is) :-

@@ -1,4 +1,5 @@
-%%%% Text. A string is a list of characters; atoms, numbers and lists of codes are text, too.
+%%%% Text. A string is a list of characters; atoms, numbers and lists of codes are text, too. A list that mixes characters
+%%%% and codes is not.
 
 %% string(@X) is semidet.
 %
@@ -33,12 +34,17 @@ cells([], []).
 cells([C|Cs], [C|Ds]) :-
     cells(Cs, Ds).
 
-% text(@X, +Type, -Chars): what X has as text. Type is for the error.
+% text(@X, +Type, -Chars): what X has as text. Type is for the error. A list of codes is not `atomic`.
 text(X, Type, Chars) :-
     (   var(X) -> throw(error(instantiation_error, _))
-    ;   text_(X, Chars0) -> Chars = Chars0
-    ;   throw(error(type_error(Type, X), _))
+    ;   ( Type == atomic -> atomic_text(X, Chars0) ; text_(X, Chars0) ) -> Chars = Chars0
+    ;   ( Type == text, complete(X) -> check_elements(X, _) ; true ),
+        throw(error(type_error(Type, X), _))
     ).
+
+atomic_text(X, Chars) :-
+    \+ ( X = [Code|_], integer(Code) ),
+    text_(X, Chars).
 
 text_(X, Chars) :-
     (   X == [] -> Chars = []
@@ -55,14 +61,8 @@ text_(X, Chars) :-
 
 codes_chars([], []).
 codes_chars([X|Xs], [C|Cs]) :-
-    (   integer(X) ->
-        X >= 0,
-        X =< 0x10ffff,
-        char_code(C, X)
-    ;   atom(X),
-        atom_length(X, 1),
-        C = X
-    ),
+    has_type(code, X),
+    char_code(C, X),
     codes_chars(Xs, Cs).
 
 chars_codes([], []).
@@ -79,13 +79,42 @@ listed(Xs, Chars) :-
     ),
     (   text_(Xs, Chars) -> true
     ;   member(X, Xs), var(X) -> throw(error(instantiation_error, _))
-    ;   member(X, Xs), \+ text_([X], _) -> throw(error(type_error(character, X), _))
+    ;   check_elements(Xs, _)
+    ).
+
+% check_elements(@List, ?Kind): throws unless those that are bound are all of one Kind, `char` or `code`.
+check_elements(List, Kind) :-
+    (   ( var(List) ; List == [] ) -> true
+    ;   List = [X|Xs] ->
+        (   var(X) -> true
+        ;   ( nonvar(Kind) -> true ; integer(X) -> Kind = code ; Kind = char ),
+            has_type(Kind, X) -> true
+        ;   ( Kind == code ; var(Kind), integer(X) ) -> throw(error(type_error(character_code, X), _))
+        ;   throw(error(type_error(character, X), _))
+        ),
+        check_elements(Xs, Kind)
+    ;   throw(error(type_error(list, List), _))
+    ).
+
+% spelled(+Kind, +Chars, ?List): List has Chars, as `chars` or `codes`. If it is given, it may have either.
+spelled(Kind, Chars, List) :-
+    (   compound(List), text_(List, Given) -> Given == Chars
+    ;   check_elements(List, _),
+        ( Kind == chars -> cells(Chars, List) ; chars_codes(Chars, List) )
+    ).
+
+% result(+Kind, +Chars, ?Text): Text is Chars as a `string` or an `atom`. If it is given, any text will do.
+result(Kind, Chars, Text) :-
+    (   var(Text) -> make(Kind, Chars, Text)
+    ;   atomic_text(Text, Given) -> Given == Chars
+    ;   Kind == string, Text = [_|_] -> check_elements(Text, char), Text = Chars
+    ;   throw(error(type_error(Kind, Text), _))
     ).
 
 string_chars(String, Chars) :-
     (   nonvar(String) ->
         text(String, text, Chars0),
-        cells(Chars0, Chars)
+        ( atomic(Chars) -> result(atom, Chars0, Chars) ; spelled(chars, Chars0, Chars) )
     ;   listed(Chars, Chars0),
         string(Chars0, String)
     ).
@@ -93,7 +122,7 @@ string_chars(String, Chars) :-
 string_codes(String, Codes) :-
     (   nonvar(String) ->
         text(String, text, Chars),
-        chars_codes(Chars, Codes)
+        ( atomic(Codes) -> result(atom, Chars, Codes) ; spelled(codes, Chars, Codes) )
     ;   listed(Codes, Chars),
         string(Chars, String)
     ).
@@ -101,7 +130,7 @@ string_codes(String, Codes) :-
 string_to_atom(String, Atom) :-
     (   nonvar(String) ->
         text(String, text, Chars),
-        atom_chars(Atom, Chars)
+        result(atom, Chars, Atom)
     ;   text(Atom, text, Chars),
         string(Chars, String)
     ).
@@ -123,9 +152,16 @@ string_concat(A, B, AB) :- concat(A, B, AB, string).
 %
 % The results are strings if one of the arguments is, else atoms.
 text_concat(A, B, AB) :-
-    (   ( string(A) ; string(B) ; string(AB) ) -> concat(A, B, AB, string)
-    ;   concat(A, B, AB, atom)
-    ).
+    (   ( string(A) ; string(B) ; string(AB) ) -> Kind = string
+    ;   Kind = atom
+    ),
+    without_codes(A, A1),
+    without_codes(B, B1),
+    without_codes(AB, AB1),
+    concat(A1, B1, AB1, Kind).
+
+without_codes(Text, Same) :-
+    ( var(Text) -> Same = Text ; text(Text, text, Same) ).
 
 concat(A, B, AB, Kind) :-
     (   nonvar(A), nonvar(B) ->
@@ -169,13 +205,13 @@ split([D|Cs], C, [C|As], Bs) :-
 sub_string(String, B, L, A, Sub) :- sub_text(string, String, B, L, A, Sub).
 
 sub_text(Kind, Text, B, L, A, Sub) :-
-    text(Text, text, Chars),
+    ( nonvar(Text), atomic_text(Text, Chars) -> true ; must_be(nonvar, Text), type_error(text, Text) ),
     size(B),
     size(L),
     size(A),
     length(Chars, N),
     (   nonvar(Sub) ->
-        (   text_(Sub, Subs) -> true
+        (   atomic_text(Sub, Subs) -> true
         ;   throw(error(type_error(Kind, Sub), _))
         ),
         length(Subs, L),
@@ -244,10 +280,10 @@ found_later([_|Chars], Subs, At, Last, B) :-
     At1 is At+1,
     found(Chars, Subs, At1, Last, B).
 
-string_upper(Text, String) :- text(Text, text, Cs), mapped(Cs, upper, Ds), string(Ds, String).
-string_lower(Text, String) :- text(Text, text, Cs), mapped(Cs, lower, Ds), string(Ds, String).
-upcase_atom(Text, Atom) :- text(Text, atomic, Cs), mapped(Cs, upper, Ds), atom_chars(Atom, Ds).
-downcase_atom(Text, Atom) :- text(Text, atomic, Cs), mapped(Cs, lower, Ds), atom_chars(Atom, Ds).
+string_upper(Text, String) :- text(Text, atomic, Cs), mapped(Cs, upper, Ds), result(string, Ds, String).
+string_lower(Text, String) :- text(Text, atomic, Cs), mapped(Cs, lower, Ds), result(string, Ds, String).
+upcase_atom(Text, Atom) :- text(Text, atomic, Cs), mapped(Cs, upper, Ds), result(atom, Ds, Atom).
+downcase_atom(Text, Atom) :- text(Text, atomic, Cs), mapped(Cs, lower, Ds), result(atom, Ds, Atom).
 
 mapped([], _, []).
 mapped([C|Cs], Case, [D|Ds]) :-
@@ -324,17 +360,17 @@ all_digits([D,E|Ds]) :- '$char_type'(D, decimal_digit), all_digits([E|Ds]).
 atom_string(Atom, String) :-
     (   nonvar(Atom) ->
         text(Atom, atom, Chars),
-        (   nonvar(String) -> text(String, text, Chars)
+        (   nonvar(String) -> text(String, string, Chars)
         ;   string(Chars, String)
         )
-    ;   text(String, text, Chars),
+    ;   text(String, string, Chars),
         atom_chars(Atom, Chars)
     ).
 
 text_to_string(Text, String) :-
     (   number(Text) -> throw(error(type_error(text, Text), _))
     ;   text(Text, text, Chars),
-        string(Chars, String)
+        result(string, Chars, String)
     ).
 
 %% term_to_atom(?Term, ?Atom) is det.
@@ -364,6 +400,8 @@ parsed(Chars, Term, Bindings) :-
     (   Chars1 == [] ->
         Term = end_of_file,
         Bindings = []
+        % The reader would take it for the end of the text.
+    ;   Chars1 = ['\x0\'|_] -> throw(error(syntax_error(illegal_character), _))
     ;   append(Chars1, " .", Chars2),
         '$read_term_from_chars'(Chars2, Term0, _, _, Bindings),
         (   ( bb_get(swi_lists, none) ; memberchk('"', Chars1) ) -> Term = Term0
@@ -438,7 +476,7 @@ atomic_list_concat(Parts, Atom) :-
 %
 % Joins Parts; if they are not all bound, splits Atom.
 atomic_list_concat(Parts, Separator, Atom) :-
-    text(Separator, text, Sep),
+    ( part_text(Separator, Sep) -> true ; throw(error(instantiation_error, _)) ),
     (   joined(Parts, Sep, Chars) ->
         atom_chars(Atom0, Chars),
         Atom = Atom0
@@ -448,7 +486,7 @@ atomic_list_concat(Parts, Separator, Atom) :-
                 throw(error(domain_error(non_empty_atom, Separator), _))
             ;   throw(error(instantiation_error, _))
             )
-        ;   text(Atom, text, Chars),
+        ;   ( part_text(Atom, Chars) -> true ; throw(error(instantiation_error, _)) ),
             split_at(Chars, Sep, Parts0),
             Parts = Parts0
         )
@@ -478,7 +516,7 @@ joined_([P|Ps], Sep, Chars) :-
 
 part_text(P, Chars) :-
     nonvar(P),
-    (   text_(P, Chars) -> true
+    (   atomic_text(P, Chars) -> true
     ;   throw(error(type_error(text, P), _))
     ).
 
@@ -495,15 +533,15 @@ split_at(Chars, Sep, [Atom|Atoms]) :-
 %
 % Writes Text with one space between its words, and none around it. Output is as for format/3.
 normalize_space(Output, Text) :-
-    text(Text, text, Chars),
+    text(Text, atomic, Chars),
     split_string(Chars, " \t\r\n", " \t\r\n", Parts0),
     exclude(=([]), Parts0, Parts),
     joined(Parts, " ", Chars1),
     format_(Output, "~s", [Chars1]).
 
 atomics_to_string(Parts, String) :-
-    joined(Parts, [], Chars),
-    string(Chars, String).
+    list(Parts),
+    ( joined(Parts, [], Chars) -> string(Chars, String) ; throw(error(instantiation_error, _)) ).
 
 concat_atom(Parts, Atom) :- atomic_list_concat(Parts, Atom).
 concat_atom(Parts, Separator, Atom) :- atomic_list_concat(Parts, Separator, Atom).
