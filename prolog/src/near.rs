@@ -29,6 +29,14 @@ pub(crate) fn unshared(name: &str, arity: u32) -> String {
     )
 }
 
+/// The message for a program with facts that counts with this predicate.
+pub(crate) fn repeats_names(indicator: &str) -> String {
+    format!(
+        "{indicator} restarts its count in each engine, and after each restart: for a name that is \
+         stored in facts, use the event's position, or a counter in a replicated fact"
+    )
+}
+
 /// The message for a clause of `on/1` whose argument is no trigger.
 pub(crate) fn no_trigger(name: &str, arity: u32) -> String {
     let message =

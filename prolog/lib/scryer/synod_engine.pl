@@ -314,6 +314,7 @@ solved_here(Goal) :-
 % Told says how answers are told: as asked, by the values of variables whose names the host knows, or else as Kind says.
 solve(Kind, Told, Goal0, Names, Inferences) :-
     synod_program:program_module(Module),
+    synod_counters:begin_goal,
     expanded(Kind, Goal0, Module, Goal),
     (   Kind == transact ->
         Transaction = synod_engine:with_answer(Told, Goal0, Goal, Names, Inferences),

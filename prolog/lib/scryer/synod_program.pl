@@ -19,6 +19,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
 :- dynamic(scattered/2).        % File, PI: its clauses do not stand together
 :- dynamic(tabled/3).           % File, From, PI
+:- dynamic(counter/2).          % Kind, Key: it may give ids; see synod_counters
 :- dynamic(uses_synod/0).       % library(synod) has been used so far
 :- dynamic(directive/4).        % File, From, To, Directive: with its offsets
 :- dynamic(program_ends/2).     % Before, End: operators before the program and at its end

@@ -4,6 +4,7 @@
 
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod_calls)).
+:- use_module(library(synod_counters), []).
 :- use_module(library(synod_facts), [is_fact/2, is_replicated/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_loader), []).
@@ -12,11 +13,13 @@
 :- use_module(library(synod_program)).
 
 :- dynamic(used/5).             % Name, Arity, Module, How, Clause: the first call, assertion or retraction
+:- dynamic(counts/2).           % PI, Clause: it advances a counter with this predicate
 :- dynamic(needed/3).           % Name, Arity, Module: by an invariant
 
 check_program(Module) :-
     findall(Predicate, own_predicate(Predicate), Predicates),
     forall(( member(In:Head, Predicates), rule_of(In:Head, Body, Clause), calls(Body, In, Called) ), note(Called, Clause)),
+    ( is_replicated(_, _) -> note_counters(Predicates) ; true ),
     forall(surprise(Module, Clause, What), ignore(( clause_place(Clause, Place), problem(warning, Place, What) ))),
     forall(synod_loader:declared(In, Declaration, Place), check(Declaration, In, Place)),
     findall(Name/Arity, ( used(Name, Arity, _, How, _), How \== calls ), Written),
@@ -31,6 +34,13 @@ check_program(Module) :-
     ),
     report_triggers(Module),
     retractall(used(_, _, _, _, _)).
+
+note_counters(Predicates) :-
+    forall(
+        ( member(In:Head, Predicates), rule_of(In:Head, Body, Clause), synod_counters:note_counter(Head, Body, PI) ),
+        assertz(counts(PI, Clause))
+    ),
+    synod_counters:watch_counters.
 
 note(unknown, _).
 note(Module:Goal, Clause) :-
@@ -70,6 +80,12 @@ surprise(_, Clause, What) :-
         findall(N/A, is_replicated(N, A), Names),
         What = undeclared(Name, Arity, Names)
     ).
+surprise(_, Clause, repeats_names(Name, Arity, [])) :-
+    once(is_replicated(_, _)),
+    member(Name/Arity, [gensym/2, flag/3, set_flag/2, nb_setval/2]),
+    once(( memberchk(Name, [gensym, flag]) -> used(Name, Arity, _, calls, Clause) ; counts(Name/Arity, Clause) )),
+    functor(Head, Name, Arity),
+    \+ ( used(Name, Arity, Module, calls, _), home(Module, Head, Home), is_own_module(Home) ).
 surprise(Module, Clause, no_trigger(Name, Arity, [])) :-
     synod_program:uses_synod,
     \+ \+ handler_head(_),

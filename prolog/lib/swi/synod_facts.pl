@@ -84,6 +84,7 @@ matches(Head, Fact) :-
     ).
 
 add(End, Fact) :-
+    ( synod_program:counter(_, _) -> synod_counters:check_ids(Fact) ; true ),
     host(add(End, Fact), _),
     changed.
 

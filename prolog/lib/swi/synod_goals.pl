@@ -7,6 +7,7 @@
 :- use_module(library(synod_answers)).
 :- use_module(library(synod_calls)).
 :- use_module(library(synod_changes)).
+:- use_module(library(synod_counters), []).
 :- use_module(library(synod_facts), [is_fact/2, is_replicated/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_printing)).
@@ -137,7 +138,8 @@ solved_here(Role, Module, Goal) :-
         integer(Seed),
         set_random(seed(Seed))
     ;   true
-    ).
+    ),
+    synod_counters:begin_goal.
 
 answers(Goal, Form) :-
     abolish_all_tables,

@@ -6,6 +6,7 @@
 :- dynamic(loading/1).          % File: the program, until it has been loaded
 :- dynamic(uses_synod/0).
 :- dynamic(writes/1).           % PI: its text asserts or retracts such clauses
+:- dynamic(counter/2).          % Kind, Key: it may give ids; see synod_counters
 :- dynamic(pack/1).             % Folder
 :- dynamic(is_incremental/0).   % it has tables that follow changes
 

@@ -89,11 +89,7 @@ pub(super) fn message(what: &Term) -> String {
              counts as text",
             arg(0)
         ),
-        Some(("repeats_names", 1)) => format!(
-            "{} restarts its count in each engine, and after each restart: for a name that is \
-             stored in facts, use the event's position, or a counter in a replicated fact",
-            arg(0)
-        ),
+        Some(("repeats_names", 1)) => crate::near::repeats_names(&arg(0)),
         Some(("maps_case", 0)) => {
             "char_type/2 with upper(_) or lower(_) is true of every character, and converts its \
              case: add `:- use_module(library(swi)).` to make it a test, or import \

@@ -15,6 +15,7 @@ pub(super) fn message(what: &Term) -> String {
         "undeclared" => near::undeclared(name, arity, names),
         "unshared" => near::unshared(name, arity),
         "no_trigger" => near::no_trigger(name, arity),
+        "repeats_names" => near::repeats_names(&format!("{name}/{arity}")),
         "no_module" => near::no_module(name),
         "unknown" => {
             near::suggest(&format!("unknown procedure {name}/{arity}"), "", name, arity, names)

@@ -16,6 +16,7 @@ mod clauses;
 mod control;
 mod conversions;
 mod copies;
+mod counters;
 mod deaths;
 mod dialects;
 mod docs;
@@ -86,6 +87,7 @@ fn main() -> ExitCode {
         control::TESTS,
         conversions::TESTS,
         copies::TESTS,
+        counters::TESTS,
         deaths::TESTS,
         dialects::TESTS,
         docs::TESTS,

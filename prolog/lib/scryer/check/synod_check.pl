@@ -142,6 +142,7 @@ check_parts(Term, Names, File, Kind, From, To) :-
         note_directive(Term, File, From, To),
         note_gap(Term),
         synod_warnings:note_order(Term, File, From),
+        synod_warnings:note_counters(Term, File, From),
         check_term(Term, Names, File, Kind, From)
     ).
 

@@ -12,6 +12,7 @@ They are found when the program has been loaded, from what the check pass has no
 :- dynamic(told/2).             % File, What
 :- dynamic(writes/4).           % Name, Arity, File, From: a directive does
 :- dynamic(precedes/3).         % File, From, PI: such a directive stands before a clause of it
+:- dynamic(counts/3).           % File, From, PI: a clause advances a counter with this predicate
 
 %% note_order(+Term, +File, +From) is det.
 %
@@ -26,6 +27,18 @@ note_order(Term, File, From) :-
             retract(writes(Name, Arity, File, At)),
             assertz(precedes(File, At, Name/Arity))
         ),
+        fail
+    ;   true
+    ).
+
+%% note_counters(+Term, +File, +From) is det.
+%
+% To be called by the check pass for each term.
+note_counters(Term, File, From) :-
+    (   nonvar(Term),
+        ( Term = (Head :- Body) ; Term = '-->'(Head, Body) ),
+        synod_counters:note_counter(Head, Body, PI),
+        assertz(counts(File, From, PI)),
         fail
     ;   true
     ).
@@ -116,10 +129,14 @@ surprise(_, File, From, To, parses_codes) :-
     \+ synod_program:directive(_, _, _, set_prolog_flag(double_quotes, codes)).
 surprise(_, File, From, To, repeats_names(Name/Arity)) :-
     once(synod_program:replicated_pi(_, _)),
-    member(Name/Arity, [gensym/2, flag/3]),
+    (   member(Name/Arity, [gensym/2, flag/3]),
+        synod_calls:called(From, To, File, [], Name, Arity, _)
+    ;   member(Name/Arity, [nb_setval/2, bb_put/2]),
+        counts(File, From, Name/Arity),
+        To = From
+    ),
     \+ synod_program:seen(_, Name/Arity),
-    \+ synod_calls:known(Name, Arity),
-    synod_calls:called(From, To, File, [], Name, Arity, _).
+    \+ synod_calls:known(Name, Arity).
 surprise(_, File, From, To, takes_text(Name/Arity)) :-
     synod_imports:has_swi(File),
     member(Name/Arity, [is_list/1, string/1]),

@@ -2,14 +2,20 @@
 
 %% =@=(@A, @B) is semidet.
 %
-% True if A and B differ in the names of their variables only.
+% True if A and B, with their constraints, differ in the names of their variables only.
 A =@= B :-
     \+ \+ (
-        copy_term_nat(A, A1),
-        copy_term_nat(B, B1),
-        numbervars(A1, 0, N),
-        numbervars(B1, 0, N),
+        with_constraints(A, A1),
+        with_constraints(B, B1),
+        term_variables(A1, Vars),
+        term_variables(B1, Others),
+        Vars = Others,
         A1 == B1
+    ).
+
+with_constraints(Term, Copy-Goals) :-
+    (   '$term_attributed_variables'(t(Term), []) -> copy_term_nat(Term, Copy), Goals = []
+    ;   copy_term(Term, Copy, Goals)
     ).
 
 A \=@= B :- \+ A =@= B.
@@ -117,7 +123,7 @@ updates(Goals, Term, Term1, Goals1) :-
 name(X, Codes) :-
     (   nonvar(X) ->
         text(X, atomic, Chars),
-        chars_codes(Chars, Codes)
+        spelled(codes, Chars, Codes)
     ;   listed(Codes, Chars),
         (   parsed_number(Chars, X) -> true
         ;   atom_chars(X, Chars)
@@ -130,11 +136,13 @@ name(X, Codes) :-
 flag(Key, Old, New) :-
     must_be(atom, Key),
     bb_get(swi_flags, Flags0),
+    ( number(New) -> From = none ; From = Old ),
     (   select(Key-Old0, Flags0, Flags) -> Old = Old0
     ;   Flags = Flags0,
         Old = 0
     ),
     evaluated(New, Value),
+    ( Value == Old, From \== none -> true ; synod_counters:note_count(flag, Key, From, Value) ),
     bb_put(swi_flags, [Key-Value|Flags]).
 
 %% nb_setval(+Name, +Value) is det.
@@ -165,11 +173,14 @@ gensym(Base, Atom) :-
         N = 1
     ),
     bb_put(swi_gensyms, [Base1-N|Counts]),
+    Last is N-1,
+    synod_counters:note_count(gensym, Base1, Last, N),
     atomic_list_concat([Base1,N], Atom).
 
 reset_gensym :- bb_put(swi_gensyms, []).
 
 reset_gensym(Base) :-
+    synod_counters:note_count(gensym, Base, none, 0),
     bb_get(swi_gensyms, Counts0),
     (   select(Base-_, Counts0, Counts) -> bb_put(swi_gensyms, Counts)
     ;   true
@@ -357,7 +368,8 @@ set_random(Option) :-
 
 from(Library, Goal) :-
     (   current_module(Library) -> true
-    ;   % Imports nothing: there is no such predicate.
+    ;   synod_host:fetch_library(Library),
+        % Imports nothing: there is no such predicate.
         use_module(library(Library), [none/0])
     ),
     call(Library:Goal).

@@ -19,6 +19,7 @@ is_fact(Clause) :-
     replicated_head(Clause).
 
 add_fact(End, Fact) :-
+    ( synod_program:counter(_, _) -> synod_counters:check_ids(Fact) ; true ),
     host_do(add(End, Fact)).
 
 % add(+End, +Module, +Clause): assertz/1 (z) and asserta/1 (a).
@@ -28,7 +29,7 @@ add(End, Module, Clause) :-
     ;   Body = Body0
     ),
     (   replicated_head(Head) ->
-        (   Body == true -> host_do(add(End, Head))
+        (   Body == true -> add_fact(End, Head)
         ;   functor(Head, Name, Arity),
             must_be_body(Body),
             throw(error(permission_error(modify, replicated_procedure, Name/Arity), assertz/1))

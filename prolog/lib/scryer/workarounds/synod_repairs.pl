@@ -10,6 +10,7 @@ The loader uses its new clauses at once, so what they call stands before them.
 :- use_module(library(between), [gen_nat/1]).
 :- use_module(library(charsio), [chars_utf8bytes/2]).
 :- use_module(library(error), [can_be/2, must_be/2]).
+:- use_module(library(gensym), [gensym/2, reset_gensym/1]).
 :- use_module(library(iso_ext), [bb_b_put/2, bb_put/2, call_with_inference_limit/3, copy_term_nat/2]).
 :- use_module(library(lists), [append/3, length/2, member/2]).
 :- use_module(library(os), [pid/1, setenv/2, unsetenv/1]).
@@ -172,6 +173,7 @@ iso_ext:copy_term_nat(Term, Copy) :-
     copy_term_nat(t(Term), t(Copy)).
 
 iso_ext:bb_put(Key, Value) :-
+    ( integer(Value), synod_program:counter(_, _) -> synod_counters:note_put(Key, Value) ; true ),
     put(Key, t(Value)).
 
 iso_ext:bb_b_put(Key, Value) :-
@@ -180,6 +182,11 @@ iso_ext:bb_b_put(Key, Value) :-
 put(Key, t(Value)) :- bb_put(Key, Value).
 
 put_until_backtracking(Key, t(Value)) :- bb_b_put(Key, Value).
+
+%%%% library(gensym) was loaded with the machine's own bb_put/2, which does not tell synod_counters.
+
+gensym:gensym(Base, Atom) :- gensym(Base, Atom), synod_counters:note_gensym(Base).
+gensym:reset_gensym(Base) :- reset_gensym(Base), synod_counters:note_gensym(Base).
 
 %%%% The environment. The machine panics at `=` in a name, and at the character 0.
 
