@@ -166,6 +166,13 @@ groups:
           summary: "{{ $value }} snapshots of {{ $labels.space }} were found damaged"
           description: "The node takes a new one. Check its disk."
 
+      - alert: SynodTableDamaged
+        expr: synod_space_damaged_tables_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Tables of facts of {{ $labels.space }} were found damaged {{ $value }} times"
+          description: "The node rebuilds them from its snapshot and log. Check its disk."
+
       - alert: SynodRejoined
         expr: synod_rejoins_total > 0
         labels: {severity: warning}

@@ -26,6 +26,7 @@ const SPACE: &[&str] = &[
     "proposal_bytes",
     "max_proposal_bytes",
     "damaged_snapshots",
+    "damaged_tables",
     "voters",
     "voters_reachable",
 ];

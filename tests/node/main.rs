@@ -138,6 +138,7 @@ mod stored;
 mod story;
 mod stream;
 mod switches;
+mod table_damage;
 mod tables;
 mod timers;
 mod together;

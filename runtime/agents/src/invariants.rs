@@ -8,7 +8,7 @@ use std::time::Duration;
 use synod_api::{Code, ErrorBody, InvariantInfo, error};
 use synod_core::command::{Draft, Exchange, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
-use synod_core::kb::{End, Fact, Indicator, Kb, Predicate, key};
+use synod_core::kb::{End, Fact, Indicator, Kb, Predicate, catch_damage, key};
 use synod_core::level::Level;
 use synod_prolog::invariant::Checker;
 use synod_space::{NotProposed, Reserved, Space, proposal_error, unknown_outcome};
@@ -236,14 +236,19 @@ impl<'a> Check<'a> {
             (facts.collect::<BTreeMap<_, _>>(), state.index())
         });
         let (facts, version) = look.await.ok_or_else(stopping)?;
-        let stored = facts.get(&predicate()).into_iter().flat_map(|it| it.0.facts_after(None));
-        if !stored.map(|(order, _)| order).eq(known.keys().copied()) {
+        let is_current = catch_damage(|| {
+            let stored = facts.get(&predicate()).into_iter().flat_map(|it| it.0.facts_after(None));
+            stored.map(|(order, _)| order).eq(known.keys().copied())
+        });
+        if is_current != Ok(true) {
             return Ok(None);
         }
         let space = space.clone();
-        let check =
-            tokio::task::spawn_blocking(move || check(&invariants, &mut opened(&space, facts)));
-        check.await.map_err(|_| stopping())??;
+        let check = move || catch_damage(|| check(&invariants, &mut opened(&space, facts)));
+        let checked = tokio::task::spawn_blocking(check).await.map_err(|_| stopping())?;
+        // The next attempt gets the rebuilt facts.
+        let Ok(checked) = checked else { return Ok(None) };
+        checked?;
         Ok(Some(Draft { version, reads: reads.into_iter().collect(), ops: Vec::new() }))
     }
 

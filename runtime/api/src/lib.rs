@@ -399,6 +399,9 @@ pub struct SpaceInfo {
     /// The number of snapshots that were found damaged since the node started.
     #[serde(default)]
     pub damaged_snapshots: u64,
+    /// The number of times that a table of facts was found damaged or missing since the node started.
+    #[serde(default)]
+    pub damaged_tables: u64,
     /// Limits that are almost reached, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub near: Vec<String>,

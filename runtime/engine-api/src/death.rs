@@ -15,6 +15,8 @@ pub const SETUP: i32 = 74;
 pub const FILES: i32 = 75;
 /// A forked child has solved its goal. Only its parent sees this status.
 pub const SOLVED: i32 = 76;
+/// A file with facts is damaged or missing.
+pub const DAMAGED: i32 = 77;
 /// The machine panicked: Rust's own status.
 pub const PANIC: i32 = 101;
 
@@ -36,6 +38,9 @@ pub enum Death {
     /// Earlier events had left too few file descriptors for the next one.
     #[error("ran out of file descriptors")]
     Spent,
+    /// A file with facts is damaged or missing.
+    #[error("found a file of facts damaged or missing")]
+    Damaged,
     /// The machine panicked.
     #[error("panicked")]
     Panic,
@@ -58,6 +63,7 @@ impl From<ExitStatus> for Death {
             (Some(MEMORY), _) => Self::Memory,
             (Some(INFERENCES), _) => Self::Inferences,
             (Some(FILES), _) => Self::Spent,
+            (Some(DAMAGED), _) => Self::Damaged,
             (Some(PANIC), _) => Self::Panic,
             (Some(SETUP), _) => Self::Setup,
             (Some(code), _) => Self::Exit(code),

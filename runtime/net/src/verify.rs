@@ -1,5 +1,5 @@
 //! Verification of a space's files: the records of its log, the commands in them, and that the snapshots belong to the
-//! same history. Nothing is written, and no node has to run.
+//! same history; and its tables of facts. Nothing is written, and no node has to run.
 
 use crate::signature::is_signed_by;
 use serde::Serialize;
@@ -15,6 +15,7 @@ use synod_core::log::{self, OpenError, ReadError};
 use synod_core::snapshot;
 use synod_space::{SyncedEnd, closed_index};
 use synod_store::folder::{FolderError, check_format_of, genesis_id};
+use synod_store::images::{UnusableFile, verify_tables};
 use synod_store::past::{StreamError, batch_of, kb};
 use synod_store::snapshots::Snapshots;
 use synod_store::{FsDisk, SnapshotError};
@@ -68,6 +69,9 @@ pub enum VerifyError {
     /// A snapshot is damaged.
     #[error(transparent)]
     Snapshot(#[from] snapshot::SnapshotError),
+    /// A table of facts or an image is damaged or missing.
+    #[error("{0}; no data is lost: check this disk, and restart the node, which rebuilds the file")]
+    Table(#[from] UnusableFile),
     /// An entry is intact, and its data is not a batch of commands.
     #[error(
         "entry {entry} (index {index}) is not a batch of commands: {why}; `synod log export --to N` saves what is \
@@ -149,7 +153,9 @@ pub enum VerifyError {
 
 /// Verifies the space in `folder`.
 pub fn verify(folder: &Path) -> Result<Verified, VerifyError> {
-    verify_log(folder, Path::new("log"), &SyncedEnd::read(folder))
+    let verified = verify_log(folder, Path::new("log"), &SyncedEnd::read(folder))?;
+    verify_tables(folder)?;
+    Ok(verified)
 }
 
 /// Verifies the space in `folder` with the log in its folder `dir`.

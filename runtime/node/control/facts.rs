@@ -8,6 +8,7 @@ use crate::node::Node;
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use futures_util::StreamExt;
 use synod_api::{Code, Facts, FactsRequest, error};
 use synod_capability::Role::Read;
 use synod_capability::{ApiError, JsonInSpace, Routes, read_text};
@@ -26,6 +27,7 @@ async fn facts(
         true => {
             let parts =
                 until_stopped(stopping(&node), node.facts.all(&space, request, pattern).await?);
+            let parts = parts.map(|part| part?);
             let slow = error(Code::Slow, "the client read nothing while others waited: ask again");
             let parts =
                 ending_with(parts, |part| !part.as_ref().is_ok_and(|it| it.more), Err(slow));

@@ -35,6 +35,9 @@ const SPACES: &[Metric<SpaceInfo>] = &[
     ("damaged_snapshots_total", Kind::Counter, "Snapshots that were found damaged.", |s| {
         Some(s.damaged_snapshots as f64)
     }),
+    ("damaged_tables_total", Kind::Counter, "Tables of facts found damaged or missing.", |s| {
+        Some(s.damaged_tables as f64)
+    }),
     ("disk_free_bytes", Kind::Gauge, "Free space of the log's disk.", |s| {
         Some(s.free_bytes as f64)
     }),

@@ -21,6 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use synod_core::apply::State;
 use synod_core::group::Place;
+use synod_core::kb::catch_damage;
 use synod_core::member::{Applier, ApplierDriver, ApplierInput};
 use synod_core::order::Position;
 use synod_core::snapshot::SnapshotError;
@@ -34,7 +35,7 @@ const SNAPSHOT_STEP: Duration = Duration::from_millis(1);
 pub(super) enum ApplyInput {
     /// An input of the applier.
     Member(ApplierInput),
-    /// Pass the state to a function.
+    /// Pass the state to a function. The function is dropped while the state has half of an entry.
     Inspect(Box<dyn FnOnce(&mut State) + Send>),
     /// Pass all of the replica to a function.
     Call(Box<dyn FnOnce(&mut Replica) + Send>),
@@ -49,7 +50,7 @@ pub(super) enum ApplyInput {
     Place(oneshot::Sender<Place>),
     /// Take a snapshot if the last one is too old to remove what need not be kept.
     SnapshotIfDue,
-    /// Check what is to be done, because another thread has applied commands.
+    /// Check what is to be done, because another thread has applied commands or found damage.
     Wake,
     /// Stop the thread.
     Stop,
@@ -239,8 +240,19 @@ impl Replica {
 
     /// Handles an input. Returns whether the thread is to stop.
     fn handle(&mut self, input: ApplyInput) -> bool {
+        self.repair();
+        // The table's alarm has noted the damage, so the next repair finds it.
+        let stops = catch_damage(|| self.carry_out(input)).unwrap_or(false);
+        if !stops {
+            self.repair();
+        }
+        stops
+    }
+
+    fn carry_out(&mut self, input: ApplyInput) -> bool {
         match input {
-            ApplyInput::Member(input) => self.apply(input),
+            ApplyInput::Member(input) => self.applier.handle(&mut self.driver, input),
+            ApplyInput::Inspect(_) if self.applier.is_torn() => {}
             ApplyInput::Inspect(inspect) => inspect(self.applier.state_mut()),
             ApplyInput::Snapshot { at_least } => {
                 if !self.applier.is_wrong() && !self.driver.has_snapshot(at_least) {
@@ -269,8 +281,13 @@ impl Replica {
         false
     }
 
-    fn apply(&mut self, input: ApplierInput) {
-        self.applier.handle(&mut self.driver, input);
+    /// Rebuilds the state if it is wrong, or if its files are damaged. This waits for the order thread.
+    fn repair(&mut self) {
+        let images = Arc::clone(self.driver.snapshots.images());
+        if images.needs_rebuild() {
+            self.applier.note_damage(&mut self.driver);
+            images.note_rebuild();
+        }
         while self.applier.needs_repair() {
             self.applier.repair(&mut self.driver);
         }

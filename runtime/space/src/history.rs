@@ -4,11 +4,13 @@ use super::subjects::SpaceSubjects;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_core::apply::{Change, State};
+use synod_core::kb::catch_damage;
 use synod_store::past::{At, Commands, Past, PastError};
 
 /// The changes after an index, in order. They are read on demand.
 #[derive(Debug)]
 pub struct History {
+    past: Past,
     state: State,
     commands: Commands,
     ready: VecDeque<Arc<Change>>,
@@ -24,7 +26,7 @@ impl History {
         after: u64,
     ) -> Result<Self, PastError> {
         let (state, commands) = past.state_before(At::Index(after))?;
-        Ok(Self { state, commands, ready: VecDeque::new(), after, subjects })
+        Ok(Self { past: past.clone(), state, commands, ready: VecDeque::new(), after, subjects })
     }
 
     /// The index up to which all changes were returned.
@@ -42,8 +44,14 @@ impl History {
                 continue;
             }
             let Some((stamp, command)) = self.commands.next_command()? else { return Ok(None) };
-            let change = self.state.apply(stamp, &command).change;
-            self.ready.extend(change.map(|change| Arc::new(self.subjects.open_change(change))));
+            let index = self.state.index();
+            let Ok(applied) = catch_damage(|| self.state.apply(stamp, &command)) else {
+                // The damaged tables are discarded, so this begins with a snapshot.
+                *self = Self::open(&self.past, Arc::clone(&self.subjects), self.after.max(index))?;
+                continue;
+            };
+            self.ready
+                .extend(applied.change.map(|change| Arc::new(self.subjects.open_change(change))));
         }
     }
 }

@@ -53,6 +53,7 @@ impl Space {
         let refusal = self.check_writes().err();
         let is_full = matches!(refusal, Some(Unavailable::DiskFull(_)));
         let damage = self.inner.snapshots.damage();
+        let tables = self.inner.snapshots.images().damage();
         let ahead_s =
             Some(time.saturating_sub(unix_micros()) / 1_000_000).filter(|s| *s >= MAX_AHEAD_S);
         let doubted_s =
@@ -75,6 +76,9 @@ impl Space {
             self.inner.sharing.failure().filter(|_| !is_full),
             damage.as_ref().map(|(_, why)| {
                 format!("a snapshot had to be taken anew, so check this disk: {why}")
+            }),
+            tables.last.map(|why| {
+                format!("the tables of facts had to be rebuilt, so check this disk: {why}")
             }),
             shared
                 .writing_for()
@@ -114,6 +118,7 @@ impl Space {
             max_proposal_bytes,
             refused: shared.refused(),
             damaged_snapshots: damage.map_or(0, |(count, _)| count),
+            damaged_tables: tables.count,
             near: near.into_iter().flatten().collect(),
             read_only,
             observed: observer.map(|status| ObservedInfo {

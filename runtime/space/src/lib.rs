@@ -50,6 +50,7 @@ mod sharing;
 mod spellings;
 mod subjects;
 mod syncs;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -96,6 +97,7 @@ pub use subjects::SpaceSubjects;
 use synod_core::apply::{Membership, State};
 use synod_core::group::LeaderRequest;
 use synod_core::group::observer::Places;
+use synod_core::kb::catch_damage;
 use synod_core::member::Input;
 pub use synod_core::member::MarkSchedule;
 use synod_core::order::{Position, SnapshotMeta};
@@ -201,10 +203,11 @@ impl Space {
         install.await.unwrap_or_else(|| Err(io::Error::other("the space is being closed")))
     }
 
-    /// Passes the state to a function, between two commands. `None` if the space is closed.
+    /// Passes the state to a function, between two commands. `None` if the space is closed. If the function meets a
+    /// damaged table, a clone of it gets the rebuilt state.
     pub async fn read_state<T: Send + 'static>(
         &self,
-        with: impl FnOnce(&State) -> T + Send + 'static,
+        with: impl FnOnce(&State) -> T + Clone + Send + 'static,
     ) -> Option<T> {
         self.read_state_mut(|state| with(state)).await
     }
@@ -212,18 +215,26 @@ impl Space {
     /// As [`Space::read_state`], for functions that may build indexes in the state.
     pub async fn read_state_mut<T: Send + 'static>(
         &self,
-        with: impl FnOnce(&mut State) -> T + Send + 'static,
+        with: impl FnOnce(&mut State) -> T + Clone + Send + 'static,
     ) -> Option<T> {
-        let (sender, result) = oneshot::channel();
-        let inspect = move |state: &mut State| drop(sender.send(with(state)));
-        self.inner.apply.send(ApplyInput::Inspect(Box::new(inspect))).ok()?;
-        result.await.ok()
+        loop {
+            let (with, (sender, result)) = (with.clone(), oneshot::channel());
+            let inspect = move |state: &mut State| drop(sender.send(catch_damage(|| with(state))));
+            self.inner.apply.send(ApplyInput::Inspect(Box::new(inspect))).ok()?;
+            if let Ok(Ok(read)) = result.await {
+                return Some(read);
+            }
+            self.wait_for_rebuild().await;
+        }
     }
 
     /// Passes the state to a function on this thread, unless another one has it. That saves two wake-ups, and is for
     /// functions that take microseconds.
     pub fn peek_state<T>(&self, with: impl FnOnce(&State) -> Option<T>) -> Option<T> {
-        peek(&self.inner.replica, |replica| with(replica.applier.state()))
+        peek(&self.inner.replica, |Replica { applier, .. }| match applier.is_torn() {
+            true => None,
+            false => catch_damage(|| with(applier.state())).ok()?,
+        })
     }
 
     /// Waits until this node has applied an index. Returns false after a timeout.

@@ -364,6 +364,8 @@ impl OpenSpace {
             declared_keys: 0,
             snapshot_size: applier.state().kb().snapshot_bytes(),
         };
+        let to_apply = apply.clone();
+        snapshots.images().set_alarm(Box::new(move || drop(to_apply.send(ApplyInput::Wake))));
         let replica = Replica { applier, driver, to_self: apply.clone(), waiting: Vec::new() };
         let apply_thread = ApplyThread {
             replica: Arc::new(Mutex::new(replica)),

@@ -7,7 +7,7 @@ use super::{History, Inner, Space};
 use std::path::PathBuf;
 use std::sync::Arc;
 use synod_store::images::Image;
-use synod_store::past::{Past, PastError};
+use synod_store::past::{Past, PastError, despite_damage};
 use synod_store::snapshots::folders;
 use tokio::sync::oneshot;
 
@@ -122,7 +122,7 @@ impl Space {
             return Err(PastError::Ahead { asked: index, last });
         }
         let past = self.past().await?;
-        tokio::task::spawn_blocking(move || past.write_base(index))
+        tokio::task::spawn_blocking(move || despite_damage(|| past.write_base(index)))
             .await
             .map_err(|_| PastError::Closed)?
     }

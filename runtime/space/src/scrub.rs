@@ -6,7 +6,6 @@
 use super::Space;
 use super::apply_thread::ApplyInput;
 use super::mailbox::Sender;
-use super::sharing::refuse_damage;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -55,7 +54,7 @@ impl Scrubber {
         if took > NEGLIGIBLE && began < ended + took * PAUSE_FACTOR {
             return true;
         }
-        refuse_damage(self.snapshots.images(), self.snapshots.images().damaged());
+        self.snapshots.images().verify_all();
         let newest = self.snapshots.newest();
         let failed = newest.and_then(|saved| Some((self.snapshots.verify(&saved).err()?, saved)));
         let Some((error, damaged)) = failed else {

@@ -1,9 +1,7 @@
 //! What others know of the thread that packs facts into tables.
 
-use crate::fatal::fatal;
 use crate::mailbox::{Receiver, Sender, mailbox};
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use synod_core::apply::TableStore;
 use synod_core::kb::{Packing, Table};
@@ -63,7 +61,6 @@ pub(crate) struct PastTables {
 impl TableStore for PastTables {
     fn write(&self, packing: &Packing) -> Option<Arc<Table>> {
         let table = self.images.write_table(packing, self.min_free);
-        refuse_damage(&self.images, self.images.damaged_among(packing.sources()));
         // The packer removes unused files, and sleeps while it knows of none.
         drop(self.sharing.orders.send(PackOrder::Look));
         table.inspect_err(|e| tracing::warn!("facts of the past stay in memory: {e}")).ok()
@@ -73,16 +70,5 @@ impl TableStore for PastTables {
 impl fmt::Debug for PastTables {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PastTables").finish_non_exhaustive()
-    }
-}
-
-/// Ends the process if a table is damaged, because the state is wrong then.
-pub(crate) fn refuse_damage(images: &Images, damaged: Option<PathBuf>) {
-    if let Some(file) = damaged {
-        images.forget();
-        fatal(&format!(
-            "{} is damaged: check this disk, and start the node again, which rebuilds the file",
-            file.display()
-        ));
     }
 }

@@ -6,6 +6,7 @@ pub mod folder;
 pub mod fs_disk;
 pub mod images;
 pub mod json;
+mod mapped;
 pub mod past;
 pub mod process;
 pub mod rename;

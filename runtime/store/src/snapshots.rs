@@ -71,9 +71,6 @@ pub enum SnapshotError {
     /// The thread that writes the snapshot has failed, and has logged the reason.
     #[error("the snapshot could not be written")]
     GivenUp,
-    /// A table with some of its facts is damaged.
-    #[error("{} is damaged: start the node again, which rebuilds it", .0.display())]
-    Table(PathBuf),
     /// The last snapshot has found the disk full, as this says, and there is no more room now.
     #[error("{0}")]
     Paused(String),
@@ -383,7 +380,7 @@ impl Snapshots {
         let (all, disk) = (self.clone(), self.disk.clone());
         let writer = std::thread::Builder::new()
             .name("snapshot".to_owned())
-            .spawn(move || match write(writer, &queue, &disk, &all.images) {
+            .spawn(move || match write(writer, &queue, &disk) {
                 Ok(Some(path)) => {
                     let path = disk.root().join(path);
                     // Receivers wait for failures only.
@@ -542,15 +539,9 @@ fn write(
     mut writer: Writer<FsDisk>,
     items: &mpsc::Receiver<Bytes>,
     disk: &FsDisk,
-    images: &Images,
 ) -> Result<Option<PathBuf>, SnapshotError> {
     while let Ok(item) = items.recv() {
         if item.is_empty() {
-            // Retention would trust it, and remove the last right copy of these facts.
-            if let Some(table) = images.damaged() {
-                writer.abandon()?;
-                return Err(SnapshotError::Table(table));
-            }
             let path = writer.finish()?;
             if let Err(e) = remove_superfluous(disk) {
                 tracing::warn!("old snapshots were not removed: {e}");

@@ -123,6 +123,13 @@ impl Host {
                     self.begin_trial(Trial::new(purpose.clone(), findings, native, exchanges));
                     return Break(Reply::Term(Term::atom("explain")));
                 }
+                // Only the end of the engine tells the node of a damaged table.
+                Ok(Forked::Engine(status)) if status.code() == Some(exit::DAMAGED) => {
+                    exit::with(exit::DAMAGED)
+                }
+                Ok(Forked::Engine(status)) if status.signal() == Some(libc::SIGBUS) => {
+                    exit::by_signal(libc::SIGBUS)
+                }
                 // Of a handler without end, the first trace shows most.
                 Ok(Forked::Engine(status)) if new.ending.is_none() && !found.steps.is_empty() => {
                     found.status = status

@@ -30,7 +30,7 @@ use synod_term::cbor::Writer;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 
 /// Capacity of the queue of frames from an engine. When it is full, the engine waits.
 const MAX_QUEUED_FRAMES: usize = 16;
@@ -87,6 +87,10 @@ pub(crate) struct Engine {
     pub(crate) begins_at: u64,
     /// The hash of its program.
     pub(crate) program: [u8; 32],
+    /// How often the space had found damaged tables when the engine was started.
+    damaged_tables: u64,
+    /// Verifies the space's tables after the engine has died of a file.
+    verifying: Option<JoinHandle<()>>,
 }
 
 /// Why an engine cannot go on.
@@ -101,6 +105,9 @@ pub(crate) enum EngineError {
     /// It is about to call another system, and its agent is being stopped.
     #[error("the agent is being stopped")]
     Drained,
+    /// It has ended at a damaged table, which is rebuilt by now. What it was working on is not to blame.
+    #[error("{}", Death::Damaged)]
+    Damaged,
 }
 
 impl Engine {
@@ -117,6 +124,7 @@ impl Engine {
         start: Start,
     ) -> io::Result<Self> {
         let subject_changes = start.subjects.as_ref().map_or(0, |subjects| subjects.changes);
+        let damaged_tables = space.damaged_tables();
         let (stderr, theirs) = io::pipe()?;
         let template = Arc::clone(template);
         let spawn = move || (template.spawn_for(&start, theirs.into()), start);
@@ -163,6 +171,8 @@ impl Engine {
             subject_changes,
             begins_at: 0,
             program: [0; 32],
+            damaged_tables,
+            verifying: None,
         };
         // If the engine has died already, `receive` reports it.
         drop(engine.send(&ToEngine::Start { start: Box::new(start) }).await);
@@ -198,7 +208,7 @@ impl Engine {
                 self.outside_call.take_if(|_| is_over || matches!(frame, FromEngine::Group { .. }));
                 Ok(frame)
             }
-            None => Err(EngineError::Dead(self.end().await)),
+            None => Err(self.end().await),
         }
     }
 
@@ -276,7 +286,7 @@ impl Engine {
                 false
             }
         };
-        if sent { Ok(()) } else { Err(EngineError::Dead(self.end().await)) }
+        if sent { Ok(()) } else { Err(self.end().await) }
     }
 
     /// Returns the changes that the engine's replica lacks, as many as fit into a frame.
@@ -397,10 +407,24 @@ impl Engine {
     }
 
     /// Waits until the process has ended. Kills it if only its socket was closed.
-    async fn end(&mut self) -> Death {
+    ///
+    /// If it has died of a damaged table, this also waits until the tables are rebuilt. Cancel safe.
+    async fn end(&mut self) -> EngineError {
         let child = Arc::clone(&self.child);
         let ended = tokio::task::spawn_blocking(move || wait(&child)).await;
-        ended.unwrap_or(Death::Ended)
+        let death = ended.unwrap_or(Death::Ended);
+        // Reading a mapped file that was truncated raises `SIGBUS`, but so may a foreign library of the program.
+        if !matches!(death, Death::Damaged | Death::Signal(libc::SIGBUS)) {
+            return EngineError::Dead(death);
+        }
+        let space = self.space.clone();
+        let verify = || tokio::spawn(async move { space.verify_tables().await });
+        drop(self.verifying.get_or_insert_with(verify).await);
+        self.verifying = None;
+        if death == Death::Damaged || self.space.damaged_tables() > self.damaged_tables {
+            return EngineError::Damaged;
+        }
+        EngineError::Dead(death)
     }
 }
 

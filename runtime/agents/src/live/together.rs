@@ -68,8 +68,8 @@ async fn solve_some(
                 turn.end(Some(engine));
                 return Some(results);
             }
-            // It has waited for so long that the space has forgotten what it misses.
-            Err(EngineError::Behind) if may_be_warm => may_be_warm = false,
+            // It has waited for so long that the space has forgotten what it misses, or has replaced its tables.
+            Err(EngineError::Behind | EngineError::Damaged) if may_be_warm => may_be_warm = false,
             Err(_) => return None,
         }
     }

@@ -435,7 +435,7 @@ async fn load_once(
     };
     match timeout(limit, exchange).await {
         Err(_) => Err(LoadFailure::Other(LoadError::TooSlow(limit))),
-        Ok(Err(EngineError::Behind)) => Err(LoadFailure::Behind),
+        Ok(Err(EngineError::Behind | EngineError::Damaged)) => Err(LoadFailure::Behind),
         Ok(Err(why @ EngineError::Drained)) => {
             Err(LoadFailure::Other(LoadError::NotClaimed(why.to_string())))
         }

@@ -12,6 +12,7 @@ use synod_store::past::is_bookkeeping;
 use synod_term::Term;
 
 /// What a program says of its facts.
+#[derive(Clone)]
 pub(crate) struct Shapes {
     declared: BTreeSet<Indicator>,
     migrations: Vec<Migration>,

@@ -107,8 +107,13 @@ impl<'a> GoalRun<'a> {
         }
     }
 
-    pub(super) fn is_repeatable(&self) -> bool {
-        self.is_repeatable
+    /// Whether a fresh engine may run the goal again after this error, without doing anything twice.
+    pub(super) fn may_repeat(&self, e: &EngineError) -> bool {
+        match e {
+            EngineError::Behind => self.is_repeatable,
+            EngineError::Damaged => self.is_repeatable && !self.has_acted,
+            EngineError::Dead(_) | EngineError::Drained => false,
+        }
     }
 
     /// Returns the error for a goal whose engine cannot go on.
@@ -125,6 +130,7 @@ impl<'a> GoalRun<'a> {
             }
             EngineError::Dead(death) => death.to_string(),
             EngineError::Drained => return self.stopped(),
+            EngineError::Damaged => format!("{e}; the node has rebuilt the file"),
             EngineError::Behind => {
                 "could not keep up with the changes in the space, or the program has changed"
                     .to_owned()

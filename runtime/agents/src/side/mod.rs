@@ -139,10 +139,20 @@ async fn solve_in_past(
     index: u64,
 ) -> Result<(), ErrorBody> {
     let mut run = GoalRun::new(agent, context, goal, events);
-    let base = agent.space.write_state_at(index).await.map_err(|e| e.body())?;
-    let mut engine = load_past(context, agent, &base, index).await.map_err(|e| e.body())?;
-    let solved = run.solve(&mut engine).await;
-    solved.map(drop).map_err(|e| run.error(&e))
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let (may_retry, damaged) = (attempts < MAX_ATTEMPTS, agent.space.damaged_tables());
+        let base = agent.space.write_state_at(index).await.map_err(|e| e.body())?;
+        let mut engine = match load_past(context, agent, &base, index).await {
+            Err(_) if may_retry && agent.space.damaged_tables() > damaged => continue,
+            loaded => loaded.map_err(|e| e.body())?,
+        };
+        match run.solve(&mut engine).await {
+            Err(e @ EngineError::Damaged) if may_retry && run.may_repeat(&e) => {}
+            solved => return solved.map(drop).map_err(|e| run.error(&e)),
+        }
+    }
 }
 
 async fn solve_alone(
@@ -164,7 +174,7 @@ async fn solve_alone(
                 turn.end(is_reusable.then_some(engine));
                 return Ok(());
             }
-            Err(EngineError::Behind) if attempts < MAX_ATTEMPTS && run.is_repeatable() => {}
+            Err(e) if attempts < MAX_ATTEMPTS && run.may_repeat(&e) => {}
             Err(e) => return Err(run.error(&e)),
         }
     }

@@ -55,6 +55,7 @@ pub(super) async fn transact(
             run.held = Some(Held::default());
             let is_reusable = match run.solve(&mut engine).await {
                 Err(EngineError::Behind) => return Ok(false),
+                Err(e) if run.may_repeat(&e) => return Ok(false),
                 solved => solved.map_err(|e| run.error(&e))?,
             };
             let mut held = run.held.take().unwrap_or_default();

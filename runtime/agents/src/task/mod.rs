@@ -252,7 +252,7 @@ impl Task {
 fn ended(how: EngineError) -> Input<Client> {
     match how {
         EngineError::Dead(death) => Input::Died(death),
-        EngineError::Behind => Input::Behind,
+        EngineError::Behind | EngineError::Damaged => Input::Behind,
         EngineError::Drained => Input::Drained,
     }
 }

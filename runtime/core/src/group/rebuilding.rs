@@ -52,7 +52,7 @@ impl ReceivedState {
 }
 
 /// The members that have signed the right state, to be asked for it in turn.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Signers {
     members: Vec<u64>,
     asked: usize,
@@ -61,8 +61,12 @@ pub struct Signers {
 impl Signers {
     /// Returns the signers of a checkpoint without this node. `None` if there are no others.
     pub fn of(checkpoint: &Checkpoint, me: u64) -> Option<Self> {
-        let signed = checkpoint.signatures.iter().map(|signature| signature.member);
-        let members: Vec<u64> = signed.filter(|member| *member != me).collect();
+        Self::among(checkpoint.signatures.iter().map(|signature| signature.member), me)
+    }
+
+    /// The same for any members whose state will do.
+    pub(crate) fn among(members: impl Iterator<Item = u64>, me: u64) -> Option<Self> {
+        let members: Vec<u64> = members.filter(|member| *member != me).collect();
         (!members.is_empty()).then_some(Self { members, asked: 0 })
     }
 

@@ -33,7 +33,7 @@ use std::fmt;
 use std::sync::Arc;
 use synod_term::shape;
 use table::Layer;
-pub use table::Table;
+pub use table::{Alarm, DamagedTable, Table, TableError, catch_damage};
 
 /// The maximum number of predicates, each of which takes memory on every replica.
 pub const MAX_PREDICATES: usize = 65_536;

@@ -31,21 +31,16 @@ pub struct Packing {
 }
 
 impl Packing {
-    /// The tables that it replaces.
-    pub fn sources(&self) -> impl Iterator<Item = &Arc<Table>> {
-        self.layers.iter().map(|layer| &layer.table)
-    }
-
     /// About how many bytes it writes.
     pub fn bytes(&self) -> usize {
         let loose = self.loose.iter().map(|(_, fact)| FACT_OVERHEAD + fact.bytes.len());
         loose.chain(self.layers.iter().map(|it| it.len * FACT_OVERHEAD + it.bytes())).sum()
     }
 
-    /// Writes the table.
-    pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+    /// Writes the table, for the file with this number.
+    pub fn write(&self, file: u64, out: &mut dyn Write) -> io::Result<()> {
         let layers = self.layers.iter().cloned().chain([Layer::of(&self.loose)]).collect();
-        table::merge(&self.predicate, layers, &self.sortings, out)
+        table::merge(&self.predicate, layers, &self.sortings, (file, out))
     }
 }
 

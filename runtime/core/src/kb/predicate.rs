@@ -104,6 +104,12 @@ impl Predicate {
         self.loose.get(&order).cloned().or_else(stored)
     }
 
+    /// The same without its id.
+    pub(super) fn term(&self, order: i64) -> Option<Bytes> {
+        let stored = || self.layers.iter().find_map(|it| Some(it.term(it.slot(order)?)));
+        self.loose.get(&order).map(|fact| fact.bytes.clone()).or_else(stored)
+    }
+
     /// Whether there is a fact with this clause order.
     pub fn contains(&self, order: i64) -> bool {
         self.loose.contains_key(&order) || self.layers.iter().any(|it| it.slot(order).is_some())
@@ -111,6 +117,16 @@ impl Predicate {
 
     /// The facts after `after`, in clause order.
     pub fn facts_after(&self, after: Option<i64>) -> impl Iterator<Item = (i64, Fact)> {
+        self.scan(after, Fact::clone, Layer::fact)
+    }
+
+    /// The clause orders after `after`, each with what is needed of its fact, which is either loose or in a table.
+    fn scan<T>(
+        &self,
+        after: Option<i64>,
+        of_loose: impl Fn(&Fact) -> T,
+        of_stored: impl Fn(&Layer, usize) -> T,
+    ) -> impl Iterator<Item = (i64, T)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut loose = self.loose.range((from, Bound::Unbounded)).peekable();
         let head = |n: usize, slot| Some(Reverse((self.layers[n].first_from(slot)?, n)));
@@ -120,7 +136,7 @@ impl Predicate {
         std::iter::from_fn(move || {
             let stored = heads.peek().map_or(i64::MAX, |Reverse(((order, _), _))| *order);
             if let Some((order, fact)) = loose.next_if(|(order, _)| **order < stored) {
-                return Some((*order, fact.clone()));
+                return Some((*order, of_loose(fact)));
             }
             let mut first = heads.peek_mut()?;
             let Reverse(((order, slot), n)) = *first;
@@ -128,7 +144,7 @@ impl Predicate {
                 Some(next) => *first = next,
                 None => drop(PeekMut::pop(first)),
             }
-            Some((order, self.layers[n].fact(slot)))
+            Some((order, of_stored(&self.layers[n], slot)))
         })
     }
 
@@ -193,7 +209,11 @@ impl Predicate {
     /// The clause orders after `after` that a prepared plan finds, ascending, at most `max`.
     pub fn orders(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<i64> {
         let Some((index, keys)) = self.index(plan) else {
-            return self.facts_after(after).take(max).map(|(order, _)| order).collect();
+            return self
+                .scan(after, |_| (), |_, _| ())
+                .take(max)
+                .map(|(order, ())| order)
+                .collect();
         };
         let mut orders = index.orders(keys, after, max);
         for layer in self.layers.iter().filter(|layer| Some(layer.ends.1) > after) {
@@ -212,14 +232,10 @@ impl Predicate {
     /// Like [`Predicate::orders`], with the facts.
     pub(crate) fn find(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<(i64, Bytes)> {
         if plan.is_scan() {
-            return self
-                .facts_after(after)
-                .take(max)
-                .map(|(order, it)| (order, it.bytes))
-                .collect();
+            return self.scan(after, |fact| fact.bytes.clone(), Layer::term).take(max).collect();
         }
         let orders = self.orders(plan, after, max).into_iter();
-        orders.filter_map(|order| Some((order, self.fact(order)?.bytes))).collect()
+        orders.filter_map(|order| Some((order, self.term(order)?))).collect()
     }
 
     /// The number of facts under a key of a prepared argument.

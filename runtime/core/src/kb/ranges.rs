@@ -21,18 +21,19 @@ impl Predicate {
     /// The first `max` facts of a span.
     pub(crate) fn within(&self, span: &Span, max: usize) -> Vec<(Place, Bytes)> {
         let loose = self.loose_within(span).take(max);
-        let mut found: Vec<_> = loose.map(|(key, order)| ((&key[..], *order), None)).collect();
+        let mut found: Vec<_> = loose.map(|place| (place.clone(), None)).collect();
         for layer in &self.layers {
-            let last = found.get(max - 1).map(|(place, _)| *place);
-            let places = layer.within(span).take(max);
-            let places =
-                places.take_while(|it| last.is_none_or(|last| (it.0 < last) != span.descends));
+            let last = found.get(max - 1).map(|(place, _)| place.clone());
+            let is_early =
+                |place: &Place| last.as_ref().is_none_or(|last| (place < last) != span.descends);
+            let places = layer.within(span).take(max).take_while(|(place, _)| is_early(place));
             found.extend(places.map(|(place, slot)| (place, Some((layer, slot)))));
             span.keep_first(&mut found, max);
         }
-        let facts = found.into_iter().filter_map(|((key, order), stored)| {
-            let fact = stored.map(|(layer, slot)| layer.fact(slot)).or_else(|| self.fact(order))?;
-            Some(((key.to_vec(), order), fact.bytes))
+        let facts = found.into_iter().filter_map(|(place, stored)| {
+            let term =
+                stored.map(|(layer, slot)| layer.term(slot)).or_else(|| self.term(place.1))?;
+            Some((place, term))
         });
         facts.collect()
     }

@@ -36,6 +36,8 @@ pub struct Snapshot {
     /// The header.
     pub meta: Meta,
     chunks: Vec<Chunk>,
+    /// The whole record of each chunk, with its offset in the file.
+    records: Vec<(u64, Bytes)>,
 }
 
 /// The result of [`newest`].
@@ -136,7 +138,7 @@ impl Snapshot {
             offset: offset as u64,
             what,
         };
-        let mut chunks = Vec::new();
+        let (mut chunks, mut records) = (Vec::new(), Vec::new());
         loop {
             let item = format::parse(&bytes[at..], meta.index, at as u64);
             let Item { content, len } = item.map_err(|flaw| damaged(at, flaw))?;
@@ -144,6 +146,7 @@ impl Snapshot {
                 Content::Chunk { section, items } => {
                     let items = bytes.slice(at + items.start..at + items.end);
                     chunks.push(Chunk { section, items });
+                    records.push((at as u64, bytes.slice(at..at + len)));
                 }
                 Content::Footer { chunks: count, digest } => {
                     if count != chunks.len() as u64 || blake3::hash(&bytes[..at]) != digest {
@@ -152,7 +155,7 @@ impl Snapshot {
                     if at + len < bytes.len() {
                         return Err(damaged(at + len, Flaw::NotCbor(cbor::ErrorKind::Trailing)));
                     }
-                    return Ok(Self { meta, chunks });
+                    return Ok(Self { meta, chunks, records });
                 }
             }
             at += len;
@@ -162,6 +165,17 @@ impl Snapshot {
     /// All chunks, in the order in which they were written.
     pub fn chunks(&self) -> &[Chunk] {
         &self.chunks
+    }
+
+    /// Copies the contents of all chunks, and verifies each copy. A mapped file can be damaged after it was opened.
+    pub fn copies(&self) -> impl Iterator<Item = Result<Bytes, Flaw>> {
+        self.records.iter().map(|(offset, record)| {
+            let copy = Bytes::copy_from_slice(record);
+            match format::parse(&copy, self.meta.index, *offset)?.content {
+                Content::Chunk { items, .. } => Ok(copy.slice(items)),
+                Content::Footer { .. } => Err(Flaw::NotARecord),
+            }
+        })
     }
 
     /// The chunks of a section, in the order in which they were written.

@@ -235,6 +235,12 @@ pub(super) fn ports(tcp: Option<String>, udp: Option<String>) -> Finding {
     }
 }
 
+pub(super) fn damaged_table(found: String) -> Finding {
+    let how =
+        mend("no data is lost: check this disk, and restart the node, which rebuilds the file");
+    Finding::new("tables", BAD, found, how)
+}
+
 pub(super) fn nothing_left() -> Finding {
     Finding::new("network", OK, "no node has left anything in the kernel", None)
 }

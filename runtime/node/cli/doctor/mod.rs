@@ -16,6 +16,7 @@ use synod::capabilities::CAPABILITIES;
 use synod_api::clock::unix_micros;
 use synod_bridge::IDENTITY_FILE;
 use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
+use synod_store::images::verify_tables;
 
 /// Number of writes that are timed.
 const SYNCS: usize = 50;
@@ -29,8 +30,8 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Check this node's setup, and suggest fixes
 ///
-/// Checks the data folder, its disk, the clock, the network and the system's limits, and prints ok, warn or bad for
-/// each. Exits with 1 if any check is bad.
+/// Checks the data folder, its disk and tables of facts, the clock, the network and the system's limits, and prints ok,
+/// warn or bad for each. Exits with 1 if any check is bad.
 ///
 /// The node may be running or stopped. If it is running, the command also dials each known peer, and compares the
 /// peers' clocks with this host's.
@@ -65,6 +66,9 @@ impl Doctor {
                 false => std::env::var("SYNOD_MIN_FREE").ok().and_then(|it| units::bytes(&it).ok()),
             };
             report(&mut out, free(&data, min_free))?;
+        }
+        for finding in damaged_tables(&data) {
+            report(&mut out, finding)?;
         }
         report(&mut out, open_files())?;
         if !is_up {
@@ -181,6 +185,13 @@ fn free(data: &Path, min_free: Option<u64>) -> Finding {
         stat.map(|stat| stat.f_bavail.saturating_mul(stat.f_frsize)).map_err(|e| e.to_string()),
         min_free,
     )
+}
+
+/// Reads the tables of facts of all spaces.
+fn damaged_tables(data: &Path) -> impl Iterator<Item = Finding> {
+    let spaces = std::fs::read_dir(data.join("spaces")).into_iter().flatten().flatten();
+    let damaged = spaces.filter_map(|space| verify_tables(&space.path()).err());
+    damaged.map(|file| findings::damaged_table(file.to_string()))
 }
 
 fn open_files() -> Finding {

@@ -11,11 +11,12 @@ use following::Follower;
 use readers::{Reader, Readers};
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, FactDiff, LogEntry, LogPlace, Retained, error};
+use synod_core::kb::catch_damage;
 use synod_core::retention::{Retention, RetentionError};
 use synod_space::Space;
 use synod_store::past::export::Exporter;
 use synod_store::past::{
-    At, FactChanges, FactGoal, Filter, Past, PastError, Span, Told, diff, filter,
+    At, FactChanges, FactGoal, Filter, Past, PastError, Span, Told, despite_damage, diff, filter,
 };
 use tail::Tails;
 use tokio::sync::mpsc;
@@ -158,7 +159,7 @@ impl Logs {
     ) -> Result<mpsc::Receiver<Result<FactDiff, ErrorBody>>, ErrorBody> {
         let past = space.past().await.map_err(|e| e.body())?;
         let reader = self.readers.take().await?;
-        let compare = move || diff(&past, from, to, goal.as_ref());
+        let compare = move || despite_damage(|| diff(&past, from, to, goal.as_ref()));
         let changes = spawn_blocking(compare).await.map_err(|_| stopping_error())?;
         let changes = changes.map_err(|e| e.body())?;
         drop(reader);
@@ -226,7 +227,8 @@ async fn stream<P: LogReader>(
     let (sender, receiver) = mpsc::channel(queue);
     // The permit lasts while the reader is opened, also if the client goes.
     let opening = spawn_blocking(move || {
-        open(&past).map_err(|e| read_error(&space, &e)).map(|reader| (reader, permit, space))
+        let opened = catch_damage(|| open(&past)).unwrap_or_else(|e| Err(e.into()));
+        opened.map_err(|e| read_error(&space, &e)).map(|reader| (reader, permit, space))
     });
     let (reader, permit, space) = opening.await.map_err(|_| stopping_error())??;
     tokio::spawn(async move {
@@ -248,7 +250,8 @@ async fn send_all<P: LogReader>(
     loop {
         let (to, of) = (sender.clone(), space.clone());
         let read = spawn_blocking(move || {
-            while let Some(item) = reader.next().map_err(|e| read_error(&of, &e))? {
+            let mut next = || catch_damage(|| reader.next()).unwrap_or_else(|e| Err(e.into()));
+            while let Some(item) = next().map_err(|e| read_error(&of, &e))? {
                 let is_there = match &mut permit {
                     Some(permit) => permit.send(Ok(item), &to)?,
                     None => to.blocking_send(Ok(item)).is_ok(),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use synod_api::{Code, ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply;
 use synod_core::apply::{Goal, ReadError, State};
+use synod_core::kb::catch_damage;
 use synod_space::{LocalRead, Reading, Space};
 use synod_term::Term;
 use tokio::sync::mpsc::{Receiver, Sender};
@@ -70,7 +71,7 @@ impl FactReaders {
         space: &Space,
         request: FactsRequest,
         pattern: Term,
-    ) -> Result<Receiver<Facts>, ErrorBody> {
+    ) -> Result<Receiver<Part>, ErrorBody> {
         let permit = Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
             error(
                 Code::Busy,
@@ -86,9 +87,10 @@ impl FactReaders {
         spawn_blocking(move || {
             let _permit = permit;
             loop {
-                let part =
-                    reply(selection.take(subjects.get(), max, MAX_BYTES), stale_ms, is_spelled);
-                let is_last = !part.more;
+                let part = catch_damage(|| selection.take(subjects.get(), max, MAX_BYTES))
+                    .map(|found| reply(found, stale_ms, is_spelled))
+                    .map_err(|e| error(Code::Rebuilding, e.to_string()));
+                let is_last = !part.as_ref().is_ok_and(|it| it.more);
                 if !runtime.block_on(deliver(&sender, part, &streams)) || is_last {
                     return;
                 }
@@ -106,7 +108,7 @@ impl FactReaders {
         request: &FactsRequest,
         pattern: Term,
         quickly: impl FnOnce(&State, Goal) -> Option<T>,
-        read: impl FnOnce(&mut State, Goal) -> T + Send + 'static,
+        read: impl FnOnce(&mut State, Goal) -> T + Clone + Send + 'static,
     ) -> Result<(T, Option<u64>), ErrorBody> {
         let goal = Goal::new(pattern).map_err(|e| error(Code::BadRequest, e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
@@ -131,8 +133,11 @@ impl FactReaders {
     }
 }
 
+/// Some of the facts that a client reads, or why it gets no more.
+type Part = Result<Facts, ErrorBody>;
+
 /// Passes a part on. Returns false if the client is gone, or keeps others out.
-async fn deliver(sender: &Sender<Facts>, part: Facts, streams: &Semaphore) -> bool {
+async fn deliver(sender: &Sender<Part>, part: Part, streams: &Semaphore) -> bool {
     loop {
         match timeout(STALL_TIMEOUT, sender.reserve()).await {
             Ok(room) => return room.map(|room| room.send(part)).is_ok(),

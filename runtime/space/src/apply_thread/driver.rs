@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use synod_core::apply::{Applied, Membership, Outcome, State};
 use synod_core::command::{Batch, Checkpoint};
-use synod_core::kb::{FACT_OVERHEAD, LOOSE_BYTES};
+use synod_core::kb::{FACT_OVERHEAD, LOOSE_BYTES, catch_damage};
 use synod_core::log::Reader;
 use synod_core::member::{ApplierDriver, ApplierEvent};
 use synod_core::order::{Members, Position, SnapshotMeta};
@@ -40,8 +40,8 @@ pub(crate) struct ApplyDriver {
     pub(crate) writing: Option<Writing>,
     /// The time of the state in the last snapshot.
     pub(crate) snapshot_time: Option<u64>,
-    /// Why the state is being rebuilt, and since when.
-    pub(crate) rebuilding: Option<(String, Instant)>,
+    /// Set while the state is being rebuilt: how it was wrong, unless only its files were, and when the rebuild began.
+    pub(crate) rebuilding: Option<(Option<String>, Instant)>,
     /// The least size that the facts have had since the last snapshot, as far as was seen.
     pub(crate) snapshot_size: usize,
     pub(crate) sharing: Arc<Sharing>,
@@ -85,9 +85,10 @@ impl ApplyDriver {
                     return true;
                 }
             }
-            match state.next_snapshot_item() {
-                Some(item) => writing.item(item),
-                None => {
+            match catch_damage(|| state.next_snapshot_item()) {
+                Err(_) => self.abandon_snapshot(state),
+                Ok(Some(item)) => writing.item(item),
+                Ok(None) => {
                     if let Some(writing) = self.writing.take() {
                         writing.finish();
                     }
@@ -105,13 +106,28 @@ impl ApplyDriver {
         tracing::error!("{why}: this node does not lead until it has rebuilt its state");
         let refusal = format!("{why}: it is being rebuilt; ask another node");
         self.shared.set_rebuilding(Some(refusal));
-        self.rebuilding = Some((why, Instant::now()));
+        self.rebuilding = Some((Some(why), Instant::now()));
+    }
+
+    fn rebuild_of_tables_began(&mut self) {
+        let refusal =
+            "a table of facts was damaged, and is being rebuilt: try again, or ask another node";
+        self.shared.set_rebuilding(Some(refusal.to_owned()));
+        self.snapshots.images().forget();
+        self.snapshots.images().note_rebuild();
+        self.rebuilding = Some((None, Instant::now()));
     }
 
     fn rebuild_ended(&mut self) {
         let Some((why, since)) = self.rebuilding.take() else { return };
         tracing::error!("the state was rebuilt in {} ms", since.elapsed().as_millis());
-        self.shared.set_rebuilt(format!("{why}; it was rebuilt: check this machine"));
+        match why {
+            Some(why) => {
+                self.shared.set_rebuilt(format!("{why}; it was rebuilt: check this machine"))
+            }
+            // Engines check what they read, so none has a wrong fact, and agents need no restart.
+            None => self.shared.set_rebuilding(None),
+        }
     }
 }
 
@@ -135,10 +151,11 @@ impl ApplierDriver for ApplyDriver {
             self.wake_packer(state);
         }
         self.shared.clock.set_log_time(state.time());
-        self.shared.spellings.follow(state);
+        // The batch is applied and must be published once. After damage, `replaced` makes up for what is skipped here.
+        let _ = catch_damage(|| self.shared.spellings.follow(state));
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
         self.shared.queue.follow(state);
-        self.shared.agenda.follow(state);
+        let _ = catch_damage(|| self.shared.agenda.follow(state));
     }
 
     fn end(
@@ -187,6 +204,7 @@ impl ApplierDriver for ApplyDriver {
         match &event {
             ApplierEvent::Agreed(index) => self.shared.set_agreed(*index),
             ApplierEvent::Wrong(checkpoint) => self.rebuild_began(checkpoint),
+            ApplierEvent::Damaged => self.rebuild_of_tables_began(),
             ApplierEvent::StateWanted(why) => tracing::error!(
                 "the state cannot be rebuilt from this node's log ({why}): other members are asked for theirs"
             ),

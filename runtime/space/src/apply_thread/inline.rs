@@ -68,11 +68,12 @@ impl Replica {
     fn apply_inline(&mut self, committed: &mut Vec<ApplierInput>) {
         let (before, had_timeout) = (self.applier.through(), self.applier.poll_timeout().is_some());
         for input in committed.drain(..) {
-            self.apply(input);
+            self.applier.handle(&mut self.driver, input);
         }
         self.report_progress(before);
         // The apply thread may be waiting without a timeout.
-        if self.is_snapshot_due() || self.applier.poll_timeout().is_some() && !had_timeout {
+        let has_work = self.is_snapshot_due() || self.applier.needs_repair();
+        if has_work || self.applier.poll_timeout().is_some() && !had_timeout {
             drop(self.to_self.send(ApplyInput::Wake));
         }
     }

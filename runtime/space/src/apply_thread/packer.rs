@@ -3,14 +3,14 @@
 use super::{ApplyInput, Replica};
 use crate::mailbox::{Receiver, Sender};
 use crate::shared::Shared;
-use crate::sharing::{PackOrder, Sharing, refuse_damage};
+use crate::sharing::{PackOrder, Sharing};
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
-use synod_core::kb::{LOOSE_BYTES, Packing};
+use synod_core::kb::{LOOSE_BYTES, Packing, catch_damage};
 use synod_store::images::{Image, Images};
 
-/// How often unused files are removed, and how long a failure pauses the work.
+/// How often unused files are removed and changed ones are looked for, and how long a failure pauses the work.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// After so many rounds engines get a base even if many facts are loose again.
 const MAX_ROUNDS: u32 = 4;
@@ -54,7 +54,7 @@ impl Packer {
                 }
             }
             if !waiting.is_empty() || failed.is_none_or(|at| at.elapsed() >= INTERVAL) {
-                let kept_from = self.shared.first_index();
+                let (kept_from, damage) = (self.shared.first_index(), self.images.damage().count);
                 let packed = self.pack(kept_from);
                 if !matches!(packed, Ok(false)) {
                     self.purge(kept_from);
@@ -65,11 +65,14 @@ impl Packer {
                     return;
                 }
                 let failure = packed.as_ref().err().or(base.as_ref().err());
+                // Damage is reported by itself, and the rebuilt state needs its tables at once.
+                let failure = failure.filter(|_| self.images.damage().count == damage);
                 failed = failure.map(|_| Instant::now());
                 self.sharing.set_failure(failure.map(io::Error::to_string));
                 let base = base.ok().flatten();
                 waiting.into_iter().for_each(|reply| drop(reply.send(base.clone())));
             }
+            self.images.verify_changed();
             next = match self.images.sweep() || failed.is_some() {
                 true => orders.recv_timeout(INTERVAL).ok(),
                 false => Some(orders.recv().unwrap_or(PackOrder::Stop)),
@@ -113,8 +116,8 @@ impl Packer {
     }
 
     fn write(&mut self, packing: Packing) -> io::Result<()> {
-        let table = self.images.write_table(&packing, self.shared.min_free())?;
-        refuse_damage(&self.images, self.images.damaged_among(packing.sources()));
+        let write = || self.images.write_table(&packing, self.shared.min_free());
+        let table = catch_damage(write).map_err(io::Error::other)??;
         (self.owes_base, self.has_freed) = (true, true);
         // It comes back, so that this thread frees it.
         let adopt = move |replica: &mut Replica| {

@@ -31,6 +31,7 @@ impl Stored {
         space: [u8; 32],
     ) -> Result<Self, SnapshotError> {
         snapshots.images().forget();
+        snapshots.images().note_rebuild();
         let Some(loaded) = snapshots.load_newest()? else {
             let through = place(Position::default(), None);
             return Ok(Self { state: State::new(space), through, changes: None, snapshot: None });

@@ -3,6 +3,7 @@
 mod damage;
 mod reads;
 mod repair;
+mod tables;
 
 use super::*;
 use crate::{FOUNDER, Lane, Links, Offer};

@@ -7,6 +7,7 @@ use std::thread::{self, JoinHandle};
 use synod_core::apply::{Chain, State};
 use synod_core::command::Command;
 use synod_core::export::{EnvelopeWriter, Envelopes, Void};
+use synod_core::kb::catch_damage;
 
 /// The maximum length of the queues of envelopes and of spare buffers.
 const MAX_QUEUED: usize = 4;
@@ -98,7 +99,7 @@ impl EnvelopeThread {
                 buffer.clear();
                 buffer.reserve(BUFFER_BYTES);
                 let mut envelopes = Envelopes::onto(buffer);
-                let filled = source.fill(&mut envelopes);
+                let filled = catch_damage(|| source.fill(&mut envelopes))?;
                 let is_last = envelopes.len() < PIECE;
                 // What was read before an error is valid, and comes first.
                 if !envelopes.is_empty() && sender.send(envelopes).is_err() {

@@ -37,6 +37,7 @@ use std::sync::{Arc, OnceLock};
 use synod_api::{Code, ErrorBody, error, moment};
 use synod_core::apply::{Chain, Corrections, State, TableStore, time_after};
 use synod_core::command::{Batch, Command};
+use synod_core::kb::{DamagedTable, catch_damage};
 use synod_core::level::TooNew;
 use synod_core::log::{self, Entries, OpenError, ReadError, Reader};
 use synod_core::order::{self, EntryKind};
@@ -108,6 +109,9 @@ pub enum PastError {
     /// A snapshot cannot be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    /// A table was found damaged while it was read. The next reader does without it.
+    #[error(transparent)]
+    Table(#[from] DamagedTable),
     /// The log goes on at a level that is not supported.
     #[error(transparent)]
     TooNew(#[from] TooNew),
@@ -125,10 +129,17 @@ impl PastError {
         let code = match self {
             Self::Ahead { .. } | Self::Gone { .. } => Code::NotFound,
             Self::Closed => Code::Stopping,
+            Self::Table(_) => Code::Rebuilding,
             _ => Code::Disk,
         };
         error(code, self.to_string())
     }
+}
+
+/// Reads the past, and once more if that meets a damaged table. All tables are discarded then, so the second attempt begins
+/// with a snapshot.
+pub fn despite_damage<T>(read: impl Fn() -> Result<T, PastError>) -> Result<T, PastError> {
+    catch_damage(&read).or_else(|_| catch_damage(&read))?
 }
 
 /// The history of a space that was safe on disk when this was created.
@@ -264,6 +275,10 @@ impl Past {
 
     /// Returns the state at a point.
     pub fn state_at(&self, at: At) -> Result<State, PastError> {
+        despite_damage(|| self.replay_to(at))
+    }
+
+    fn replay_to(&self, at: At) -> Result<State, PastError> {
         let (mut state, mut commands) = self.state_before(at)?;
         state.skip_changes(true);
         while let Some((stamp, command)) = commands.next_command()? {

@@ -9,8 +9,8 @@ use synod_net::verify::{SignedBy, Verified, VerifiedExport, verify, verify_expor
 
 /// Check the integrity of the logs on disk, or of an export
 ///
-/// Needs no node. Exits with 0 if everything is intact. Otherwise prints the index and location of the damage, and
-/// exits with 1.
+/// Also checks snapshots and tables of facts. Needs no node. Exits with 0 if everything is intact. Otherwise prints the
+/// index and location of the damage, and exits with 1.
 ///
 /// An export is intact if nothing in it was changed, reordered, removed or truncated. The command also shows which
 /// voters have signed the export, and up to which index. Without signatures, the writer of an export could have forged

@@ -410,6 +410,7 @@ impl ApplierDriver for Shell {
                 let why = format!("its log was another at {}", checkpoint.mark.index);
                 self.effects.push(Effect::Fatal(why));
             }
+            ApplierEvent::Damaged => self.note("damaged", self.applied),
             ApplierEvent::StateWanted(why) => self.note("states requested", why),
             ApplierEvent::StateTaken(index) => self.note("states received", index),
             ApplierEvent::StateRefused(why) => self.note("states refused", why),

@@ -34,8 +34,9 @@ fn ordered_space() -> Space {
 
 fn written(packing: &Packing, tables: &mut Tables) -> Arc<Table> {
     let (mut bytes, number) = (Vec::new(), tables.len() as u64);
-    packing.write(&mut bytes).unwrap();
-    let table = Table::open(Some(number), bytes.into()).filter(Table::is_intact).unwrap();
+    packing.write(number, &mut bytes).unwrap();
+    let table = Table::open(number, bytes.into(), Box::new(|| {})).unwrap();
+    assert!(table.is_intact());
     Arc::clone(tables.entry(number).or_insert(Arc::new(table)))
 }
 
@@ -258,28 +259,6 @@ fn retention_removes_retracted_facts_from_tables_and_a_late_table_is_not_adopted
     space.state.kb.exchange(&p2(), &Indicator::new("q", 2));
     space.state.adopt(&packing, written(&packing, &mut tables));
     assert!(space.state.kb.define(&p2()).is_empty());
-}
-
-#[test]
-fn a_damaged_table_is_noticed_and_causes_no_panic() {
-    let mut space = ordered_space();
-    space.write((0..5).map(|n| assert(p(n % 2, 1 << (8 * n)))).collect());
-    let (packing, mut bytes) = (space.state.kb.packings(2, 1, 0).pop().unwrap(), Vec::new());
-    packing.write(&mut bytes).unwrap();
-    for (at, bit) in (0..bytes.len()).flat_map(|at| [(at, 1), (at, 0x80)]) {
-        let (mut damaged, mut kb, mut view) = (bytes.clone(), space.state.kb.clone(), View::new(2));
-        damaged[at] ^= bit;
-        let Some(table) = Table::open(Some(0), damaged.into()) else { continue };
-        assert!(!table.is_intact());
-        kb.adopt(&packing, table.into());
-        kb.index(&p2());
-        kb.retract(&p2(), 1);
-        let goal = call(0.into());
-        let mut cursor = view.open(&mut kb, &encoded(&goal)).unwrap();
-        view.next(&kb, &mut cursor, 9, usize::MAX);
-        let mut cursor = view.open_range(&mut kb, &encoded(&goal), Range::all(2), false).unwrap();
-        view.next_in_range(&kb, &mut cursor, &Pattern::new(goal), 9);
-    }
 }
 
 #[test]

@@ -1,8 +1,32 @@
-//! Arrays that are read where they lie. Damaged ones give wrong values, and no panic.
+//! Arrays that are read where they lie. `get` checks what it has read; after `peek`, the caller has to.
 
-use bytes::{Buf, Bytes};
+use super::blocks::Guard;
+use bytes::Bytes;
 use std::io::{self, Write};
 use std::ops::Range;
+
+/// The part of a table that is still to be parsed.
+pub(super) struct Input {
+    pub(super) rest: Bytes,
+    pub(super) guard: Guard,
+}
+
+impl Input {
+    /// Reads eight bytes of a header. `None` if they are missing or damaged.
+    pub(super) fn number(&mut self) -> Option<u64> {
+        let bytes = self.take(8)?;
+        let number = u64::from_le_bytes(*bytes.first_chunk()?);
+        self.guard.is_intact(&bytes).then_some(number)
+    }
+
+    fn size(&mut self) -> Option<usize> {
+        self.number()?.try_into().ok()
+    }
+
+    pub(super) fn take(&mut self, len: usize) -> Option<Bytes> {
+        (len <= self.rest.len()).then(|| self.rest.split_to(len))
+    }
+}
 
 /// Numbers: their count, the least and a width as eight bytes each, then how far each is above the least. All is little-endian.
 #[derive(Clone, Debug, Default)]
@@ -11,6 +35,7 @@ pub(super) struct Numbers {
     least: u64,
     width: usize,
     data: Bytes,
+    guard: Guard,
 }
 
 impl Numbers {
@@ -29,14 +54,27 @@ impl Numbers {
         out.write_all(&[0; 8])
     }
 
-    pub(super) fn read(input: &mut Bytes) -> Option<Self> {
-        let (len, least, width) = (size(input)?, input.try_get_u64_le().ok()?, size(input)?);
+    pub(super) fn read(input: &mut Input) -> Option<Self> {
+        let (len, least, width) = (input.size()?, input.number()?, input.size()?);
         let bytes = (width <= 8 && len <= super::MAX_FACTS + 1).then(|| len * width + 8)?;
-        Some(Self { len, least, width, data: take(input, bytes)? })
+        Some(Self { len, least, width, data: input.take(bytes)?, guard: input.guard.clone() })
     }
 
     #[inline]
     pub(super) fn get(&self, at: usize) -> u64 {
+        let number = self.peek(at);
+        self.check(at..at.saturating_add(1));
+        number
+    }
+
+    #[inline]
+    fn check(&self, within: Range<usize>) {
+        let bytes = within.start.wrapping_mul(self.width)..within.end.wrapping_mul(self.width);
+        self.guard.check(self.data.get(bytes).unwrap_or_default());
+    }
+
+    #[inline]
+    fn peek(&self, at: usize) -> u64 {
         let bytes = self.data.get(at.wrapping_mul(self.width)..).and_then(<[u8]>::first_chunk);
         let mask = u64::MAX.checked_shr(64 - 8 * self.width as u32).unwrap_or(0);
         self.least.wrapping_add(bytes.map_or(0, |it| u64::from_le_bytes(*it)) & mask)
@@ -49,7 +87,8 @@ impl Numbers {
 pub(super) struct Strings {
     shortest: usize,
     shifts: Numbers,
-    pub(super) data: Bytes,
+    data: Bytes,
+    guard: Guard,
 }
 
 impl Strings {
@@ -69,25 +108,65 @@ impl Strings {
         all.try_for_each(|it| out.write_all(it))
     }
 
-    pub(super) fn read(input: &mut Bytes) -> Option<Self> {
-        let (shortest, bytes) = (size(input)?, size(input)?);
-        Some(Self { shortest, shifts: Numbers::read(input)?, data: take(input, bytes)? })
+    pub(super) fn read(input: &mut Input) -> Option<Self> {
+        let (shortest, bytes, shifts) = (input.size()?, input.size()?, Numbers::read(input)?);
+        Some(Self { shortest, shifts, data: input.take(bytes)?, guard: input.guard.clone() })
+    }
+
+    /// The length of all strings.
+    pub(super) fn bytes(&self) -> usize {
+        self.data.len()
+    }
+
+    /// Returns what `read` makes of a string. The result cannot borrow the string, which may be damaged later.
+    #[inline]
+    pub(super) fn get<T>(&self, at: usize, read: impl FnOnce(&[u8]) -> T) -> T {
+        let string = self.peek(at);
+        let result = read(string);
+        self.shifts.check(at..at.saturating_add(2));
+        self.guard.check(string);
+        result
+    }
+
+    /// Returns a string that stays as it is: a copy, unless the table is in memory.
+    #[inline]
+    pub(super) fn owned(&self, at: usize) -> Bytes {
+        match self.guard.is_active() {
+            true => self.get(at, Bytes::copy_from_slice),
+            false => self.data.slice_ref(self.peek(at)),
+        }
     }
 
     #[inline]
-    pub(super) fn get(&self, at: usize) -> &[u8] {
-        let start =
-            |n: usize| n.wrapping_mul(self.shortest).wrapping_add(self.shifts.get(n) as usize);
-        self.data.get(start(at)..start(at.wrapping_add(1))).unwrap_or_default()
+    pub(super) fn peek(&self, at: usize) -> &[u8] {
+        self.joined(at..at.wrapping_add(1))
     }
-}
 
-pub(super) fn size(input: &mut Bytes) -> Option<usize> {
-    input.try_get_u64_le().ok()?.try_into().ok()
-}
+    /// Checks the result of searches that have only peeked. The strings are sorted, so if those on both sides of each end
+    /// are intact, the ends are right, whatever else a search has seen.
+    #[inline]
+    pub(super) fn check_ends(&self, found: &Range<usize>) {
+        let len = self.shifts.len.saturating_sub(1);
+        let check = |first: usize, last: usize| {
+            let within = first.saturating_sub(1)..len.min(last + 1);
+            let strings = self.joined(within.clone());
+            self.shifts.check(within.start..within.end + 1);
+            self.guard.check(strings);
+        };
+        if (found.start..=found.start + 2).contains(&found.end) {
+            check(found.start, found.end);
+        } else {
+            check(found.start, found.start);
+            check(found.end, found.end);
+        }
+    }
 
-pub(super) fn take(input: &mut Bytes, len: usize) -> Option<Bytes> {
-    (len <= input.len()).then(|| input.split_to(len))
+    #[inline]
+    fn joined(&self, within: Range<usize>) -> &[u8] {
+        let start =
+            |n: usize| n.wrapping_mul(self.shortest).wrapping_add(self.shifts.peek(n) as usize);
+        self.data.get(start(within.start)..start(within.end)).unwrap_or_default()
+    }
 }
 
 /// Returns the first place that is not before what is wanted.

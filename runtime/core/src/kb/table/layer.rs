@@ -1,11 +1,13 @@
 //! A table as a knowledge base has it: without the facts that were retracted since it was written.
 
+use super::blocks::Guard;
 use super::columns::search;
 use super::live::Live;
 use super::{Index, Table};
 use crate::kb::key::Key;
 use crate::kb::sorting::{Place, Sorter, Sorting, Span};
 use crate::kb::{Fact, Indicator};
+use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
 use synod_term::cbor::{Error, Reader, Writer};
@@ -39,13 +41,23 @@ impl Layer {
         Self::new(Arc::new(Table::of(facts)), 0)
     }
 
+    /// The same layer, whose reads are not checked. The caller has to check the whole table afterwards.
+    pub(super) fn unchecked(mut self) -> Self {
+        let table = Table::parse(self.table.file, self.table.body.clone(), Guard::default());
+        self.table = Arc::new(table.unwrap_or_default());
+        for ((index, _), unchecked) in self.indexes.iter_mut().zip(&self.table.indexes) {
+            *index = Arc::clone(unchecked);
+        }
+        self
+    }
+
     pub(crate) fn retracted(&self) -> usize {
         self.table.len() - self.len
     }
 
     /// About how many bytes its remaining facts take.
     pub(crate) fn bytes(&self) -> usize {
-        self.table.facts.data.len() / self.table.len().max(1) * self.len
+        self.table.facts.bytes() / self.table.len().max(1) * self.len
     }
 
     /// Whether other processes can read it by this index.
@@ -85,10 +97,19 @@ impl Layer {
         self.indexes.push((index, live));
     }
 
+    /// The number of the table's facts up to a clause order. Orders differ, so without gaps there is nothing to search.
+    fn count_through(&self, order: i64) -> usize {
+        let len = self.table.len();
+        let distance = |a: i64, b: i64| b.saturating_sub(a).clamp(0, len as i64) as usize;
+        let most = distance(self.ends.0, order.saturating_add(1));
+        let least = len - distance(order, self.ends.1);
+        search(least..most, |slot| self.table.order(slot) <= order)
+    }
+
     /// The slot of a fact that is left.
     pub(crate) fn slot(&self, order: i64) -> Option<usize> {
         let is_within = (self.ends.0..=self.ends.1).contains(&order);
-        let slot = is_within.then(|| self.table.count_through(order))?.checked_sub(1)?;
+        let slot = is_within.then(|| self.count_through(order))?.checked_sub(1)?;
         (self.table.order(slot) == order && self.live.contains(slot)).then_some(slot)
     }
 
@@ -100,11 +121,16 @@ impl Layer {
 
     /// The first slot after a clause order.
     pub(crate) fn slot_after(&self, order: Option<i64>) -> usize {
-        order.map_or(0, |order| self.table.count_through(order))
+        order.map_or(0, |order| self.count_through(order))
     }
 
     pub(crate) fn fact(&self, slot: usize) -> Fact {
         self.table.fact(slot)
+    }
+
+    /// A fact without its id, which saves two reads.
+    pub(crate) fn term(&self, slot: usize) -> Bytes {
+        self.table.facts.owned(slot)
     }
 
     /// Retracts a fact that is left.
@@ -153,20 +179,26 @@ impl Layer {
     fn places(&self, span: &Span) -> Option<(&Index, &Live, Range<usize>)> {
         let (index, live) = self.index(span.sorting)?;
         let compare = |at, (key, order): &Place| {
-            index.keys.get(at).cmp(key).then_with(|| self.table.order(index.slot(at)).cmp(order))
+            index.keys.peek(at).cmp(key).then_with(|| self.table.order(index.slot(at)).cmp(order))
         };
         let start = search(0..index.slots.len, |at| compare(at, &span.after).is_le());
         let end =
             super::search_near(start, index.slots.len, |at| compare(at, &span.before).is_lt());
+        index.keys.check_ends(&(start..end));
         Some((index, live, start..end))
     }
 
     /// The places within a span, in its direction, with their slots.
-    pub(crate) fn within(&self, span: &Span) -> impl Iterator<Item = ((&[u8], i64), usize)> {
+    pub(crate) fn within(&self, span: &Span) -> impl Iterator<Item = (Place, usize)> {
+        self.entries(span).map(|(index, at)| {
+            let slot = index.slot(at);
+            ((index.keys.get(at, <[u8]>::to_vec), self.table.order(slot)), slot)
+        })
+    }
+
+    fn entries(&self, span: &Span) -> impl Iterator<Item = (&Index, usize)> {
         self.places(span).into_iter().flat_map(move |(index, live, places)| {
-            let entry =
-                move |at| ((index.keys.get(at), self.table.order(index.slot(at))), index.slot(at));
-            live.iter(places, span.descends).map(entry)
+            live.iter(places, span.descends).map(move |at| (index, at))
         })
     }
 
@@ -177,7 +209,7 @@ impl Layer {
     /// Whether a fact within a span was written after an index.
     pub(crate) fn has_newer(&self, span: &Span, index: u64) -> bool {
         self.table.newest > index
-            && self.within(span).any(|(_, slot)| self.table.id(slot).index > index)
+            && self.entries(span).any(|(of, at)| self.table.id(of.slot(at)).index > index)
     }
 
     /// Writes what its table does not tell, as one item.

@@ -1,38 +1,60 @@
 //! Tables: facts of one predicate with their indexes, as bytes that never change. So processes can share a mapped file.
 //!
 //! ```text
-//! table = "synod-table 1\n", newest index, orders, id indexes, id numbers, facts, count, index*, CRC-32C
+//! table = "synod-table 2\n", newest index, orders minus slots, id indexes, id numbers, facts, count, index*
 //! index = sorting, keys, slots, places
 //! ```
-//! Facts are in clause order, and a fact's *slot* is its number there. [`columns`] has the arrays.
+//! Facts are in clause order, and a fact's *slot* is its number there. [`columns`] has the arrays, and [`blocks`] the
+//! checksums that follow them in a file.
 
+mod blocks;
 mod columns;
 mod layer;
 mod live;
+#[cfg(test)]
+mod tests;
 mod write;
 
 use super::key::Key;
 use super::sorting::Sorting;
 use super::{Fact, Position};
+pub use blocks::{Alarm, DamagedTable, catch_damage};
+use blocks::{BLOCK, Guard};
 use bytes::Bytes;
-use columns::{Numbers, Strings, search, search_near, size, take};
+use columns::{Input, Numbers, Strings, search_near};
 pub(crate) use layer::Layer;
 use std::ops::Range;
 use std::sync::Arc;
 pub(super) use write::merge;
 
-const MAGIC: &[u8] = b"synod-table 1\n";
+const MAGIC: &[u8] = b"synod-table 2\n";
+/// What the files of all versions begin with.
+const FAMILY: &[u8] = b"synod-table ";
 /// The most facts of a table. More make look-ups faster, and keep new facts waiting longer while it is written.
 pub(super) const MAX_FACTS: usize = 1 << 22;
+
+/// Why a file cannot be opened as a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TableError {
+    /// Another version of Synod has written it.
+    #[error("is of another version of Synod")]
+    OtherVersion,
+    /// It is not what was written.
+    #[error("is damaged")]
+    Damaged,
+}
 
 /// An open table.
 #[derive(Debug, Default)]
 pub struct Table {
     /// The number of its file; none if it is in memory.
     file: Option<u64>,
-    bytes: Bytes,
+    /// All but the checksums.
+    body: Bytes,
+    guard: Guard,
     /// The last index that has written one of its facts.
     newest: u64,
+    /// Each clause order minus its slot. Without gaps these are all equal, and take no room.
     orders: Numbers,
     ids: (Numbers, Numbers),
     facts: Strings,
@@ -50,15 +72,30 @@ struct Index {
 }
 
 impl Table {
-    /// Opens the bytes of a file without reading them all. `None` if they are no table.
-    pub fn open(file: Option<u64>, bytes: Bytes) -> Option<Self> {
-        let input = &mut bytes.clone();
-        take(input, MAGIC.len()).filter(|magic| magic == MAGIC)?;
-        let (newest, orders) = (size(input)? as u64, Numbers::read(input)?);
+    /// Opens the bytes of the file with this number, and reads only its headers. A later read that finds damage calls `alarm`,
+    /// and unwinds to [`catch_damage`].
+    pub fn open(file: u64, bytes: Bytes, alarm: Alarm) -> Result<Self, TableError> {
+        let names_other_version = bytes.starts_with(FAMILY) && !bytes.starts_with(MAGIC);
+        let blocks = Guard::of(file, bytes, alarm);
+        // If the last checksum is right, the file is of this version, and the version's number is what is damaged.
+        let is_of_this_version =
+            |(guard, body): &(Guard, Bytes)| guard.is_intact(&body[body.len().saturating_sub(1)..]);
+        if names_other_version && !blocks.as_ref().is_some_and(is_of_this_version) {
+            return Err(TableError::OtherVersion);
+        }
+        let table = blocks.and_then(|(guard, body)| Self::parse(Some(file), body, guard));
+        table.ok_or(TableError::Damaged)
+    }
+
+    fn parse(file: Option<u64>, body: Bytes, guard: Guard) -> Option<Self> {
+        let input = &mut Input { rest: body.clone(), guard: guard.clone() };
+        input.take(MAGIC.len()).filter(|magic| magic == MAGIC)?;
+        let (newest, orders) = (input.number()?, Numbers::read(input)?);
         let (ids, facts) = ((Numbers::read(input)?, Numbers::read(input)?), Strings::read(input)?);
-        let indexes = (0..size(input)?).map(|_| Index::read(input).map(Arc::new));
+        let indexes = (0..input.number()?).map(|_| Index::read(input).map(Arc::new));
         let indexes = indexes.collect::<Option<_>>()?;
-        (input.len() == 4).then_some(Self { file, bytes, newest, orders, ids, facts, indexes })
+        let table = Self { file, body, guard, newest, orders, ids, facts, indexes };
+        (input.rest.len() < BLOCK).then_some(table)
     }
 
     /// The name of the file with this number.
@@ -71,10 +108,9 @@ impl Table {
         self.file
     }
 
-    /// Whether its checksum is right. This reads all of it.
+    /// Whether all its checksums are right. This reads all of it, and calls no alarm.
     pub fn is_intact(&self) -> bool {
-        let parts = self.bytes.split_last_chunk();
-        parts.is_some_and(|(all, sum)| crc32c::crc32c(all) == u32::from_le_bytes(*sum))
+        self.guard.is_intact(&self.body)
     }
 
     fn len(&self) -> usize {
@@ -82,7 +118,7 @@ impl Table {
     }
 
     fn order(&self, slot: usize) -> i64 {
-        self.orders.get(slot).cast_signed() ^ i64::MIN
+        self.orders.get(slot).wrapping_add(slot as u64).cast_signed() ^ i64::MIN
     }
 
     fn id(&self, slot: usize) -> Position {
@@ -90,22 +126,13 @@ impl Table {
     }
 
     fn fact(&self, slot: usize) -> Fact {
-        Fact { id: self.id(slot), bytes: self.facts.data.slice_ref(self.facts.get(slot)) }
-    }
-
-    /// The number of facts up to a clause order. Orders differ, so without gaps there is nothing to search.
-    fn count_through(&self, order: i64) -> usize {
-        let len = self.len();
-        let distance = |a: i64, b: i64| b.saturating_sub(a).clamp(0, len as i64) as usize;
-        let most = distance(self.order(0), order.saturating_add(1));
-        let least = len - distance(order, self.order(len.saturating_sub(1)));
-        search(least..most, |slot| self.order(slot) <= order)
+        Fact { id: self.id(slot), bytes: self.facts.owned(slot) }
     }
 }
 
 impl Index {
-    fn read(input: &mut Bytes) -> Option<Self> {
-        let (sorting, keys) = (size(input)? as u32, Strings::read(input)?);
+    fn read(input: &mut Input) -> Option<Self> {
+        let (sorting, keys) = (input.number()? as u32, Strings::read(input)?);
         Some(Self { sorting, keys, slots: Numbers::read(input)?, places: Numbers::read(input)? })
     }
 
@@ -121,12 +148,14 @@ impl Index {
     fn places_of(&self, Key(key): Key) -> Range<usize> {
         let len = self.slots.len;
         let Some(last) = len.checked_sub(1) else { return 0..0 };
-        let hash = |at| self.keys.get(at).first_chunk().map_or(0, |it| u64::from_be_bytes(*it));
+        let hash = |at| self.keys.peek(at).first_chunk().map_or(0, |it| u64::from_be_bytes(*it));
         let guess = (0..3).fold(0, |guess, _| {
             let step = ((i128::from(key) - i128::from(hash(guess))) * len as i128) >> 63;
             (guess as i128 + step).clamp(0, last as i128) as usize
         });
         let start = search_near(guess, len, |at| hash(at) < key);
-        start..search_near(start, len, |at| hash(at) <= key)
+        let found = start..search_near(start, len, |at| hash(at) <= key);
+        self.keys.check_ends(&found);
+        found
     }
 }

@@ -1,24 +1,27 @@
 //! Writing tables: of facts, or of what is left of other tables.
 
-use super::columns::{Numbers, Strings};
+use super::blocks::{BlockWriter, Guard};
+use super::columns::{Input, Numbers, Strings};
 use super::{Index, Layer, MAGIC, Table};
 use crate::kb::sorting::{Sorter, Sorting};
 use crate::kb::{Fact, Indicator, Position};
-use crc32c::Crc32cWriter;
 use std::io::{self, BufWriter, Write};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
 
 const BUFFER_BYTES: usize = 256 << 10;
-
-type Out<'a> = BufWriter<Crc32cWriter<&'a mut dyn Write>>;
 
 impl Table {
     /// A table in memory without indexes, of at most [`super::MAX_FACTS`] facts in clause order.
     pub(super) fn of(facts: &[(i64, Fact)]) -> Self {
         let (mut bytes, all) = (Vec::new(), facts.iter());
         let (orders, ids) = (all.clone().map(|it| it.0), all.clone().map(|it| it.1.id));
-        let written = begin(orders, ids, all.map(|it| &*it.1.bytes), 0, &mut bytes).and_then(end);
+        let written = begin(orders, ids, all.map(|it| &*it.1.bytes), 0, &mut bytes);
         bytes.shrink_to_fit();
-        written.ok().and_then(|()| Self::open(None, bytes.into())).unwrap_or_default()
+        written
+            .ok()
+            .and_then(|()| Self::parse(None, bytes.into(), Guard::default()))
+            .unwrap_or_default()
     }
 }
 
@@ -28,7 +31,7 @@ impl Index {
         let (mut keys, mut entries) = (Vec::new(), Vec::new());
         for slot in 0..table.len() {
             let start = keys.len();
-            if sorter.write(table.facts.get(slot), &mut keys).is_some() {
+            if table.facts.get(slot, |fact| sorter.write(fact, &mut keys)).is_some() {
                 entries.push((
                     prefix(&keys[start..]),
                     start,
@@ -45,7 +48,8 @@ impl Index {
         let written =
             write_index(sorter.sorting, entries.iter().map(entry), table.len(), &mut bytes);
         bytes.shrink_to_fit();
-        written.ok().and_then(|()| Self::read(&mut bytes.into())).unwrap_or_default()
+        let mut input = Input { rest: bytes.into(), guard: Guard::default() };
+        written.ok().and_then(|()| Self::read(&mut input)).unwrap_or_default()
     }
 }
 
@@ -55,12 +59,34 @@ fn prefix(key: &[u8]) -> u64 {
     u64::from_be_bytes(key.first_chunk().copied().unwrap_or_else(padded))
 }
 
-/// Writes one table with the facts that are left of some layers.
+/// Writes the file with this number: one table with the facts that are left of some layers.
+///
+/// Sorting reads each entry many times, so the layers are checked as a whole instead, before and afterwards. If one is
+/// damaged, the file gets no checksums, and cannot be opened.
 pub(in crate::kb) fn merge(
+    predicate: &Indicator,
+    layers: Vec<Layer>,
+    sortings: &[Sorting],
+    (file, out): (u64, &mut dyn Write),
+) -> io::Result<()> {
+    let sources: Vec<_> = layers.iter().map(|layer| Arc::clone(&layer.table)).collect();
+    let check = || sources.iter().for_each(|table| table.guard.check(&table.body));
+    check();
+    let mut out = BufWriter::with_capacity(BUFFER_BYTES, BlockWriter::new(file, out));
+    let layers = layers.into_iter().map(Layer::unchecked).collect();
+    // A sort may panic if its keys change meanwhile.
+    let written =
+        catch_unwind(AssertUnwindSafe(|| write_merged(predicate, layers, sortings, &mut out)));
+    check();
+    written.unwrap_or_else(|panic| resume_unwind(panic))?;
+    out.into_inner().map_err(io::IntoInnerError::into_error)?.finish()
+}
+
+fn write_merged(
     predicate: &Indicator,
     mut layers: Vec<Layer>,
     sortings: &[Sorting],
-    out: &mut dyn Write,
+    out: &mut impl Write,
 ) -> io::Result<()> {
     for layer in &mut layers {
         sortings.iter().for_each(|sorting| layer.prepare(predicate, *sorting));
@@ -74,8 +100,8 @@ pub(in crate::kb) fn merge(
     // A stable sort merges the runs that it finds.
     rows.sort_by_key(order);
     let ids = rows.iter().map(|&(n, slot)| table(n).id(slot as usize));
-    let facts = rows.iter().map(|&(n, slot)| table(n).facts.get(slot as usize));
-    let mut out = begin(rows.iter().map(order), ids, facts, sortings.len(), out)?;
+    let facts = rows.iter().map(|&(n, slot)| table(n).facts.peek(slot as usize));
+    begin(rows.iter().map(order), ids, facts, sortings.len(), out)?;
 
     let mut slots: Vec<_> = layers.iter().map(|layer| vec![0; layer.table.len()]).collect();
     (0u32..).zip(&rows).for_each(|(new, &(n, old))| slots[n as usize][old as usize] = new);
@@ -89,29 +115,28 @@ pub(in crate::kb) fn merge(
             entries.extend(live.iter(0..index.slots.len, false).filter_map(entry));
         }
         let entry =
-            |&(n, at, slot): &(u32, u32, u32)| (indexes[n as usize].0.keys.get(at as usize), slot);
+            |&(n, at, slot): &(u32, u32, u32)| (indexes[n as usize].0.keys.peek(at as usize), slot);
         entries.sort_by_key(entry);
-        write_index(*sorting, entries.iter().map(entry), len, &mut out)?;
+        write_index(*sorting, entries.iter().map(entry), len, out)?;
     }
-    end(out)
+    Ok(())
 }
 
-fn begin<'a, 'f>(
+fn begin<'f>(
     orders: impl Iterator<Item = i64> + Clone,
     ids: impl Iterator<Item = Position> + Clone,
     facts: impl Iterator<Item = &'f [u8]> + Clone,
     indexes: usize,
-    out: &'a mut dyn Write,
-) -> io::Result<Out<'a>> {
-    let mut out = BufWriter::with_capacity(BUFFER_BYTES, Crc32cWriter::new(out));
+    out: &mut impl Write,
+) -> io::Result<()> {
     out.write_all(MAGIC)?;
     out.write_all(&ids.clone().map(|id| id.index).max().unwrap_or(0).to_le_bytes())?;
-    Numbers::write(orders.map(|order| (order ^ i64::MIN).cast_unsigned()), &mut out)?;
-    Numbers::write(ids.clone().map(|id| id.index), &mut out)?;
-    Numbers::write(ids.map(|id| id.n.into()), &mut out)?;
-    Strings::write(facts, &mut out)?;
-    out.write_all(&(indexes as u64).to_le_bytes())?;
-    Ok(out)
+    let orders = orders.map(|order| (order ^ i64::MIN).cast_unsigned());
+    Numbers::write(orders.zip(0..).map(|(order, slot)| order.wrapping_sub(slot)), out)?;
+    Numbers::write(ids.clone().map(|id| id.index), out)?;
+    Numbers::write(ids.map(|id| id.n.into()), out)?;
+    Strings::write(facts, out)?;
+    out.write_all(&(indexes as u64).to_le_bytes())
 }
 
 fn write_index<'a>(
@@ -126,11 +151,4 @@ fn write_index<'a>(
     let mut places = vec![entries.len() as u32; facts];
     (0..).zip(entries).for_each(|(at, (_, slot))| places[slot as usize] = at);
     Numbers::write(places.iter().map(|at| (*at).into()), out)
-}
-
-fn end(mut out: Out<'_>) -> io::Result<()> {
-    out.flush()?;
-    let sum = out.get_ref().crc32c();
-    out.write_all(&sum.to_le_bytes())?;
-    out.flush()
 }

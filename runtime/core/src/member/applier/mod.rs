@@ -9,13 +9,14 @@ use super::sequencer;
 use crate::apply::{Applied, Membership, Outcome, State};
 use crate::command::{Batch, Checkpoint, Tag};
 use crate::group::{MARK_EVERY, Mark, Marks, Place, Verdict, is_mark_due};
+use crate::kb::catch_damage;
 use crate::level::TooNew;
 use crate::log::disk::Disk;
 use crate::log::{self, Reader};
 use crate::order::{self, Members, Position};
 use crate::time::Time;
 use bytes::Bytes;
-use repair::Repair;
+use repair::{Repair, Target};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -80,6 +81,8 @@ pub enum ApplierEvent {
     Diverged(Box<Checkpoint>),
     /// The state differs from the majority's, and will be rebuilt.
     Wrong(Box<Checkpoint>),
+    /// A file with facts of the state is damaged, and the state will be rebuilt.
+    Damaged,
     /// The state cannot be rebuilt from the log, for this reason. Other members are asked for theirs.
     StateWanted(String),
     /// This member is to be asked for its state.
@@ -107,7 +110,7 @@ impl ApplierEvent {
             // Older parts of the log are no longer needed to rebuild the state.
             Self::Agreed(_) => sequencer::Input::Retain,
             Self::Diverged(checkpoint) => sequencer::Input::Diverged(checkpoint.clone()),
-            Self::Wrong(_) => sequencer::Input::Repairing(true),
+            Self::Wrong(_) | Self::Damaged => sequencer::Input::Repairing(true),
             Self::RequestState(member) => sequencer::Input::RequestState(*member),
             Self::Repaired => sequencer::Input::Repairing(false),
             Self::StateWanted(_)
@@ -289,8 +292,12 @@ impl Applier {
             // A state from another member contained it.
             ApplierInput::Entry(entry) if entry.index <= self.through.index => {}
             ApplierInput::Entry(order::Committed { index, term, data, members }) => {
-                if !data.is_empty() {
-                    self.apply(driver, &data);
+                let before = self.state.place();
+                if !data.is_empty() && catch_damage(|| self.apply(driver, &data)).is_err() {
+                    // A part of the entry may be applied. The rebuilt state gets all of it.
+                    self.begin_repair(driver, Target::Undamaged(before));
+                    let entry = order::Committed { index, term, data, members };
+                    return self.handle(driver, ApplierInput::Entry(entry));
                 }
                 if let Some(members) = members {
                     self.members = members;
@@ -445,8 +452,8 @@ impl Applier {
                 driver.report(ApplierEvent::Diverged(Box::new(checkpoint.clone())))
             }
             Verdict::Differs => {
-                let checkpoint = checkpoint.clone();
-                self.begin_repair(driver, checkpoint);
+                let checkpoint = Box::new(checkpoint.clone());
+                self.begin_repair(driver, Target::Signed(checkpoint));
             }
         }
     }

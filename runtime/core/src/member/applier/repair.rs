@@ -1,8 +1,8 @@
-//! Rebuilds a state that differs from the majority's: from an earlier snapshot and the log, or, if these do not lead to
-//! the right state, from the snapshot of a member that has signed it.
+//! Rebuilds a state that differs from the majority's, or whose tables are damaged: from an earlier snapshot and the log,
+//! or, if these do not lead to the right state, from the snapshot of another member.
 
 use super::{Applier, ApplierDriver, ApplierEvent, ApplierInput};
-use crate::apply::State;
+use crate::apply::{Chain, State};
 use crate::command::{Batch, Checkpoint};
 use crate::group::{ReceivedState, Signers, replay};
 use crate::log::Reader;
@@ -17,11 +17,20 @@ use std::time::Duration;
 /// How long a member has to send its state before the next one is asked.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How the right state is recognised.
+#[derive(Debug)]
+pub(super) enum Target {
+    /// It passes through this checkpoint.
+    Signed(Box<Checkpoint>),
+    /// It is at this place. Damaged facts were never read, so all snapshots are right.
+    Undamaged(Chain),
+}
+
 /// A repair that is under way.
 #[derive(Debug)]
 pub(super) struct Repair {
-    checkpoint: Checkpoint,
-    /// The members that have signed the right state, and when to ask the next one. `None` until the log was tried.
+    target: Target,
+    /// The members that have the right state, and when to ask the next one. `None` until the log was tried.
     wanted: Option<(Signers, Time)>,
     /// What was committed meanwhile. Raft limits its size.
     held: VecDeque<ApplierInput>,
@@ -35,14 +44,26 @@ impl Repair {
 
 impl Applier {
     /// Marks the state as wrong. [`Applier::repair`] rebuilds it.
-    pub(super) fn begin_repair<D: ApplierDriver>(
-        &mut self,
-        driver: &mut D,
-        checkpoint: Checkpoint,
-    ) {
+    pub(super) fn begin_repair<D: ApplierDriver>(&mut self, driver: &mut D, target: Target) {
         driver.abandon_snapshot(&mut self.state);
-        driver.report(ApplierEvent::Wrong(Box::new(checkpoint.clone())));
-        self.repair = Some(Repair { checkpoint, wanted: None, held: VecDeque::new() });
+        driver.report(match &target {
+            Target::Signed(checkpoint) => ApplierEvent::Wrong(checkpoint.clone()),
+            Target::Undamaged(_) => ApplierEvent::Damaged,
+        });
+        self.repair = Some(Repair { target, wanted: None, held: VecDeque::new() });
+    }
+
+    /// Gives up the state because one of its files is damaged or missing. [`Applier::repair`] rebuilds it.
+    pub fn note_damage<D: ApplierDriver>(&mut self, driver: &mut D) {
+        if self.repair.is_none() {
+            self.begin_repair(driver, Target::Undamaged(self.state.place()));
+        }
+    }
+
+    /// Whether damage has stopped an entry halfway, so that the state is none that the space ever had.
+    pub fn is_torn(&self) -> bool {
+        let target = self.repair.as_ref().map(|repair| &repair.target);
+        matches!(target, Some(Target::Undamaged(place)) if *place != self.state.place())
     }
 
     /// Whether [`Applier::repair`] is to be called.
@@ -53,7 +74,11 @@ impl Applier {
     /// Rebuilds the state from the log. This takes as long as a replay.
     pub fn repair<D: ApplierDriver>(&mut self, driver: &mut D) {
         let Some(repair) = self.repair.take() else { return };
-        match self.rebuild(driver, &repair.checkpoint) {
+        let rebuilt = match &repair.target {
+            Target::Signed(checkpoint) => self.rebuild(driver, checkpoint),
+            Target::Undamaged(place) => self.reload(driver, place),
+        };
+        match rebuilt {
             Ok(state) => {
                 self.state = state;
                 self.end_repair(driver, repair.held);
@@ -64,15 +89,22 @@ impl Applier {
 
     /// Prepares to ask other members for the state, because the log does not lead to it.
     fn want_state<D: ApplierDriver>(&mut self, driver: &mut D, repair: Repair, why: String) {
-        let Some(signers) = Signers::of(&repair.checkpoint, self.me.member) else {
-            // There is no other state, and this one must not be used.
-            let why = format!(
-                "the state is wrong, and cannot be made anew ({why}): leave the space and join it again"
-            );
-            return driver.report(ApplierEvent::Fatal(why));
+        let signers = match &repair.target {
+            Target::Signed(checkpoint) => Signers::of(checkpoint, self.me.member),
+            Target::Undamaged(_) => {
+                Signers::among(self.members.voters.iter().copied(), self.me.member)
+            }
         };
-        driver.report(ApplierEvent::StateWanted(why));
-        self.repair = Some(Repair { wanted: Some((signers, driver.now())), ..repair });
+        driver.report(match signers {
+            Some(_) => ApplierEvent::StateWanted(why),
+            // There is no other state, and this one must not be used.
+            None => ApplierEvent::Fatal(format!(
+                "the state is wrong, and cannot be made anew ({why}): leave the space and join it again, or \
+                 restore a backup"
+            )),
+        });
+        let wanted = Some((signers.unwrap_or_default(), driver.now()));
+        self.repair = Some(Repair { wanted, ..repair });
     }
 
     /// Asks the next member for its state.
@@ -118,7 +150,7 @@ impl Applier {
     ) {
         let Some(repair) = self.repair.take() else { return };
         let state = match repair.wanted {
-            Some(_) => self.replay_received(driver, file, at, &repair.checkpoint),
+            Some(_) => self.replay_received(driver, file, at, &repair.target),
             None => Err("the log was not tried yet".to_owned()),
         };
         match state {
@@ -164,13 +196,20 @@ impl Applier {
         driver: &mut D,
         file: &Path,
         at: Position,
-        checkpoint: &Checkpoint,
+        target: &Target,
     ) -> Result<(State, u64), String> {
         let (state, at_file) = driver.read_snapshot(file)?;
         let index = state.index();
         if at_file != at {
             return Err("it is not at the position that was announced".to_owned());
         }
+        let checkpoint = match target {
+            Target::Signed(checkpoint) => checkpoint,
+            Target::Undamaged(_) if at.index >= self.through.index => return Ok((state, index)),
+            Target::Undamaged(place) => {
+                return Ok((self.replay_to(&driver.reader()?, state, at, place)?, index));
+            }
+        };
         let is_newer = match ReceivedState::new(&state, at, self.through, checkpoint) {
             ReceivedState::Current => return Ok((state, index)),
             ReceivedState::Replay { is_newer } => is_newer,
@@ -178,6 +217,33 @@ impl Applier {
         let reader = driver.reader()?;
         let state = replay_log(state, at, &reader, self.through, checkpoint, is_newer)?;
         Ok((state.ok_or("it leads to another state, too")?, index))
+    }
+
+    /// Rebuilds the state at a place from the newest snapshot that can be read.
+    fn reload<D: ApplierDriver>(&self, driver: &mut D, place: &Chain) -> Result<State, String> {
+        let reader = driver.reader()?;
+        let found = driver.snapshot_before(place.index + 1)?;
+        let (state, at) = found.unwrap_or_else(|| (State::new(self.me.space), Position::default()));
+        self.replay_to(&reader, state, at, place)
+    }
+
+    /// Applies the log after a state, which has to lead to a place.
+    fn replay_to<D: Disk>(
+        &self,
+        reader: &Reader<D>,
+        mut state: State,
+        at: Position,
+        place: &Chain,
+    ) -> Result<State, String> {
+        for batch in batches(reader, at, self.through)? {
+            let Batch { time, commands, .. } = batch?;
+            commands.iter().for_each(|command| drop(state.apply(time, command)));
+        }
+        // A leader may have applied more than it has written.
+        let is_there = state.place() == *place;
+        is_there
+            .then_some(state)
+            .ok_or_else(|| format!("the log ends before index {}", place.index))
     }
 
     /// Rebuilds the state from the newest snapshot that leads to the right one.
@@ -225,11 +291,19 @@ fn replay_log<D: Disk>(
     checkpoint: &Checkpoint,
     is_right: bool,
 ) -> Result<Option<State>, String> {
+    replay(state, batches(reader, at, through)?, checkpoint, is_right)
+}
+
+/// The batches after the entry `at`, up to `through`.
+fn batches<D: Disk>(
+    reader: &Reader<D>,
+    at: Position,
+    through: Position,
+) -> Result<impl Iterator<Item = Result<Batch, String>>, String> {
     let entries = reader.entries(at.index + 1, through.index + 1).map_err(|e| e.to_string())?;
-    let batches = entries.filter_map(|entry| match entry.map(from_log) {
+    Ok(entries.filter_map(|entry| match entry.map(from_log) {
         // An entry that cannot be decoded is skipped, as when it was applied first.
         Ok(entry) => Batch::decode(&Entry::batch(entry.kind, &entry.data)).ok().map(Ok),
         Err(e) => Some(Err(e.to_string())),
-    });
-    replay(state, batches, checkpoint, is_right)
+    }))
 }
