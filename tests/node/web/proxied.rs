@@ -32,7 +32,7 @@ fn proxy(node: String) -> (String, Receiver<String>) {
 #[test]
 fn a_node_is_asked_through_the_proxy_of_the_environment_or_else_directly() {
     let door = Door::open();
-    let ((proxy, heads), token) = (proxy(door.at.clone()), door.token(&["--role", "read"]));
+    let ((proxy, heads), token) = (proxy(door.at.clone()), door.token(&["--role", "write"]));
     // This address leads to this host, and is not one of loopback.
     let other = door.at.replace("127.0.0.1", "0.0.0.0");
     for (at, user, exempt, is_asked) in [
