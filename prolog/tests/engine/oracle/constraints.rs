@@ -19,10 +19,10 @@ const CONSTRAINTS: &str = "
 dif(%t, %t)
 dif(%t, %t)
 dif(%v, %t)
-%n = [%na,%nb], dif(%na, %v), dif(%n, %na), value(%na), same(%nb, %v)
-dif(%v, %n), %n = [%na,%nb], dif(%v, %nb), value(%nb), same(%na, %v)
-length(%n, 2), %n = [%na,%nb], dif(%v, %n), dif(%na, %nb), dif(%v, %na), value(%na), value(%nb)
-length(%n, 2), %n = [%na,%nb], same(%nb, f(%na)), dif(%v, %n), value(%na)
+%n = [%na,%nb], dif(%na, %v), dif(%n, %na), %na = 1, same(%nb, %v)
+dif(%v, %n), %n = [%na,%nb], dif(%v, %nb), %nb = 2, same(%na, %v)
+length(%n, 2), %n = [%na,%nb], dif(%v, %n), dif(%na, %nb), dif(%v, %na), %n = [1,2]
+length(%n, 2), %n = [%na,%nb], same(%nb, f(%na)), dif(%v, %n), %na = 1
 freeze(%v, twice)
 freeze(%v, dif(%v, %t))
 when(ground(%t), twice)
