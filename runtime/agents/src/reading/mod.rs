@@ -15,7 +15,7 @@ use changes::Changes;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::{Agent, State};
 use synod_core::command::{Declaration, Mode};
-use synod_core::kb::Indicator;
+use synod_core::kb::{Indicator, Position};
 use synod_core::migration::is_same_agent;
 use synod_prolog::reading::Reading;
 
@@ -79,12 +79,12 @@ async fn check_program(
     changes.refusal(&handle.definition.name).map_or(Ok(()), Err)
 }
 
-/// Checks the program of a rebuild against the agent's, for the events from an index on and for the agent's facts, which
+/// Checks the program of a rebuild against the agent's, for the events from a position on and for the agent's facts, which
 /// show what the rebuild will make of these events.
 pub(crate) async fn check_new_rebuild(
     agent: &AgentHandle,
     loaded: &Loaded,
-    from: u64,
+    from: Position,
 ) -> Result<(), ErrorBody> {
     let changes = Changes::new(loaded.reading.clone(), loaded.events.clone());
     check_rebuild(agent, changes, &loaded.declared, Some(from)).await
@@ -105,7 +105,7 @@ async fn check_rebuild(
     agent: &AgentHandle,
     mut changes: Changes,
     declared: &[Declaration],
-    events_from: Option<u64>,
+    events_from: Option<Position>,
 ) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
     let of = name.clone();

@@ -7,7 +7,7 @@ use synod_api::ErrorBody;
 use synod_core::agenda::{Entry, SCHEDULES};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
-use synod_core::kb::Indicator;
+use synod_core::kb::{Indicator, Position};
 use synod_prolog::reading::Reading;
 use synod_space::Space;
 use synod_store::past::PastError;
@@ -60,7 +60,7 @@ pub(super) async fn waiting_events(
         let letters: Vec<Bytes> = letters.map(|it| it.event.clone()).collect();
         let slots = state.agenda().queues(SCHEDULES).flat_map(|queue| queue.iter());
         let schedules: Vec<Bytes> = slots.filter_map(|it| state.planned(it.1)).collect();
-        (letters, schedules, state.cursor_of(&agent).map_or(state.index() + 1, |it| it.index))
+        (letters, schedules, state.cursor_of(&agent).unwrap_or_default())
     });
     let (letters, schedules, next) = look.await.ok_or_else(stopping)?;
     let (of, old) = (space.clone(), before.clone());
@@ -77,21 +77,21 @@ pub(super) async fn waiting_events(
     logged_events(space, changes.await?, before, next).await
 }
 
-/// Adds the events that the log has from an index on.
+/// Adds the events that the log has from a position on.
 pub(super) async fn logged_events(
     space: &Space,
     mut changes: Changes,
     before: &Reading,
-    from: u64,
+    from: Position,
 ) -> Result<Changes, ErrorBody> {
-    let (mut after, end) = (from.saturating_sub(1), space.feed().applied());
+    let (mut after, end) = (from.index.saturating_sub(1), space.feed().applied());
     while after < end {
         let newer = space.subjects().changes_after(space.feed(), after, MAX_FEED_BYTES, end);
         let Some(newer) = newer.filter(|it| it.to > after) else { break };
         let before = before.clone();
         after = newer.to;
         changes = in_thread(changes, move |changes| {
-            newer.changes.iter().for_each(|it| add_events(changes, &before, it));
+            newer.changes.iter().for_each(|it| add_events(changes, &before, it, from));
             Ok(())
         })
         .await?;
@@ -107,16 +107,17 @@ pub(super) async fn logged_events(
     let (mut history, before) = (history.map_err(|e| e.body())?, before.clone());
     in_thread(changes, move |changes| {
         while let Some(change) = history.next_change().map_err(|e| e.body())? {
-            add_events(changes, &before, &change);
+            add_events(changes, &before, &change, from);
         }
         Ok(())
     })
     .await
 }
 
-fn add_events(changes: &mut Changes, before: &Reading, change: &Change) {
-    for (_, effect) in &change.effects {
+fn add_events(changes: &mut Changes, before: &Reading, change: &Change, from: Position) {
+    for (n, effect) in &change.effects {
         if let Effect::Emitted { event } = effect
+            && from <= (Position { index: change.index, n: *n })
             && Datagram::read(&change.by, event).is_none()
             && let Ok(event) = Term::decode_spelled(event)
         {

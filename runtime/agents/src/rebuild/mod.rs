@@ -119,7 +119,7 @@ async fn try_program(
     handle.log.close();
     let (_, loaded) = loaded.map_err(|e| e.body())?;
     sealing::check(agent, &definition, &loaded).await?;
-    reading::check_new_rebuild(agent, &loaded, first.index).await
+    reading::check_new_rebuild(agent, &loaded, first).await
 }
 
 /// Returns how far a rebuild is, and how its facts differ from the agent's.
