@@ -119,21 +119,20 @@ fn an_orderly_stop_finishes_the_calls_under_way_and_begins_no_other() {
 
 #[test]
 fn a_move_finishes_the_attempts_of_its_agent() {
-    let (group, provider) = (Group::of_three(), Provider::new(accept));
+    let group = Group::of_three();
     let [alpha, beta] = [0, 1].map(|n| &group.places[n]);
-    for place in [alpha, beta] {
-        open_shop(&place.world, &provider, "", &[]);
-    }
-    provider.hold(true);
-    beta.node().broadcast("many(charge, 5, [])");
-    wait_for("the calls", || provider.calls("/").len() == 5);
+    let program = alpha.world.program("shop.pl", SHOP);
+    alpha.world.run_ok(["run", "--detach", &program, "--max-time", "60s"]);
+    let work = "(assertz(paid(begun)), repeat, linearizable(open), !)";
+    alpha.world.run_ok(["transact", &format!("start_activity(slow, {work}, [commit(each)])")]);
+    alpha.node().wait_query("shop", "paid(begun)");
     std::thread::scope(|scope| {
         scope.spawn(|| alpha.world.run_ok(["agent", "move", "shop", "beta"]));
         wait_for("the stop", || alpha.node().log("shop").concat().contains("the stop waits"));
-        provider.hold(false);
+        alpha.world.run_ok(["transact", "assertz(open)"]);
     });
-    wait_ended(beta.node(), "_", 5);
-    assert_eq!((group.holder("shop"), provider.calls("/").len()), (1, 5));
+    beta.node().wait_query("shop", "ended(slow, _)");
+    assert_eq!((group.holder("shop"), beta.node().query("shop", "paid(_)").len()), (1, 1));
 }
 
 #[cfg(feature = "backup")]

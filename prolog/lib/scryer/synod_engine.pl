@@ -233,9 +233,10 @@ solve(call(Kind, Goal, Values, Most), Inferences0) :-
     synod:least(Most, Inferences0, Inferences),
     solve(Kind, Kind, Goal, Values, Inferences).
 solve(attempt(Work), Inferences) :-
-    solved_here(Work),
     synod_program:program_module(Module),
-    expanded(call, Work, Module, Goal),
+    import_for_goal(Work, Module, Imported),
+    solved_here(Imported),
+    expanded(call, Imported, Module, Goal),
     solve_expanded(call, Work, synod:transaction(synod_engine:attempted(Work, Goal, Inferences), [fresh]), [], 0).
 solve(_, _) :-
     host_do(goal_end),

@@ -78,6 +78,14 @@ const RETRACTED_MANY: u64 = 4;
 const MAX_RETRACTED_BYTES: usize = 256 << 10;
 
 impl Change {
+    /// Returns the [origin](crate::agenda::origin) of the operation with a number.
+    pub fn origin_of(&self, n: u32) -> Option<u64> {
+        match self.effects.get(self.effects.partition_point(|(it, _)| *it <= n))? {
+            (next, Effect::Noted { note }) if *next == n + 1 => crate::agenda::origin_in(note),
+            _ => None,
+        }
+    }
+
     /// Writes one item: `[index, by, [n, kind, …]*]`.
     pub fn write(&self, w: &mut Writer) {
         self.write_effects(w, false, |_| true);

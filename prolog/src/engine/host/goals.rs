@@ -191,10 +191,9 @@ impl Host {
             self.answered_term(false, &Term::structure("answer", [exports, Term::EMPTY]))?;
             return Ok(None);
         }
-        if let Some(work) = work_in_attempt(&goal).filter(|_| self.goals.caller.is_none()) {
-            self.goals.is_attempt = true;
-            return Ok(Some(Term::structure("attempt", [work.clone()])));
-        }
+        let work = work_in_attempt(&goal).filter(|_| self.goals.caller.is_none()).cloned();
+        self.goals.is_attempt = work.is_some();
+        let goal = work.unwrap_or(goal);
         let (limits, is_exported) = match &self.goals.caller {
             Some(caller) => self.loading.access.permit(caller, &goal)?,
             None => (CallLimits::default(), false),
@@ -207,6 +206,11 @@ impl Host {
         self.goals.variables = shape.map(Variables::Of);
         if self.evaluate_within(limits, &goal, &values) {
             return Ok(None);
+        }
+        // The evaluator has given up at the latest where the goal writes.
+        if self.goals.is_attempt {
+            self.goals.variables = None;
+            return Ok(Some(Term::structure("attempt", [goal])));
         }
         let kind = Term::atom(if is_exported { "exported" } else { "call" });
         let inferences = Term::integer(limits.inferences);

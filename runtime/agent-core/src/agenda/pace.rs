@@ -6,6 +6,8 @@
 const SECOND: u64 = 1_000_000;
 /// What is left of the rate after a round of refusals.
 const DECREASE: f64 = 0.7;
+/// What each accepted request adds to the rate, which so grows by a tenth a second.
+const INCREASE: f64 = 0.1;
 /// The lowest learned rate, in requests a second.
 const MIN_RATE: f64 = 1.0 / 60.0;
 /// The longest pause that a server can ask of all requests. Each activity still waits for as long as it was told.
@@ -79,7 +81,7 @@ impl Pace {
     /// Notes that the server has accepted a request that began at `began`.
     pub fn accepted(&mut self, began: u64) {
         if let Some(it) = self.learned.as_mut().filter(|it| began >= it.paused_until) {
-            it.rate = (it.rate * 1.01 + 0.05).min(SECOND as f64);
+            it.rate += INCREASE;
         }
     }
 

@@ -1,7 +1,7 @@
 //! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
 use std::collections::BTreeMap;
-use synod_core::agenda::{SENDER, origin_of, result_in};
+use synod_core::agenda::{SENDER, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Indicator;
@@ -51,7 +51,7 @@ pub fn trigger_of(
     effect: &Effect,
     is_swi: bool,
 ) -> (Trigger, Option<String>) {
-    let (by, origin) = (&change.by, origin_of(change, n).unwrap_or(0));
+    let (by, origin) = (&change.by, change.origin_of(n).unwrap_or(0));
     let position = frame::Position { origin, ..frame::Position::new(change.index, n, change.time) };
     let (what, fact) = match effect {
         Effect::Noted { note } => {

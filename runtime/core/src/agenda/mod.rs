@@ -20,9 +20,8 @@ pub use notes::{
     result, result_in, retried, taken, time, time_in,
 };
 pub(crate) use notes::{Head, Instruction, PLANNED, RESULT, needs_third_level};
-pub use origins::{
-    Displaced, author_in, derive_origin, origin, origin_of, schedule_cause, schedule_progress,
-};
+pub(crate) use origins::origin_in;
+pub use origins::{Displaced, author_in, derive_origin, origin, schedule_cause, schedule_progress};
 
 /// The owner of all schedules. That of an activity is its agent.
 pub const SCHEDULES: &str = "";

@@ -1,6 +1,5 @@
 //! The notes about time and the agenda, as terms. `commands.cddl` lists them.
 
-use super::origins::{DISPLACED, ORIGIN};
 use crate::kb::{Indicator, Position};
 use synod_term::{Term, shape};
 
@@ -10,6 +9,8 @@ const TAKEN: &str = "$taken";
 const RETRIED: &str = "$retried";
 const ENDED: &str = "$ended";
 const HANDLED: &str = "$handled";
+pub(super) const ORIGIN: &str = "$origin";
+pub(super) const DISPLACED: &str = "$displaced";
 pub(crate) const RESULT: &str = "$result";
 const TIME: &str = "$time";
 /// The rule of a schedule that does not repeat.

@@ -4,12 +4,9 @@
 //! pending work brings about: after a restore the work ends again, at another position. So results, scheduled events and
 //! the events of handlers are followed by a note with their *origin*, a hash that is derived from their own cause.
 
-use super::notes::integer;
-use crate::change::{Change, Effect};
+use super::notes::{DISPLACED, ORIGIN, integer};
 use synod_term::{Term, shape};
 
-pub(super) const ORIGIN: &str = "$origin";
-pub(super) const DISPLACED: &str = "$displaced";
 const SET_BY: &str = "$by";
 
 /// Returns a positive number that stands for some encoded terms or numbers.
@@ -27,12 +24,8 @@ pub fn origin(origin: u64) -> Term {
     Term::structure(ORIGIN, [Term::integer(origin)])
 }
 
-/// Returns the origin of the operation with a number.
-pub fn origin_of(change: &Change, n: u32) -> Option<u64> {
-    let next = change.effects.get(change.effects.partition_point(|(it, _)| *it <= n))?;
-    let (_, Effect::Noted { note }) = Some(next).filter(|(it, _)| *it == n + 1)? else {
-        return None;
-    };
+/// Returns the origin in such a note.
+pub(crate) fn origin_in(note: &[u8]) -> Option<u64> {
     let origin = shape::argument(note, 1).filter(|_| shape::predicate(note) == Some((ORIGIN, 1)));
     u64::try_from(integer(origin?)?).ok()
 }
