@@ -6,6 +6,7 @@ get_counts(Counts) :- nb_current(synod_counts, Counts).
 
 watch_counters :-
     (   synod_program:counter(_, _) ->
+        assertz(synod_facts:fact_check(synod_counters:check_ids)),
         wrap(flag(Flag, _, New), Update, updated(Flag, New, Update)),
         wrap(set_flag(Key, Value), Set, set(flag, Key, Value, Set)),
         wrap(nb_setval(Name, Term), Put, set(global, Name, Term, Put))

@@ -12,6 +12,7 @@ The host finds candidates by their normal form, in which "ab" is [a,b]. Unificat
 
 :- dynamic(is_replicated/2).    % Name, Arity
 :- dynamic(declared/2).         % Head, Module
+:- dynamic(fact_check/1).       % Closure: throws if a fact must not be stored
 :- dynamic(warned/2).           % Name, Arity
 :- dynamic(suspect/1).          % Clause: it may be about facts
 
@@ -84,7 +85,7 @@ matches(Head, Fact) :-
     ).
 
 add(End, Fact) :-
-    ( synod_program:counter(_, _) -> synod_counters:check_ids(Fact) ; true ),
+    ( fact_check(Check) -> call(Check, Fact) ; true ),
     host(add(End, Fact), _),
     changed.
 

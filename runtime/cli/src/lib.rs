@@ -32,7 +32,7 @@ pub use failure::{Failure, format_problem};
 pub use global::{Global, Verdict};
 pub use out::Out;
 pub use progress::{Progress, bar};
-pub use repeated::{by_name, check_one_folder};
+pub use repeated::by_name;
 pub use replacing::{BACKUP_MAGIC, check_replaceable, is_backup, is_data_folder};
 pub use signals::{Signals, until_stopped};
 pub use stderr::{eprint, say};

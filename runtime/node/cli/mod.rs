@@ -97,13 +97,10 @@ pub(crate) fn main() -> ExitCode {
         Ok(args) => args,
         Err(failure) => return failure.report(),
     };
-    let matches = match command().try_get_matches_from(&args) {
+    let matches = match command().try_get_matches_from(args) {
         Ok(matches) => matches,
         Err(error) => return usage_error(&error),
     };
-    if let Err(failure) = synod_cli::check_one_folder(&args) {
-        return failure.report();
-    }
     let global = match Global::of(&matches) {
         Ok(global) => global,
         Err(error) => return usage_error(&error),

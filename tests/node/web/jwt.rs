@@ -105,7 +105,6 @@ fn a_user_is_verified_and_reaches_only_what_is_open_to_users() {
             ],
             "--secret gives a two",
         ),
-        (&["--data", "a", "status", "--data=b"], "--data names two folders"),
     ] {
         let ran = door.world.run(args);
         assert!(ran.code == 2 && ran.stderr.contains(said), "{ran:?}");
