@@ -5,12 +5,12 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use synod_core::kb::{End, Indicator};
 
-/// Writes enough for a table: the facts `big(Text)` with the clause orders from 0 to 9.
+/// Writes enough for a table: the facts `big(Text)` with the clause orders from 0 to 11.
 async fn fill(space: &Space) {
     let session = write(space, 50, 0).await;
     let fact: Bytes =
         Term::structure("big", [Term::string("x".repeat(450_000))]).encode().unwrap().into();
-    for seq in 1..=10 {
+    for seq in 1..=12 {
         let assert = Op::Assert { end: End::Last, fact: fact.clone() };
         committed(Some(transact(space, session, seq, vec![assert]).await));
     }
@@ -51,7 +51,7 @@ async fn damage_reaches_neither_a_command_nor_a_snapshot_nor_a_reader() {
     fill(&a).await;
     damage(&a).await;
     retract(&a, 1, 0).await;
-    assert_eq!((count(&a).await, a.damaged_tables()), (Some(10), 1));
+    assert_eq!((count(&a).await, a.damaged_tables()), (Some(12), 1));
 
     damage(&a).await;
     let is_right = |state: &State| {
