@@ -20,7 +20,13 @@ on(event(_, _, wait(Key))) :- once_outside(Key, http_request("http://PLACE/wait"
 on(event(_, _, bare(Key))) :- http_request("http://PLACE/bare", _, [timeout(60)]), assertz(paid(Key)).
 on(event(_, _, relayed(I))) :- call_out(third(I), []).
 on(event(_, schedule, later(I))) :- call_out(fourth(I), []).
-on(activity(first(I), _)) :- !, call_out(second(I), []), broadcast(relayed(I)), schedule_event(after(0), later(I)).
+on(event(_, _, passed(I))) :- call_out(sixth(I), []).
+on(activity(first(I), _)) :- !,
+    call_out(second(I), []), broadcast(relayed(I)), schedule_event(after(0), later(I)),
+    start_activity(step(I), ( call_out(fifth(I), []), broadcast(passed(I)) ), []).
+count :- ( retract(paid(count(N))) -> true ; N = 0 ), M is N + 1, assertz(paid(count(M))).
+call_and_count :- \+ paid(count(none)), http_request("http://PLACE/counted", _, []), count.
+mark :- assertz(paid(marked)).
 on(activity(again, _)) :- \+ paid(again), !, assertz(paid(again)), call_out(again, []).
 on(activity(guarded, _)) :- \+ open, !, throw(closed).
 on(activity(Key, ok(Value))) :- ( Value = response(Status, _, _) -> true ; Status = Value ), assertz(ended(Key, Status)).
@@ -150,10 +156,10 @@ fn what_follows_from_pending_work_keeps_its_keys_after_a_restore() {
     for node in [node, restored.up(&[])] {
         node.wait_agent("shop", |it| it["state"] == "running");
         node.broadcast("do(new, [])");
-        wait_ended(&node, "_", 31);
+        wait_ended(&node, "_", 51);
     }
-    let paths = ["/first", "/second", "/third", "/fourth", "/new"];
-    assert_eq!(paths.map(|it| provider.keys(it)), [10, 10, 10, 10, 2]);
+    let paths = ["/first", "/second", "/third", "/fourth", "/fifth", "/sixth", "/new"];
+    assert_eq!(paths.map(|it| provider.keys(it)), [10, 10, 10, 10, 10, 10, 2]);
 }
 
 #[test]
@@ -232,6 +238,20 @@ fn the_writes_of_a_goal_commit_with_its_result() {
         let log = json_lines(&world.run_ok(["log", "show", "--json"]));
         let written = log.iter().find(|it| it["effects"][0]["term"] == json!("paid(good(1))"));
         assert!(written.unwrap()["notes"].to_string().contains("$result"), "{written:?}");
+
+        // The goals conflict, since all have read the count before one of them writes it.
+        provider.hold(true);
+        let start = "start_activity(counted(I), call_and_count, [retries(0)])";
+        world.run_ok(["transact", &format!("forall(between(1, 3, I), {start})")]);
+        wait_for("the calls", || provider.calls("/counted").len() == 3);
+        provider.hold(false);
+        node.wait_query("shop", "paid(count(3))");
+        assert_eq!(provider.calls("/counted").len(), 3, "{engine}: a conflict repeats no call");
+        let work = "(remote(shop, mark, []), linearizable(paid(marked)), count)";
+        world.run_ok(["transact", &format!("start_activity(asks, {work}, [retries(0)])")]);
+        node.wait_query("shop", "ended(asks, _)");
+        assert_eq!(node.query("shop", "paid(count(4))").len(), 1, "{engine}");
+
         let replayed = world.run(["replay", "--agent", &program, "--engine", engine]);
         assert_eq!(crate::world::differing_runs(&replayed.stdout), 0, "{replayed:?}");
     }

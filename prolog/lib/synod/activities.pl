@@ -34,6 +34,8 @@
 %
 % - **Work runs at least once, so make it idempotent.** A timed-out attempt may have taken effect, and a node crash
 %   repeats the attempt even with `retries(0)`. All attempts of an HTTP activity send the same `Idempotency-Key`.
+% - A goal runs again after a conflict, and then gets the earlier replies to the same calls, of which 4,096 are kept. It
+%   can use `linearizable/1` before its first write.
 % - Key is ground and unique per agent. Repeating a pending call does nothing; different Work or Options replace the
 %   activity. An activity is pending until its result is handled, so the result's handler can start it again. An `ok`
 %   result that is a dead letter keeps it pending.

@@ -3,11 +3,13 @@
 mod agenda;
 mod answers;
 mod asking;
+mod attempt;
 mod batch;
 mod callers;
 mod calls;
 mod cron_warnings;
 mod evaluated;
+mod exchange;
 mod explaining;
 mod exported;
 mod goals;

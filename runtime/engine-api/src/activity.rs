@@ -153,14 +153,18 @@ pub fn is_origin(cause: &[u8]) -> bool {
     shape::predicate(cause) == Some((FROM, 1))
 }
 
-/// Returns the goal that solves the work of an activity as one transaction.
-pub fn attempt_goal(work: Term) -> Term {
-    Term::structure(ATTEMPT, [work])
+/// Returns the goal that solves the work of an activity, as one transaction if `is_atomic`. `origin` is that of what the work
+/// starts and broadcasts.
+pub fn attempt_goal(work: Term, origin: u64, is_atomic: bool) -> Term {
+    Term::structure(ATTEMPT, [work, Term::integer(origin), Term::Integer(is_atomic.into())])
 }
 
-/// Returns the work in such a goal.
-pub fn work_in_attempt(goal: &Term) -> Option<&Term> {
-    arguments(goal).first().filter(|_| goal.predicate() == Some((ATTEMPT, 1)))
+/// Returns the arguments of [`attempt_goal`].
+pub fn attempt_in(goal: &Term) -> Option<(&Term, u64, bool)> {
+    let (ATTEMPT, [work, origin, is_atomic]) = (goal.predicate()?.0, arguments(goal)) else {
+        return None;
+    };
+    Some((work, number(origin).ok()?, *is_atomic == Term::Integer(1)))
 }
 
 /// Returns the note by which such a goal passes its answer to the node, which commits the result in its place.

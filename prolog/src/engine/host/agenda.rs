@@ -1,7 +1,7 @@
 //! The time of what runs, and the schedules and activities that it plans.
 
 use super::Host;
-use crate::activity::{Policy, Progress, answer_note, cause_of, http_in};
+use crate::activity::{Policy, Progress, cause_of, http_in};
 use crate::engine::run::Phase;
 use crate::frame::{Ask, Effect, Position, Role, Trigger};
 use crate::terms::arguments::{encoded, indicator, number, unknown};
@@ -11,7 +11,7 @@ use synod_calendar::When;
 use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
 use synod_term::Term;
 
-/// The most events of one handler that get an origin. Each takes room in its command.
+/// The most events of one handler or activity that get an origin. Each takes room in its command.
 const MAX_TRACED_EVENTS: u32 = 1024;
 
 impl Host {
@@ -31,34 +31,26 @@ impl Host {
             },
             _ => self.goal_time()?,
         };
-        Ok(Position::new(0, 0, time))
+        let origin = self.goals.attempt.as_ref().map_or(0, |it| it.origin);
+        Ok(Position { origin, ..Position::new(0, 0, time) })
     }
 
-    /// Gives the event that a handler has just broadcast an origin, so that the activities that follow from it keep their
-    /// idempotency keys if a restored space repeats the handler.
-    pub(super) fn trace_event(&mut self) {
-        let at = self.batch.handled_trigger().and_then(Trigger::position);
-        let Some(at) = at.filter(|it| it.is_traced && self.run.phase == Phase::Handler) else {
-            return;
+    /// Returns the note with the origin of the next event that a handler or an activity broadcasts. With it, the activities
+    /// that follow from the event keep their idempotency keys if a restored space repeats the broadcast.
+    pub(super) fn next_origin(&mut self) -> Option<Term> {
+        let (cause, count) = match &mut self.goals.attempt {
+            Some(it) => (Term::integer(it.origin), &mut it.events),
+            None => {
+                let at = self.batch.handled_trigger()?.position()?;
+                let at = Some(at).filter(|it| it.is_traced && self.run.phase == Phase::Handler)?;
+                (cause_of(at), &mut self.batch.traced)
+            }
         };
-        let cause = cause_of(at).encode().unwrap_or_default();
-        self.batch.traced += 1;
-        if self.batch.traced <= MAX_TRACED_EVENTS {
-            // Other agents handle the same trigger.
-            let parts =
-                [self.instance().into_bytes(), cause, self.batch.traced.to_be_bytes().into()];
-            let origin = agenda::derive_origin(&parts.each_ref().map(Vec::as_slice));
-            // A command that is full to the last byte matters more.
-            drop(self.facts.note(&agenda::origin(origin)));
-        }
-    }
-
-    /// Takes the answer of an activity's goal. If the goal has written, its result is committed with those writes.
-    pub(super) fn end_attempt(&mut self, answer: Term) -> Result<(), Ball> {
-        match self.facts.is_read_only() {
-            true => Ok(()),
-            false => self.write_facts(|facts| facts.note(&answer_note(answer.clone()))),
-        }
+        *count += 1;
+        let count = Some(*count).filter(|it| *it <= MAX_TRACED_EVENTS)?.to_be_bytes();
+        // Other agents handle the same trigger.
+        let (agent, cause) = (self.instance(), cause.encode().ok()?);
+        Some(agenda::origin(agenda::derive_origin(&[agent.as_bytes(), &cause, &count])))
     }
 
     fn goal_time(&mut self) -> Result<u64, Ball> {

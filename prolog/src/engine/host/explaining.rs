@@ -1,6 +1,7 @@
 //! The engine's side of explanations: it has copies of itself run a goal or a handler ([`super::trial`]), and judges what they find.
 
-use super::trial::{Exchange, Purpose, Trial, is_outward};
+use super::exchange::Exchange;
+use super::trial::{Purpose, Trial, is_outward};
 use super::{Host, Reply};
 use crate::engine::explain::copy::{self, Forked};
 use crate::engine::{conversions, exit};
@@ -75,6 +76,9 @@ impl Host {
         }
         if self.trial.is_some() {
             return self.request_in_trial(name, args);
+        }
+        if self.is_atomic_attempt() {
+            return self.request_in_attempt(name, args);
         }
         let reply = self.carry_out(name, args);
         let Explaining { locates, exchanges, .. } = &mut self.explaining;

@@ -1,7 +1,8 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
+use super::attempt::Attempt;
 use super::{Host, Reply};
-use crate::activity::work_in_attempt;
+use crate::activity::attempt_in;
 use crate::engine::descriptors::Descriptors;
 use crate::engine::exit;
 use crate::engine::exports::CallLimits;
@@ -31,8 +32,8 @@ pub(super) struct Goals {
     /// Whether another agent has called it.
     is_call: bool,
     is_transaction: bool,
-    /// Whether it is the work of an activity, which runs as one transaction.
-    pub(super) is_attempt: bool,
+    /// If it is the work of an activity.
+    pub(super) attempt: Option<Attempt>,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     pub(super) combines: bool,
     /// Whether the transaction is proposed even if it writes nothing. Otherwise a caller who has its writes refused, as by a
@@ -191,9 +192,13 @@ impl Host {
             self.answered_term(false, &Term::structure("answer", [exports, Term::EMPTY]))?;
             return Ok(None);
         }
-        let work = work_in_attempt(&goal).filter(|_| self.goals.caller.is_none()).cloned();
-        self.goals.is_attempt = work.is_some();
-        let goal = work.unwrap_or(goal);
+        let goal = match attempt_in(&goal).filter(|_| self.goals.caller.is_none()) {
+            Some((work, origin, is_atomic)) => {
+                self.goals.attempt = Some(Attempt::new(origin, is_atomic));
+                work.clone()
+            }
+            None => goal,
+        };
         let (limits, is_exported) = match &self.goals.caller {
             Some(caller) => self.loading.access.permit(caller, &goal)?,
             None => (CallLimits::default(), false),
@@ -208,7 +213,7 @@ impl Host {
             return Ok(None);
         }
         // The evaluator has given up at the latest where the goal writes.
-        if self.goals.is_attempt {
+        if self.is_atomic_attempt() {
             self.goals.variables = None;
             return Ok(Some(Term::structure("attempt", [goal])));
         }

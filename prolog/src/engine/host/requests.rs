@@ -130,11 +130,17 @@ impl Host {
                 if let Some(recorded) = &mut self.run.recorded {
                     recorded.push(Term::structure("broadcast", [event.clone()]));
                 }
-                let event = encoded(event)?;
-                self.write_facts(|facts| facts.emit(&event))?;
-                self.trace_event();
+                let (event, origin) = (encoded(event)?, self.next_origin());
+                self.write_facts(|facts| {
+                    facts.emit(&event)?;
+                    // A command that is full to the last byte matters more.
+                    origin.iter().for_each(|note| drop(facts.note(note)));
+                    Ok(())
+                })?;
             }
-            ("attempted", [answer]) if self.goals.is_attempt => self.end_attempt(take(answer))?,
+            ("attempted", [answer]) if self.is_atomic_attempt() => {
+                self.end_attempt(take(answer))?
+            }
             ("schedule_event" | "cancel_event" | "start_activity" | "cancel_activity", args) => {
                 self.plan(name, args)?
             }

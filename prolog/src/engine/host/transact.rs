@@ -54,6 +54,7 @@ impl Host {
                 Ok(true.into())
             }
             Proposed::Conflict | Proposed::Reserved => {
+                self.repeat_attempt().inspect_err(|_| self.end_transaction())?;
                 self.pull_if_behind();
                 self.facts.renew_view();
                 self.run.clear();
@@ -129,11 +130,14 @@ impl Host {
 
     /// Brings the replica to the space's newest version, for the goal that follows.
     pub(super) fn linearizable(&mut self) -> Result<Reply, Ball> {
-        // The transaction of an activity's goal has begun with all that was committed.
-        if self.goals.is_attempt && !self.facts.is_past() {
+        // The transaction of an activity's goal can move to a newer version until it writes. Afterwards it has all that was
+        // committed before it began, but lacks what its own calls have written.
+        let is_attempt = self.is_atomic_attempt() && self.run.nesting() == 1;
+        if is_attempt && !self.facts.is_read_only() && !self.has_attempt_called() {
             return Ok(Reply::Done);
         }
-        if self.run.phase != Phase::Goal || self.facts.is_past() {
+        let may_move = self.run.phase == Phase::Goal || is_attempt && self.facts.is_read_only();
+        if !may_move || self.facts.is_past() {
             let culprit = Term::atom("transaction");
             return Err(errors::permission("access", "fresh_version", culprit));
         }
@@ -149,7 +153,7 @@ impl Host {
 
     /// Switches to the facts after the command at `index`.
     pub(super) fn as_of(&mut self, index: u64) -> Result<Reply, Ball> {
-        if self.run.phase != Phase::Goal && !self.goals.is_attempt || self.facts.is_past() {
+        if self.run.phase != Phase::Goal && !self.is_atomic_attempt() || self.facts.is_past() {
             return Err(errors::permission("access", "past", Term::atom("transaction")));
         }
         let base = chars(&self.ask(Ask::AsOf { index })?);

@@ -2,6 +2,7 @@
 
 mod steps;
 
+use super::exchange::Exchange;
 use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::explain::copy;
@@ -46,21 +47,6 @@ pub(super) enum Purpose {
         inferences: u64,
         time: Duration,
     },
-}
-
-/// A request that has left the engine, and its reply.
-pub(super) struct Exchange(String, Vec<Term>, Result<Option<Term>, Ball>);
-
-impl Exchange {
-    pub(super) fn is_call(&self) -> bool {
-        self.0.starts_with("call")
-    }
-
-    pub(super) fn new(name: &str, args: &[Term], reply: &Result<Reply, Ball>) -> Self {
-        let term =
-            |reply: &Reply| if let Reply::Term(term) = reply { Some(term.clone()) } else { None };
-        Self(name.to_owned(), args.to_vec(), reply.as_ref().map(term).map_err(Ball::clone))
-    }
 }
 
 /// Whether a request is answered from outside of the engine.
@@ -237,9 +223,9 @@ impl Host {
             ("call_close", _) if !is_goal => return Ok(Reply::Done),
             ("other_outside", Purpose::Trace { .. }) => return Ok(Reply::Done),
             (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => {
-                let known = trial.exchanges.pop_front().filter(|it| it.0 == name && it.1 == args);
-                let Some(Exchange(.., reply)) = known else { exit::success() };
-                return reply.map(|term| term.map_or(Reply::Done, Reply::Term));
+                let known = trial.exchanges.pop_front().filter(|it| it.is_for(name, args));
+                let Some(known) = known else { exit::success() };
+                return known.reply();
             }
             ("http" | "udp_request", _) => trial.stop("call another system"),
             ("call" | "call_all", Purpose::Trace { .. }) => trial.stop("call another agent"),

@@ -162,6 +162,11 @@ impl Activity {
         note(&agenda::taken(self.number)).into_iter().chain(result).collect()
     }
 
+    /// Returns the origin of what its goal starts and broadcasts.
+    pub fn origin_of_work(&self) -> u64 {
+        agenda::derive_origin(&[&self.origin().to_be_bytes()])
+    }
+
     /// That of its result. The key counts as it is stored, since a hash of the opened one would tell of a forgotten subject.
     fn origin(&self) -> u64 {
         let key = shape::argument(&self.stored, 2).unwrap_or_default();

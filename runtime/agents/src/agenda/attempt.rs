@@ -110,8 +110,8 @@ impl Attempts {
 
     async fn solve(&self, activity: &Arc<Activity>) -> Result<Term, Failed> {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
-        let work = activity.entry.work.clone();
-        let work = if activity.policy.commits_each { work } else { attempt_goal(work) };
+        let (work, is_atomic) = (activity.entry.work.clone(), !activity.policy.commits_each);
+        let work = attempt_goal(work, activity.origin_of_work(), is_atomic);
         let goal = Goal::call(work.encode().unwrap_or_default(), 1, 0);
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
