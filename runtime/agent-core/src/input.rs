@@ -140,7 +140,7 @@ pub trait View {
     fn keeps_spellings(&self) -> bool {
         false
     }
-    /// Whether it has ever had a schedule or an activity.
+    /// Whether the space has ever had a schedule or an activity.
     fn uses_agenda(&self) -> bool {
         false
     }

@@ -14,7 +14,7 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// `docs/reference/formats.md` lists what it adds.
     pub const SECOND: Self = Self(2);
-    /// The same page lists what this one adds.
+    /// Changes how activities end and are retried; `docs/reference/formats.md` has the list.
     pub const THIRD: Self = Self(3);
     /// The highest level that this build supports.
     pub const SUPPORTED: Self = Self::THIRD;
@@ -30,7 +30,8 @@ impl Level {
         first.saturating_add(self.0.saturating_sub(1))
     }
 
-    /// The same for an export or a backup. Only releases that know nothing of levels need another version to refuse it.
+    /// The version of an export or a backup that may hold this level. It rises only once, for releases that know nothing of
+    /// levels: later releases refuse a higher level by themselves.
     pub const fn format_version(self, first: u32) -> u32 {
         if self.0 > Self::FIRST.0 { first + 1 } else { first }
     }

@@ -37,7 +37,7 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// That of a goal without options.
+    /// The policy of a goal without options.
     pub const OF_GOAL: Self = Self {
         timeout: DEFAULT_TIMEOUT,
         retries: 10,
@@ -53,7 +53,7 @@ impl Policy {
         Self::OF_GOAL.with(options, MAX_GOALS, "retry_on")
     }
 
-    /// Reads them for an HTTP request, which may have a timeout of its own.
+    /// Reads the options for an HTTP request, which may have a timeout of its own.
     pub fn of_request(options: &Term, timeout: Option<Duration>) -> Result<Self, Ball> {
         let timeout = timeout.and_then(|it| u64::try_from(it.as_micros()).ok());
         let timeout = timeout.unwrap_or(0).max(DEFAULT_TIMEOUT);

@@ -19,7 +19,7 @@ pub(super) struct Attempt {
     pub(super) origin: u64,
     /// How many events this run has broadcast.
     pub(super) events: u32,
-    /// Whether it is one transaction.
+    /// Whether the goal runs as one transaction.
     pub(super) is_atomic: bool,
     /// The calls of this run, and those of earlier runs that it has not repeated yet.
     made: VecDeque<Exchange>,

@@ -32,7 +32,7 @@ pub(super) struct Goals {
     /// Whether another agent has called it.
     is_call: bool,
     is_transaction: bool,
-    /// If it is the work of an activity.
+    /// Set if the goal is the work of an activity.
     pub(super) attempt: Option<Attempt>,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     pub(super) combines: bool,

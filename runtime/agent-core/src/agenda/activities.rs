@@ -167,7 +167,8 @@ impl Activity {
         agenda::derive_origin(&[&self.origin().to_be_bytes()])
     }
 
-    /// That of its result. The key counts as it is stored, since a hash of the opened one would tell of a forgotten subject.
+    /// Returns the origin of the activity's result. The key is hashed as stored: a hash of the decrypted key would reveal a
+    /// forgotten subject.
     fn origin(&self) -> u64 {
         let key = shape::argument(&self.stored, 2).unwrap_or_default();
         let cause = self.progress.cause.encode().unwrap_or_default();

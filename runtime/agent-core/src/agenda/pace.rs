@@ -44,7 +44,7 @@ impl Learned {
 }
 
 impl Pace {
-    /// Returns one with at least this time between two requests.
+    /// Returns a pace with at least this time between two requests.
     pub fn new(interval: u64) -> Self {
         Self { interval, ..Self::default() }
     }
@@ -85,7 +85,7 @@ impl Pace {
         }
     }
 
-    /// Whether a new one would allow the same.
+    /// Whether this pace holds no request back, and so can be dropped.
     pub fn is_idle(&self, now: u64) -> bool {
         self.learned_at(now).is_none() && self.next_start(now) <= now
     }

@@ -92,7 +92,7 @@ pub(crate) struct AgentHandle {
     pub(crate) side_engines: Arc<SideEngines>,
     pub(crate) requests: mpsc::Sender<TaskRequest>,
     pub(crate) partitions: Arc<Partitions>,
-    /// Those of all its engines and activities on this node.
+    /// The calls to other systems that the agent's engines and activities have under way on this node.
     pub(crate) outside_calls: Arc<OutsideCalls>,
     /// If it stands for a partition: its number, and the whole agent. Only its task has such a handle.
     pub(crate) partition: Option<(u32, Arc<Self>)>,

@@ -104,7 +104,7 @@ impl Predicate {
         self.loose.get(&order).cloned().or_else(stored)
     }
 
-    /// The same without its id.
+    /// Returns the encoded fact with a clause order, without reading its id.
     pub(super) fn term(&self, order: i64) -> Option<Bytes> {
         let stored = || self.layers.iter().find_map(|it| Some(it.term(it.slot(order)?)));
         self.loose.get(&order).map(|fact| fact.bytes.clone()).or_else(stored)

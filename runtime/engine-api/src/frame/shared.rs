@@ -45,7 +45,7 @@ wire_struct! {
 }
 
 impl Position {
-    /// Returns one without an origin.
+    /// Returns a position without an origin.
     pub const fn new(index: u64, n: u32, time: u64) -> Self {
         Self { index, n, time, origin: 0, is_traced: false }
     }
