@@ -55,6 +55,8 @@ pub(crate) struct Node {
     pub(crate) calls: VecDeque<ToEngine>,
     /// Other frames that the engine has sent, in order.
     pub(crate) frames: Vec<FromEngine>,
+    /// What has sent handlers and goals to Scryer, in order.
+    pub(crate) fallbacks: Vec<String>,
     pub(crate) proposals: Vec<(Run, Vec<Effect>)>,
     /// How many keys the last proposal had read.
     pub(crate) reads: usize,
@@ -190,6 +192,7 @@ impl Node {
             replies: options.replies.into(),
             calls: VecDeque::new(),
             frames: vec![],
+            fallbacks: vec![],
             proposals: vec![],
             reads: 0,
             watched: vec![],
@@ -289,6 +292,7 @@ impl Node {
                     self.send(&ToEngine::Changes { changes });
                 }
                 FromEngine::Wants { .. } => {}
+                FromEngine::Fallback { reason } => self.fallbacks.push(reason),
                 FromEngine::Propose { proposal, run, draft, effects, .. } => {
                     let draft = Draft::read(&Bytes::from(draft)).unwrap();
                     let since = draft.version;

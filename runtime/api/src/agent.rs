@@ -280,6 +280,10 @@ pub struct AgentInfo {
     /// Whether its program has ordered a float before a smaller integer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_misordered: bool,
+    /// How many handlers and goals Scryer has run in place of the faster evaluator since the program last changed, by the
+    /// predicate or the reason that needed it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fallbacks: BTreeMap<String, u64>,
     /// The events that its program has clauses for, each as `name/arity`; absent if it may handle others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,

@@ -223,9 +223,24 @@ fn text(status: &Status, is_ready: bool, parts: &[Arc<dyn Part>]) -> String {
     out.family("agent", AGENTS, &status.agents, |agent| {
         vec![("space", &agent.space), ("agent", &agent.name)]
     });
+    fallbacks(&mut out, &status.agents);
     whole(&mut out, &status.whole);
     parts.iter().for_each(|part| part.write_metrics(&mut out));
     out.into_text()
+}
+
+/// Adds what has sent handlers and goals to Scryer.
+fn fallbacks(out: &mut Metrics, agents: &[AgentInfo]) {
+    let name = "synod_agent_fallbacks_total";
+    if agents.iter().any(|agent| !agent.fallbacks.is_empty()) {
+        out.head(name, Kind::Counter, "Handlers and goals that Scryer ran, not the evaluator.");
+    }
+    for AgentInfo { space, name: agent, fallbacks, .. } in agents {
+        for (reason, count) in fallbacks {
+            let labels = [("space", &**space), ("agent", &**agent), ("reason", &**reason)];
+            out.value(name, &labels, *count as f64);
+        }
+    }
 }
 
 /// Adds how long writes took, and how far members are behind.

@@ -29,7 +29,12 @@ pub(super) fn agents(by: &By, mut agents: Vec<AgentInfo>) -> Vec<AgentInfo> {
     agents.retain(|agent| agent.space == scope.space);
     let Some(own) = &scope.agent else { return agents };
     // These may quote events, facts and the program.
-    let discreet =
-        |agent| AgentInfo { why: None, warnings: Vec::new(), grants: Vec::new(), ..agent };
+    let discreet = |agent| AgentInfo {
+        why: None,
+        warnings: Vec::new(),
+        grants: Vec::new(),
+        fallbacks: Default::default(),
+        ..agent
+    };
     agents.into_iter().filter(|agent| agent.name == *own).map(discreet).collect()
 }

@@ -13,6 +13,10 @@ use synod_core::readiness::Unhandled;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Moves the cursor to the top and clears the terminal (ECMA-48: CUP and ED).
 const CLEAR: &str = "\x1b[H\x1b[2J";
+/// How often a reason must have sent work to Scryer to be shown. The JSON has all.
+const MIN_FALLBACKS: u64 = 100;
+/// The most reasons that are shown of one agent.
+const MAX_FALLBACK_LINES: usize = 3;
 
 /// Show the state of the node, its spaces and its agents
 ///
@@ -121,7 +125,25 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
         out.line("")?;
     }
     agents(&status.agents).print(out)?;
+    fallbacks(out, &status.agents)?;
     status.whole.iter().filter(|it| it.members.len() > 1).try_for_each(|it| whole(out, it))
+}
+
+/// Prints the most frequent reasons for which Scryer has run handlers and goals.
+fn fallbacks(out: &mut Out, agents: &[AgentInfo]) -> Result<(), Failure> {
+    let mut lines = Vec::new();
+    for AgentInfo { name, fallbacks, .. } in agents {
+        let mut reasons: Vec<_> = fallbacks.iter().filter(|it| *it.1 >= MIN_FALLBACKS).collect();
+        reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+        reasons.truncate(MAX_FALLBACK_LINES);
+        lines.extend(
+            reasons.iter().map(|(reason, count)| format!("  {name}: {count} for {reason}")),
+        );
+    }
+    if !lines.is_empty() {
+        out.line("\nhandlers and goals that Scryer has run, which is slower than the evaluator:")?;
+    }
+    lines.into_iter().try_for_each(|line| out.line(line))
 }
 
 fn whole(out: &mut Out, of: &Overview) -> Result<(), Failure> {

@@ -138,7 +138,7 @@ impl Engine {
         socket.set_nonblocking(true)?;
         let (reading, writing) = tokio::net::UnixStream::from_std(socket)?.into_split();
         let (sender, frames) = mpsc::channel(MAX_QUEUED_FRAMES);
-        tokio::spawn(read_frames(pid, reading, sender));
+        tokio::spawn(read_frames(pid, reading, sender, Arc::clone(log)));
         let mut engine = Self {
             contention: Contention::new(space.clone()),
             outside: Vec::new(),
@@ -461,7 +461,12 @@ fn wait(child: &Mutex<Process>) -> Death {
     }
 }
 
-async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromEngine>) {
+async fn read_frames(
+    pid: u32,
+    socket: OwnedReadHalf,
+    frames: mpsc::Sender<FromEngine>,
+    log: Arc<AgentLog>,
+) {
     let mut socket = BufReader::new(socket);
     loop {
         let mut prefix = [0; frame::PREFIX];
@@ -476,6 +481,7 @@ async fn read_frames(pid: u32, socket: OwnedReadHalf, frames: mpsc::Sender<FromE
             return;
         }
         match FromEngine::decode(&bytes) {
+            Ok(FromEngine::Fallback { reason }) => log.fallbacks().count(&reason),
             Ok(frame) => {
                 if frames.send(frame).await.is_err() {
                     return;

@@ -115,6 +115,7 @@ pub(crate) async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         near: near.into_iter().flatten().collect(),
         warnings: agent.status.warnings(),
         is_misordered: agent.log.is_misordered(),
+        fallbacks: agent.log.fallbacks().0.clone(),
         events: agent.status.events(),
         exports: agent.status.exports(),
         partitions: Vec::new(),

@@ -1,8 +1,10 @@
 //! An agent's log: output and log lines of its program, and what happened to its engines. The last lines are in
 //! memory, more in a file.
 
+mod fallbacks;
 mod lines;
 
+use fallbacks::Fallbacks;
 pub(crate) use lines::Reader;
 use lines::{KEPT_LINES, Lines};
 use std::fs::{File, OpenOptions};
@@ -41,6 +43,8 @@ pub(crate) struct AgentLog {
     trunk: Option<Arc<Self>>,
     /// Whether an engine has warned of the order of numbers since the program was changed.
     is_misordered: AtomicBool,
+    /// What all its engines have reported since then.
+    fallbacks: Mutex<Fallbacks>,
 }
 
 struct Inner {
@@ -98,6 +102,7 @@ impl AgentLog {
             }),
             trunk: None,
             is_misordered: AtomicBool::new(false),
+            fallbacks: Mutex::default(),
         }
     }
 
@@ -106,7 +111,12 @@ impl AgentLog {
         let (partial, path, file, seal, last_seal) = Default::default();
         let kept = watch::Sender::new(Lines::of(Default::default()));
         let inner = Mutex::new(Inner { kept, partial, path, file, written: 0, seal, last_seal });
-        Self { inner, trunk: Some(Arc::clone(self)), is_misordered: AtomicBool::new(false) }
+        let (is_misordered, fallbacks) = Default::default();
+        Self { inner, trunk: Some(Arc::clone(self)), is_misordered, fallbacks }
+    }
+
+    pub(crate) fn fallbacks(&self) -> MutexGuard<'_, Fallbacks> {
+        synod_api::lock(&self.trunk.as_deref().unwrap_or(self).fallbacks)
     }
 
     pub(crate) fn set_misordered(&self, is_so: bool) {

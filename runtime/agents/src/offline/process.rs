@@ -84,7 +84,11 @@ impl Process {
     }
 
     pub(super) fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
-        match FromEngine::read_from(&mut self.0.socket) {
+        let mut read = FromEngine::read_from(&mut self.0.socket);
+        while matches!(read, Ok(Some(FromEngine::Fallback { .. }))) {
+            read = FromEngine::read_from(&mut self.0.socket);
+        }
+        match read {
             Ok(Some(frame)) => Ok(frame),
             Ok(None) => Err(self.death()),
             Err(FrameError::Io(e)) if e.kind() == io::ErrorKind::WouldBlock => {

@@ -69,6 +69,7 @@ impl Task {
             Note::Takeover(reason, is_edited) => self.show_takeover(reason, is_edited),
             Note::Changed(epoch) => {
                 self.handle.log.set_misordered(false);
+                self.handle.log.fallbacks().0.clear();
                 self.log("info", "the program has changed, so the agent continues in a new epoch");
                 tracing::info!(
                     "agent {name}: the program has changed, so the agent continues in epoch \

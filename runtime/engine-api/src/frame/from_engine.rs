@@ -148,6 +148,11 @@ wire_enum! {
             /// All of them.
             predicates: Vec<Declaration>,
         },
+        /// Scryer runs a handler or a goal in place of the evaluator. It may precede any frame, and has no reply.
+        30 => Fallback {
+            /// The predicate that needs it, as `name/arity`, or another reason.
+            reason: String,
+        },
         /// Sends a request to the programs that listen to a multicast group. The replies arrive as those to `Call` do.
         14 => UdpRequest {
             /// The number of the call, as in `Call`.

@@ -215,6 +215,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::Renew { why: Renewal::Slow { best: 10, last: 30 } },
         FromEngine::Halted { status: -1, warnings: Vec::new() },
         FromEngine::Wants { predicates: vec![] },
+        FromEngine::Fallback { reason: text() },
         FromEngine::Reads {
             id: 1,
             reads: vec![Reading {
