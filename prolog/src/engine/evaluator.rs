@@ -2,9 +2,7 @@
 //! live goals in one step need this.
 
 use super::facts::Page;
-use bytes::Bytes;
-use std::collections::VecDeque;
-use synod_core::kb::End;
+pub(crate) use synod_solver::{Answers, Beyond, Facts, Handled};
 use synod_term::Term;
 
 /// Solves goals as the machine would, or gives up. The host then undoes what the goal has done.
@@ -31,54 +29,10 @@ pub(crate) trait Evaluator: Send {
     fn count(&self) -> u64;
 }
 
-/// Only the machine can go on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Beyond;
-
-/// Facts that may match a goal, in clause order.
-#[derive(Debug, Default)]
-pub(crate) struct Facts {
-    pub(crate) facts: VecDeque<Bytes>,
-    /// The number by which to request more.
-    pub(crate) more: Option<u64>,
-}
-
-/// Some answers of another agent: the goal with their bindings.
-#[derive(Debug, Default)]
-pub(crate) struct Answers {
-    pub(crate) goals: VecDeque<Term>,
-    /// The number by which to request more.
-    pub(crate) more: Option<u64>,
-}
-
-/// The facts that a goal sees, and what it does.
-pub(crate) trait World {
-    fn find(&mut self, goal: Term) -> Result<Facts, Beyond>;
-    fn more(&mut self, number: u64) -> Result<Facts, Beyond>;
-    fn assert(&mut self, end: End, fact: &Term) -> Result<(), Beyond>;
-    /// Retracts the first fact that matches. Returns it with the number by which to retract the next one.
-    fn retract(&mut self, goal: Term) -> Result<Option<(Bytes, Option<u64>)>, Beyond>;
-    fn retract_next(&mut self, number: u64) -> Result<Option<(Bytes, Option<u64>)>, Beyond>;
-    fn retract_all(&mut self, goal: Term) -> Result<(), Beyond>;
-    /// Has another agent solve a goal.
-    fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond>;
-    fn call_more(&mut self, call: u64) -> Result<Answers, Beyond>;
-    /// Ends a call that has more answers.
-    fn call_close(&mut self, call: u64);
+/// The facts that a goal sees and what it does, with what a machine needs beside the solver's.
+pub(crate) trait World: synod_solver::World {
     /// Returns an error if what runs may not write.
     fn may_write(&self) -> Result<(), Beyond>;
     /// Returns the facts of a host call.
     fn page(&mut self, name: &str, arguments: &mut [Term]) -> Result<Page, Beyond>;
-    /// Returns the answer of any other.
-    fn answer(&mut self, request: Term) -> Result<Term, Beyond>;
-    /// Performs an effect, by its host call.
-    fn perform(&mut self, request: Term) -> Result<(), Beyond>;
-}
-
-/// How a handler ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Handled {
-    Succeeded,
-    /// No clause of `on/1` is about the trigger.
-    Skipped,
 }

@@ -6,17 +6,9 @@ use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
 use crate::engine::facts::Page;
 use crate::engine::run::Phase;
 use crate::terms::arguments::{arguments, encoded, parts};
-use crate::terms::errors::Ball;
 use bytes::Bytes;
 use synod_core::kb::End;
 use synod_term::Term;
-
-impl From<Ball> for Beyond {
-    /// The machine throws the error, when it runs the goal again.
-    fn from(_: Ball) -> Self {
-        Self
-    }
-}
 
 impl From<Page> for Facts {
     fn from(page: Page) -> Self {
@@ -100,7 +92,9 @@ impl World for Host {
         let Reply::Facts(page) = self.request(name, arguments)? else { return Err(Beyond) };
         Ok(page)
     }
+}
 
+impl synod_solver::World for Host {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         Ok(self.facts.find_here(goal)?.into())
     }
@@ -109,8 +103,12 @@ impl World for Host {
         Ok(self.facts.more(number)?.into())
     }
 
-    fn assert(&mut self, end: End, fact: &Term) -> Result<(), Beyond> {
+    fn assert(&mut self, end: synod_solver::End, fact: &Term) -> Result<(), Beyond> {
         self.may_write()?;
+        let end = match end {
+            synod_solver::End::First => End::First,
+            synod_solver::End::Last => End::Last,
+        };
         Ok(self.facts.add(end, &encoded(fact)?)?)
     }
 

@@ -5,7 +5,6 @@ use crate::engine::host::{Host, Reply};
 use crate::frame::Role;
 use crate::invariant::Source;
 use crate::scryer::copies::{Copies, most_general};
-use crate::scryer::evaluator::Evaluator;
 use crate::scryer::notation::Notation;
 use crate::scryer::source::char_lists::{char_lists, clause_lists};
 use crate::scryer::source::source_text::converted_file;
@@ -14,6 +13,7 @@ use crate::terms::arguments::{chars, index, indicators, is_true, number, parts, 
 use crate::terms::errors::Ball;
 use std::sync::Arc;
 use synod_core::kb::Indicator;
+use synod_solver::Solver;
 use synod_term::Term;
 
 /// The most clauses of a program that are kept here. One with more runs in the machine alone.
@@ -163,7 +163,9 @@ impl Adapter {
         if !self.host.start.evaluates || is_lasting || self.host.start.limits.inferences > 0 {
             return;
         }
-        let facts = self.host.facts.replica.predicates();
-        self.host.evaluator = Some(Box::new(Evaluator::new(&clauses, facts, dynamic, has_library)));
+        let facts = self.host.facts.replica.predicates().map(|of| (&*of.name, of.arity));
+        let solver =
+            Solver::new(synod_solver::Dialect::Scryer, &clauses, facts, dynamic, has_library);
+        self.host.evaluator = Some(Box::new(solver));
     }
 }

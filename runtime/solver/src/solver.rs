@@ -1,41 +1,34 @@
-//! Runs plain clauses without the machine, many times as fast: control constructs, unification, arithmetic on small
-//! numbers, facts of the space, and what of Scryer's libraries is used most.
-//!
-//! ```text
-//!   clauses ──compile──► program: instructions ──► run: calls and alternatives ──► World: facts and effects
-//!                                                   └─ store: terms
-//! ```
-//!
-//! It never differs from the machine, but gives up: whatever it does not know, and whatever would be an error, is
-//! [`Beyond`] it. Then what the goal has done is undone, and the machine runs the goal from its beginning.
+//! A compiled program, and the goal or handler that it runs.
 
-mod arithmetic;
-mod builtins;
-mod compile;
-mod program;
-mod run;
-mod store;
-#[cfg(test)]
-mod tests;
-
-use crate::engine::evaluator::{self, Answers, Beyond, Facts, Handled, World};
-use compile::Scope;
-use program::{Instruction, Predicate, Program};
-use run::Run;
+use crate::compile::{self, Scope};
+use crate::dialect::Dialect;
+use crate::program::{Instruction, Predicate, Program};
+use crate::run::Run;
+use crate::stop::Beyond;
+use crate::store::{Cell, Store, Symbol};
+use crate::world::World;
 use std::collections::{HashMap, HashSet};
-use store::{Cell, Symbol};
-use synod_core::kb::Indicator;
 use synod_term::Term;
-use synod_term::text::{Dialect, read};
+use synod_term::text::{self, read};
 
 /// Instructions that are few enough to be run again by the machine. What needs the machine later is not tried again.
 const FEW_STEPS: u64 = 2000;
 
 /// The clauses of Scryer's libraries.
-const LIBRARY: &str = include_str!("library.pl");
+pub const LIBRARY: &str = include_str!("library.pl");
 
+/// How a handler ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Handled {
+    /// A clause of `on/1` has succeeded.
+    Succeeded,
+    /// No clause of `on/1` is about the trigger.
+    Skipped,
+}
+
+/// Solves the goals of one program, one at a time.
 #[derive(Debug, Default)]
-pub(super) struct Evaluator {
+pub struct Solver {
     program: Program,
     run: Run,
     /// The values of a goal that are its answer.
@@ -48,22 +41,23 @@ pub(super) struct Evaluator {
     left: HashSet<(Symbol, u32)>,
 }
 
-impl Evaluator {
+impl Solver {
     /// Compiles a program. `facts` are its replicated predicates, and `dynamic` those that only the machine has. If
     /// `has_library`, the names of Scryer's library predicates mean these, where the program does not define them.
-    pub(super) fn new<'a>(
+    pub fn new<'a>(
+        dialect: Dialect,
         clauses: &[Term],
-        facts: impl Iterator<Item = &'a Indicator>,
+        facts: impl Iterator<Item = (&'a str, u32)>,
         dynamic: &[(String, u32)],
         has_library: bool,
     ) -> Self {
-        let mut evaluator = Self::default();
-        let Self { program, run, .. } = &mut evaluator;
-        run.store = store::Store::new();
+        let mut solver = Self::default();
+        let Self { program, run, .. } = &mut solver;
+        run.store = Store::new(dialect);
         // A whole goal returns to this one.
         program.code.push(Instruction::Proceed);
         program.has_library = has_library;
-        program.facts = facts.map(|of| (run.store.symbol(&of.name), of.arity)).collect();
+        program.facts = facts.map(|(name, arity)| (run.store.symbol(name), arity)).collect();
         let opaque = dynamic.iter().map(|(name, arity)| (run.store.symbol(name), *arity));
         for name in opaque.filter(|name| !program.facts.contains(name)) {
             let mut predicate = Predicate::default();
@@ -72,14 +66,14 @@ impl Evaluator {
             program.predicates.push(predicate);
         }
         if has_library {
-            evaluator.add(&library(), Scope::Library);
+            solver.add(&library(), Scope::Library);
         }
-        evaluator.add(clauses, Scope::Program);
-        let Self { program, run, .. } = &mut evaluator;
+        solver.add(clauses, Scope::Program);
+        let Self { program, run, .. } = &mut solver;
         program.predicates.iter_mut().for_each(|predicate| predicate.index(&run.store));
         run.store.end_program();
         program.len = program.code.len();
-        evaluator
+        solver
     }
 
     fn add(&mut self, clauses: &[Term], scope: Scope) {
@@ -153,10 +147,9 @@ impl Evaluator {
         self.count += 1;
         Ok(handled)
     }
-}
 
-impl evaluator::Evaluator for Evaluator {
-    fn handle(&mut self, trigger: &Term, world: &mut dyn World) -> Result<Handled, Beyond> {
+    /// Runs the handler of a trigger.
+    pub fn handle(&mut self, trigger: &Term, world: &mut dyn World) -> Result<Handled, Beyond> {
         let event = match trigger {
             Term::Compound(_, args) => args.last().unwrap_or(trigger),
             trigger => trigger,
@@ -170,7 +163,13 @@ impl evaluator::Evaluator for Evaluator {
         self.note(handled)
     }
 
-    fn call(&mut self, goal: &Term, values: &Term, world: &mut dyn World) -> Result<bool, Beyond> {
+    /// Solves a goal, whose answers are the values of `v(…)`, its variables. Returns whether there is an answer.
+    pub fn call(
+        &mut self,
+        goal: &Term,
+        values: &Term,
+        world: &mut dyn World,
+    ) -> Result<bool, Beyond> {
         let mut first = goal;
         while let Term::Compound(name, args) = first
             && &**name == ","
@@ -189,20 +188,24 @@ impl evaluator::Evaluator for Evaluator {
         self.note(found)
     }
 
-    fn again(&mut self, world: &mut dyn World) -> Result<bool, Beyond> {
+    /// Looks for the next answer.
+    pub fn again(&mut self, world: &mut dyn World) -> Result<bool, Beyond> {
         let found = self.run.again(&self.program, world);
         self.note(found)
     }
 
-    fn is_open(&self) -> bool {
+    /// Whether there may be another answer.
+    pub fn is_open(&self) -> bool {
         self.run.is_open()
     }
 
-    fn limit(&mut self, max_steps: Option<u64>) {
+    /// Gives up each goal from now on that takes more instructions than these.
+    pub fn limit(&mut self, max_steps: Option<u64>) {
         self.run.max_steps = max_steps;
     }
 
-    fn answer(&self) -> Result<Term, Beyond> {
+    /// Returns the answer.
+    pub fn answer(&self) -> Result<Term, Beyond> {
         let values = self.values.iter().map(|value| self.run.store.export(*value));
         match values.collect::<Result<Vec<_>, _>>()? {
             values if values.is_empty() => Ok(Term::atom("v")),
@@ -210,17 +213,19 @@ impl evaluator::Evaluator for Evaluator {
         }
     }
 
-    fn end(&mut self, world: &mut dyn World) {
+    /// Drops the answers that were not taken.
+    pub fn end(&mut self, world: &mut dyn World) {
         self.run.cut(0, world);
         self.count += 1;
     }
 
-    fn count(&self) -> u64 {
+    /// Returns how many goals and handlers have ended here.
+    pub fn count(&self) -> u64 {
         self.count
     }
 }
 
 fn library() -> Vec<Term> {
     let clauses = LIBRARY.split_inclusive(".\n").filter(|text| text.trim().ends_with('.'));
-    clauses.filter_map(|text| read(text, Dialect::Scryer).ok()).collect()
+    clauses.filter_map(|text| read(text, text::Dialect::Scryer).ok()).collect()
 }

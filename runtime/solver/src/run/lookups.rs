@@ -2,7 +2,7 @@
 //!
 //! What a goal sees changes only by its own writes, and its first look-up has noted the read.
 
-use crate::scryer::evaluator::store::{Cell, Store, Symbol};
+use crate::store::{Cell, Store, Symbol};
 use bytes::Bytes;
 use std::collections::{HashMap, VecDeque};
 

@@ -1,9 +1,9 @@
 //! Clauses to instructions. What has no instruction is left to the machine when it is reached.
 
-use super::Beyond;
-use super::program::{Builtin, Clause, Comparison, Instruction, Program, Shape};
-use super::store::{Cell, EMPTY, Store};
-use synod_core::kb::End;
+use crate::program::{Builtin, Clause, Comparison, Instruction, Program, Shape};
+use crate::stop::Beyond;
+use crate::store::{Cell, EMPTY, Store};
+use crate::world::End;
 use synod_term::Term;
 
 /// Levels of a clause's terms. Shapes are read recursively.
@@ -13,14 +13,14 @@ const MAX_VARIABLES: usize = 1000;
 
 /// Whose predicates a clause calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(crate) enum Scope {
     Program,
     /// Scryer's libraries, whose clauses see each other first.
     Library,
 }
 
 /// Returns the name and the arity of the predicate that a clause is for; `None` for a directive.
-pub(super) fn predicate(clause: &Term) -> Option<(&str, u32)> {
+pub(crate) fn predicate(clause: &Term) -> Option<(&str, u32)> {
     let (head, more) = match clause {
         Term::Compound(name, args) => match (&**name, args.as_slice()) {
             (":-", [head, _]) => (head, 0),
@@ -39,7 +39,7 @@ pub(super) fn predicate(clause: &Term) -> Option<(&str, u32)> {
 }
 
 /// Returns the head and the body of a clause that can be compiled.
-pub(super) fn parts(clause: &Term) -> Option<(&Term, Option<&Term>)> {
+pub(crate) fn parts(clause: &Term) -> Option<(&Term, Option<&Term>)> {
     let is_qualified = |term: &Term| matches!(term, Term::Compound(name, _) if &**name == ":");
     let (head, body) = match clause {
         Term::Compound(name, args) => match (&**name, args.as_slice()) {
@@ -53,7 +53,7 @@ pub(super) fn parts(clause: &Term) -> Option<(&Term, Option<&Term>)> {
 }
 
 /// Compiles a clause. After an error its predicate is left to the machine.
-pub(super) fn clause(
+pub(crate) fn clause(
     program: &mut Program,
     store: &mut Store,
     scope: Scope,
@@ -328,7 +328,7 @@ fn special(name: &str, args: Box<[Shape]>, has_library: bool) -> Instruction {
 }
 
 /// Returns the predicate with at most one solution that has a name and an arity.
-pub(super) fn builtin(name: &str, arity: usize, has_library: bool) -> Option<Builtin> {
+pub(crate) fn builtin(name: &str, arity: usize, has_library: bool) -> Option<Builtin> {
     Some(match (name, arity) {
         ("\\=", 2) => Builtin::NotUnifiable,
         ("==", 2) => Builtin::Identical,

@@ -4,10 +4,11 @@ mod clauses;
 mod lookups;
 mod outside;
 
-use super::arithmetic;
-use super::program::{Clause, Instruction, Key, Program, Shape};
-use super::store::{Cell, EMPTY, Level, Store};
-use super::{Answers, Beyond, Facts, World};
+use crate::arithmetic;
+use crate::program::{Clause, Instruction, Key, Program, Shape};
+use crate::stop::Beyond;
+use crate::store::{Cell, EMPTY, Level, Store};
+use crate::world::{Answers, Facts, World};
 use lookups::Lookups;
 use synod_term::Term;
 
@@ -16,7 +17,7 @@ const MAX_FRAMES: usize = 1 << 21;
 /// No frame.
 const NONE: u32 = u32::MAX;
 /// The instruction behind a whole goal.
-pub(super) const END: usize = 0;
+pub(crate) const END: usize = 0;
 
 /// What follows a call.
 #[derive(Clone, Copy, Debug)]
@@ -77,12 +78,12 @@ enum Alternative {
 
 /// A goal that runs.
 #[derive(Debug, Default)]
-pub(super) struct Run {
-    pub(super) store: Store,
+pub(crate) struct Run {
+    pub(crate) store: Store,
     /// How many instructions were run.
-    pub(super) steps: u64,
+    pub(crate) steps: u64,
     /// How many a goal may take.
-    pub(super) max_steps: Option<u64>,
+    pub(crate) max_steps: Option<u64>,
     instruction: usize,
     /// Where the variables of the running clause begin.
     variables: u32,
@@ -104,7 +105,7 @@ pub(super) struct Run {
 
 impl Run {
     /// Forgets the last goal.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.store.clear();
         self.frames.clear();
         self.choices.clear();
@@ -114,7 +115,7 @@ impl Run {
     }
 
     /// Calls a goal, and returns whether it has a solution.
-    pub(super) fn first(
+    pub(crate) fn first(
         &mut self,
         program: &Program,
         world: &mut dyn World,
@@ -126,7 +127,7 @@ impl Run {
     }
 
     /// Runs the body of a clause, and returns whether it has a solution.
-    pub(super) fn start(
+    pub(crate) fn start(
         &mut self,
         program: &Program,
         clause: &Clause,
@@ -139,12 +140,12 @@ impl Run {
     }
 
     /// A variable of the clause that was started.
-    pub(super) fn variable(&self, n: u32) -> Cell {
+    pub(crate) fn variable(&self, n: u32) -> Cell {
         Cell::Variable(self.goal + n)
     }
 
     /// Looks for the next solution after one.
-    pub(super) fn again(
+    pub(crate) fn again(
         &mut self,
         program: &Program,
         world: &mut dyn World,
@@ -153,17 +154,17 @@ impl Run {
     }
 
     /// Whether there may be another solution.
-    pub(super) fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         !self.choices.is_empty()
     }
 
     /// Whether the goal has taken more instructions than it may.
-    pub(super) fn is_spent(&self) -> bool {
+    pub(crate) fn is_spent(&self) -> bool {
         self.max_steps.is_some_and(|max| self.steps > max)
     }
 
     /// Runs until there is a solution. Returns false if there is none.
-    pub(super) fn solve(
+    pub(crate) fn solve(
         &mut self,
         program: &Program,
         world: &mut dyn World,
@@ -245,13 +246,18 @@ impl Run {
                 return self.store.unify(a, b);
             }
             Instruction::Evaluate(result, expression) => {
-                let value = arithmetic::of_shape(expression, self.variables, &self.store)?;
+                let value =
+                    arithmetic::evaluate_shape(expression, self.variables, &mut self.store)?;
                 let result = self.build(result)?;
-                return self.store.unify(result, value.into());
+                return self.store.unify(result, value);
             }
             Instruction::Compare(how, a, b) => {
-                let a = arithmetic::of_shape(a, self.variables, &self.store)?;
-                return a.is(*how, arithmetic::of_shape(b, self.variables, &self.store)?);
+                return Ok(arithmetic::compare_shapes(
+                    *how,
+                    [a, b],
+                    self.variables,
+                    &mut self.store,
+                )?);
             }
             Instruction::Test(builtin, args) => {
                 let arguments = self.arguments(args)?;
@@ -349,7 +355,7 @@ impl Run {
     }
 
     /// Drops all alternatives but the first ones.
-    pub(super) fn cut(&mut self, left: usize, world: &mut dyn World) {
+    pub(crate) fn cut(&mut self, left: usize, world: &mut dyn World) {
         if self.has_calls {
             for choice in self.choices.drain(left.min(self.choices.len())..) {
                 if let Alternative::Answers { answers: Answers { more: Some(call), .. }, .. } =
@@ -453,7 +459,7 @@ impl Run {
             return self.call(program, *predicate, first);
         }
         let builtin =
-            super::compile::builtin(self.store.name(name), all.len(), program.has_library);
+            crate::compile::builtin(self.store.name(name), all.len(), program.has_library);
         self.store.test(builtin.ok_or(Beyond)?, first)
     }
 

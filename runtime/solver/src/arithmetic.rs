@@ -1,8 +1,8 @@
 //! Arithmetic on integers of 64 bits and floats. Larger numbers, rationals and errors are the machine's.
 
-use super::Beyond;
-use super::program::{Comparison, Shape};
-use super::store::{Cell, Store, Symbol};
+use crate::program::{Comparison, Shape};
+use crate::stop::{Beyond, Stop};
+use crate::store::{Cell, Store, Symbol};
 use std::cmp::Ordering;
 
 /// Integers up to here are floats without loss.
@@ -11,7 +11,7 @@ const MAX_EXACT: u64 = 1 << 53;
 const MAX_LEVELS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Number {
+enum Number {
     Integer(i64),
     Float(f64),
 }
@@ -35,7 +35,7 @@ impl Number {
     }
 
     /// Compares two numbers by value.
-    pub(super) fn is(self, how: Comparison, other: Self) -> Result<bool, Beyond> {
+    fn is(self, how: Comparison, other: Self) -> Result<bool, Beyond> {
         let order = match (self, other) {
             (Self::Integer(a), Self::Integer(b)) => a.cmp(&b),
             (a, b) => a.float()?.partial_cmp(&b.float()?).ok_or(Beyond)?,
@@ -51,8 +51,26 @@ impl Number {
     }
 }
 
-/// Evaluates a term of a clause, whose variables begin at an address.
-pub(super) fn of_shape(shape: &Shape, variables: u32, store: &Store) -> Result<Number, Beyond> {
+/// `is/2` for a term of a clause, whose variables begin at an address.
+pub(crate) fn evaluate_shape(
+    shape: &Shape,
+    variables: u32,
+    store: &mut Store,
+) -> Result<Cell, Stop> {
+    Ok(of_shape(shape, variables, store)?.into())
+}
+
+/// Compares the values of two terms of a clause.
+pub(crate) fn compare_shapes(
+    how: Comparison,
+    [a, b]: [&Shape; 2],
+    variables: u32,
+    store: &mut Store,
+) -> Result<bool, Stop> {
+    Ok(of_shape(a, variables, store)?.is(how, of_shape(b, variables, store)?)?)
+}
+
+fn of_shape(shape: &Shape, variables: u32, store: &Store) -> Result<Number, Beyond> {
     match shape {
         Shape::Constant(cell) => of_cell(*cell, store, 0),
         Shape::Variable(n) => of_cell(Cell::Variable(variables + n), store, 0),

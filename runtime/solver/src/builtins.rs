@@ -1,8 +1,8 @@
 //! Predicates that have at most one solution. Where the machine throws an error, it is left to it.
 
-use super::Beyond;
-use super::program::Builtin;
-use super::store::{Cell, EMPTY, Store};
+use crate::program::Builtin;
+use crate::stop::Beyond;
+use crate::store::{Cell, EMPTY, Store};
 use std::cmp::Ordering;
 use synod_term::MAX_ARITY;
 
@@ -11,7 +11,7 @@ const MAX_ITEMS: usize = 1 << 20;
 
 impl Store {
     /// Whether a predicate holds for arguments at an address, which it may bind.
-    pub(super) fn test(&mut self, builtin: Builtin, arguments: u32) -> Result<bool, Beyond> {
+    pub(crate) fn test(&mut self, builtin: Builtin, arguments: u32) -> Result<bool, Beyond> {
         let raw = |store: &Self, n: u32| store.at(arguments + n);
         let a = self.value(raw(self, 0));
         Ok(match builtin {

@@ -1,9 +1,10 @@
 //! What a goal reaches outside of its clauses: facts, other agents, and effects.
 
 use super::{Alternative, Run};
-use crate::scryer::evaluator::program::{Program, Shape};
-use crate::scryer::evaluator::store::{Cell, Symbol};
-use crate::scryer::evaluator::{Answers, Beyond, Facts, World};
+use crate::program::{Program, Shape};
+use crate::stop::Beyond;
+use crate::store::{Cell, Symbol};
+use crate::world::{Answers, Facts, World};
 use synod_term::Term;
 
 impl Run {

@@ -1,9 +1,9 @@
 //! The clauses of a program, as instructions.
 
-use super::Beyond;
-use super::store::{Cell, Store, Symbol};
+use crate::stop::Beyond;
+use crate::store::{Cell, Store, Symbol};
+use crate::world::End;
 use std::collections::{HashMap, HashSet};
-use synod_core::kb::End;
 
 /// Clauses of a predicate that are looked through one by one.
 const MAX_LINEAR: usize = 8;
@@ -12,7 +12,7 @@ const MAX_ANY: usize = 64;
 
 /// A term of a clause.
 #[derive(Clone, Debug)]
-pub(super) enum Shape {
+pub(crate) enum Shape {
     Constant(Cell),
     /// A variable of the clause.
     Variable(u32),
@@ -23,7 +23,7 @@ pub(super) enum Shape {
 /// What a clause does after its head was unified. Numbers of instructions are places in [`Program::code`], and slots are
 /// variables of the clause.
 #[derive(Clone, Debug)]
-pub(super) enum Instruction {
+pub(crate) enum Instruction {
     /// Returns to the caller.
     Proceed,
     Fail,
@@ -67,7 +67,7 @@ pub(super) enum Instruction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub(crate) enum Comparison {
     Equal,
     Unequal,
     Less,
@@ -78,7 +78,7 @@ pub(super) enum Comparison {
 
 /// Predicates that have at most one solution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Builtin {
+pub(crate) enum Builtin {
     NotUnifiable,
     Identical,
     NotIdentical,
@@ -108,35 +108,35 @@ pub(super) enum Builtin {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Program {
-    pub(super) code: Vec<Instruction>,
+pub(crate) struct Program {
+    pub(crate) code: Vec<Instruction>,
     /// The instructions that stay. Those of a goal follow.
-    pub(super) len: usize,
-    pub(super) predicates: Vec<Predicate>,
+    pub(crate) len: usize,
+    pub(crate) predicates: Vec<Predicate>,
     /// The program's own predicates.
-    pub(super) own: HashMap<(Symbol, u32), usize>,
+    pub(crate) own: HashMap<(Symbol, u32), usize>,
     /// Those of Scryer's libraries that the program may call.
-    pub(super) library: HashMap<(Symbol, u32), usize>,
+    pub(crate) library: HashMap<(Symbol, u32), usize>,
     /// Whether predicates of Scryer's libraries have their names.
-    pub(super) has_library: bool,
+    pub(crate) has_library: bool,
     /// The replicated predicates.
-    pub(super) facts: HashSet<(Symbol, u32)>,
+    pub(crate) facts: HashSet<(Symbol, u32)>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Predicate {
-    pub(super) clauses: Vec<Clause>,
+pub(crate) struct Predicate {
+    pub(crate) clauses: Vec<Clause>,
     /// Whether it has clauses that are not here.
-    pub(super) is_opaque: bool,
+    pub(crate) is_opaque: bool,
     index: Option<Index>,
 }
 
 #[derive(Debug)]
-pub(super) struct Clause {
-    pub(super) head: Box<[Shape]>,
-    pub(super) variables: u32,
+pub(crate) struct Clause {
+    pub(crate) head: Box<[Shape]>,
+    pub(crate) variables: u32,
     /// The first instruction.
-    pub(super) body: usize,
+    pub(crate) body: usize,
 }
 
 /// Lists of clauses by what their first argument can be.
@@ -149,7 +149,7 @@ struct Index {
 
 /// What distinguishes first arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Key {
+pub(crate) enum Key {
     Integer(i64),
     Atom(Symbol),
     Compound(Symbol, u32),
@@ -158,7 +158,7 @@ pub(super) enum Key {
 
 impl Key {
     /// Returns the key of a value; none if it may match any.
-    pub(super) fn of(value: Cell, store: &Store) -> Option<Self> {
+    pub(crate) fn of(value: Cell, store: &Store) -> Option<Self> {
         match value {
             Cell::Integer(n) => Some(Self::Integer(n)),
             Cell::Atom(name) => Some(Self::Atom(name)),
@@ -189,7 +189,7 @@ impl Clause {
 
 impl Predicate {
     /// Prepares the search for clauses.
-    pub(super) fn index(&mut self, store: &Store) {
+    pub(crate) fn index(&mut self, store: &Store) {
         if self.clauses.len() <= MAX_LINEAR {
             return;
         }
@@ -216,7 +216,7 @@ impl Predicate {
     }
 
     /// Returns the next clause that may match, at a position or behind it, and the position behind that clause.
-    pub(super) fn next(
+    pub(crate) fn next(
         &self,
         key: Option<Key>,
         from: usize,
@@ -242,7 +242,7 @@ impl Predicate {
 
 impl Store {
     /// Builds a term of a clause, whose variables begin at an address.
-    pub(super) fn build(&mut self, shape: &Shape, variables: u32) -> Result<Cell, Beyond> {
+    pub(crate) fn build(&mut self, shape: &Shape, variables: u32) -> Result<Cell, Beyond> {
         match shape {
             Shape::Constant(cell) => Ok(*cell),
             Shape::Variable(n) => Ok(self.value(Cell::Variable(variables + n))),
@@ -260,7 +260,7 @@ impl Store {
     }
 
     /// Builds a list.
-    pub(super) fn build_list(
+    pub(crate) fn build_list(
         &mut self,
         items: &[Shape],
         tail: &Shape,

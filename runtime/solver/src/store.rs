@@ -1,6 +1,7 @@
 //! Terms while a goal runs: cells, which are freed on backtracking.
 
-use super::Beyond;
+use crate::dialect::Dialect;
+use crate::stop::Beyond;
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,16 +21,16 @@ const MAX_ATOMS: usize = 1 << 16;
 const KEPT_CELLS: usize = 1 << 16;
 
 /// The number of an atom's name.
-pub(super) type Symbol = u32;
+pub(crate) type Symbol = u32;
 
 /// The atom `[]`.
-pub(super) const EMPTY: Cell = Cell::Atom(0);
+pub(crate) const EMPTY: Cell = Cell::Atom(0);
 /// Compounds with these names and two arguments are lists and numbers in Scryer.
 const CELL: Symbol = 1;
 const RDIV: Symbol = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Cell {
+pub(crate) enum Cell {
     /// A variable, by the address of its cell. That one holds the same if the variable is unbound.
     Variable(u32),
     Integer(i64),
@@ -48,7 +49,7 @@ pub(super) enum Cell {
 
 /// How far the store was filled at some time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Level {
+pub(crate) struct Level {
     cells: usize,
     trail: usize,
     texts: usize,
@@ -56,7 +57,8 @@ pub(super) struct Level {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Store {
+pub(crate) struct Store {
+    pub(crate) dialect: Dialect,
     cells: Vec<Cell>,
     /// The variables that were bound, in this order.
     trail: Vec<u32>,
@@ -70,8 +72,8 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn new() -> Self {
-        let mut store = Self::default();
+    pub(crate) fn new(dialect: Dialect) -> Self {
+        let mut store = Self { dialect, ..Self::default() };
         for name in ["[]", ".", "rdiv"] {
             store.symbol(name);
         }
@@ -79,13 +81,13 @@ impl Store {
     }
 
     /// Keeps all that there is now: it belongs to the program.
-    pub(super) fn end_program(&mut self) {
+    pub(crate) fn end_program(&mut self) {
         self.program = self.level();
         self.program_names = self.names.len();
     }
 
     /// Frees what the last goal has left.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.return_to(self.program);
         self.cells.shrink_to(KEPT_CELLS);
         self.trail.shrink_to(KEPT_CELLS);
@@ -96,7 +98,7 @@ impl Store {
         }
     }
 
-    pub(super) fn symbol(&mut self, name: &str) -> Symbol {
+    pub(crate) fn symbol(&mut self, name: &str) -> Symbol {
         if let Some(symbol) = self.symbols.get(name) {
             return *symbol;
         }
@@ -107,11 +109,11 @@ impl Store {
         symbol
     }
 
-    pub(super) fn name(&self, symbol: Symbol) -> &str {
+    pub(crate) fn name(&self, symbol: Symbol) -> &str {
         &self.names[symbol as usize]
     }
 
-    pub(super) fn level(&self) -> Level {
+    pub(crate) fn level(&self) -> Level {
         Level {
             cells: self.cells.len(),
             trail: self.trail.len(),
@@ -121,12 +123,12 @@ impl Store {
     }
 
     /// Whether no variable was bound since a level.
-    pub(super) fn is_unbound_since(&self, level: Level) -> bool {
+    pub(crate) fn is_unbound_since(&self, level: Level) -> bool {
         self.trail.len() == level.trail
     }
 
     /// Undoes all that was done since a level.
-    pub(super) fn return_to(&mut self, level: Level) {
+    pub(crate) fn return_to(&mut self, level: Level) {
         for at in self.trail.drain(level.trail..) {
             if let Some(cell) = self.cells.get_mut(at as usize) {
                 *cell = Cell::Variable(at);
@@ -138,7 +140,7 @@ impl Store {
     }
 
     /// Returns what a cell stands for: an unbound variable, or no variable.
-    pub(super) fn value(&self, mut cell: Cell) -> Cell {
+    pub(crate) fn value(&self, mut cell: Cell) -> Cell {
         while let Cell::Variable(at) = cell {
             let next = self.cells[at as usize];
             if next == cell {
@@ -149,16 +151,16 @@ impl Store {
         cell
     }
 
-    pub(super) fn at(&self, address: u32) -> Cell {
+    pub(crate) fn at(&self, address: u32) -> Cell {
         self.cells[address as usize]
     }
 
-    pub(super) fn set(&mut self, address: u32, cell: Cell) {
+    pub(crate) fn set(&mut self, address: u32, cell: Cell) {
         self.cells[address as usize] = cell;
     }
 
     /// Returns the address of the next cell.
-    pub(super) fn next(&self) -> Result<u32, Beyond> {
+    pub(crate) fn next(&self) -> Result<u32, Beyond> {
         match self.cells.len() < MAX_CELLS {
             // It is below the most cells.
             true => Ok(self.cells.len() as u32),
@@ -167,25 +169,25 @@ impl Store {
     }
 
     /// Adds unbound variables, and returns the address of the first.
-    pub(super) fn variables(&mut self, count: u32) -> Result<u32, Beyond> {
+    pub(crate) fn variables(&mut self, count: u32) -> Result<u32, Beyond> {
         let first = self.next()?;
         self.cells.extend((first..first + count).map(Cell::Variable));
         Ok(first)
     }
 
-    pub(super) fn push(&mut self, cell: Cell) -> Result<u32, Beyond> {
+    pub(crate) fn push(&mut self, cell: Cell) -> Result<u32, Beyond> {
         let at = self.next()?;
         self.cells.push(cell);
         Ok(at)
     }
 
-    pub(super) fn list(&mut self, head: Cell, tail: Cell) -> Result<Cell, Beyond> {
+    pub(crate) fn list(&mut self, head: Cell, tail: Cell) -> Result<Cell, Beyond> {
         let at = self.push(head)?;
         self.cells.push(tail);
         Ok(Cell::List(at))
     }
 
-    pub(super) fn compound(&mut self, name: Symbol, args: &[Cell]) -> Result<Cell, Beyond> {
+    pub(crate) fn compound(&mut self, name: Symbol, args: &[Cell]) -> Result<Cell, Beyond> {
         if args.len() == 2 && matches!(name, CELL | RDIV) {
             return Err(Beyond);
         }
@@ -194,7 +196,7 @@ impl Store {
         Ok(Cell::Compound(at))
     }
 
-    pub(super) fn text(&mut self, text: &str) -> Cell {
+    pub(crate) fn text(&mut self, text: &str) -> Cell {
         if text.is_empty() {
             return EMPTY;
         }
@@ -203,12 +205,12 @@ impl Store {
     }
 
     /// Returns the rest of a text.
-    pub(super) fn rest(&self, text: u32, from: u32) -> &str {
+    pub(crate) fn rest(&self, text: u32, from: u32) -> &str {
         &self.texts[text as usize][from as usize..]
     }
 
     /// Returns the head and the tail of a list that is not empty.
-    pub(super) fn parts(&mut self, list: Cell) -> Option<(Cell, Cell)> {
+    pub(crate) fn parts(&mut self, list: Cell) -> Option<(Cell, Cell)> {
         match list {
             Cell::List(at) => Some((self.at(at), self.at(at + 1))),
             Cell::Text(text, from) => {
@@ -230,7 +232,7 @@ impl Store {
         self.trail.push(variable);
     }
 
-    pub(super) fn unify(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
+    pub(crate) fn unify(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
         let mut pending = Vec::new();
         let (mut a, mut b) = (a, b);
         for _ in 0..MAX_STEPS {
@@ -286,7 +288,7 @@ impl Store {
     }
 
     /// Compares by the standard order of terms. The order of variables is the machine's.
-    pub(super) fn compare(&mut self, a: Cell, b: Cell) -> Result<Ordering, Beyond> {
+    pub(crate) fn compare(&mut self, a: Cell, b: Cell) -> Result<Ordering, Beyond> {
         let mut pending = vec![(a, b)];
         for _ in 0..MAX_STEPS {
             let Some((a, b)) = pending.pop() else { return Ok(Ordering::Equal) };
@@ -352,7 +354,7 @@ impl Store {
 /// Conversion of terms.
 impl Store {
     /// Adds a term. `variables` has the cells of those that it shares with others.
-    pub(super) fn import(
+    pub(crate) fn import(
         &mut self,
         term: &Term,
         variables: &mut Vec<(u32, Cell)>,
@@ -402,7 +404,7 @@ impl Store {
     }
 
     /// Returns a cell as a term. Its variables are numbered by their addresses.
-    pub(super) fn export(&self, cell: Cell) -> Result<Term, Beyond> {
+    pub(crate) fn export(&self, cell: Cell) -> Result<Term, Beyond> {
         let mut left = MAX_PARTS;
         self.export_below(cell, 0, &mut left)
     }

@@ -1,9 +1,8 @@
 use super::*;
-use crate::engine::evaluator::Evaluator as _;
 use bytes::Bytes;
 use std::collections::VecDeque;
-use synod_core::kb::End;
-use synod_term::text::read_with_terms;
+use synod_term::Term;
+use synod_term::text::{Dialect, read, read_with_terms};
 
 /// Facts in a list, without a knowledge base.
 #[derive(Default)]
@@ -16,13 +15,12 @@ struct Listed {
 
 impl Listed {
     fn matching(&self, goal: &Term) -> VecDeque<Bytes> {
-        let pattern = synod_core::kb::Pattern::exact(goal.clone());
-        let facts = self.facts.iter().map(|fact| Bytes::from(fact.encode().unwrap()));
-        facts
-            .filter(|fact| {
-                synod_term::shape::predicate(fact) == goal.predicate() && pattern.matches(fact)
-            })
-            .collect()
+        let matches = |fact: &&Term| {
+            let mut store = store::Store::new(crate::Dialect::Scryer);
+            let [goal, fact] = [goal, fact].map(|it| store.import(it, &mut Vec::new()).unwrap());
+            store.unify(goal, fact).unwrap()
+        };
+        self.facts.iter().filter(matches).map(|fact| fact.encode().unwrap().into()).collect()
     }
 
     fn take(&mut self, fact: &[u8]) {
@@ -32,14 +30,6 @@ impl Listed {
 }
 
 impl World for Listed {
-    fn may_write(&self) -> Result<(), Beyond> {
-        Ok(())
-    }
-
-    fn page(&mut self, _: &str, _: &mut [Term]) -> Result<crate::engine::facts::Page, Beyond> {
-        Err(Beyond)
-    }
-
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         let mut facts = self.matching(&goal);
         let rest = facts.split_off(facts.len().min(2));
@@ -105,11 +95,17 @@ impl World for Listed {
     }
 }
 
-fn program(text: &str) -> Evaluator {
+fn program(text: &str) -> Solver {
     let clauses = text.split_inclusive(".\n").filter(|text| !text.trim().is_empty());
     let clauses: Vec<_> = clauses.map(|text| read(text, Dialect::Scryer).unwrap()).collect();
-    let facts = [Indicator::new("f", 1), Indicator::new("g", 2)];
-    Evaluator::new(&clauses, facts.iter(), &[("changing".into(), 1)], true)
+    let facts = [("f", 1), ("g", 2)];
+    Solver::new(
+        crate::Dialect::Scryer,
+        &clauses,
+        facts.into_iter(),
+        &[("changing".into(), 1)],
+        true,
+    )
 }
 
 /// Returns the values of `X` in the answers of a goal, and how it ended.
@@ -343,10 +339,4 @@ fn a_call_of_another_agent_is_closed_when_its_other_answers_are_not_wanted() {
         assert_eq!(answers_with(&mut world, "", goal), wanted, "{goal}");
         assert_eq!(world.done.join(" "), done, "{goal}");
     }
-}
-
-#[test]
-fn the_clauses_that_call_the_host_are_those_of_the_library() {
-    let own = &LIBRARY[LIBRARY.find("event_time(").unwrap()..];
-    own.split_inclusive(".\n").for_each(|it| assert!(crate::library::SYNOD.contains(it), "{it}"));
 }

@@ -1,13 +1,13 @@
 //! The clauses of a predicate: which one is tried next, and whether its head matches.
 
 use super::{Alternative, Run};
-use crate::scryer::evaluator::Beyond;
-use crate::scryer::evaluator::program::{Key, Program, Shape};
-use crate::scryer::evaluator::store::Cell;
+use crate::program::{Key, Program, Shape};
+use crate::stop::Beyond;
+use crate::store::Cell;
 
 impl Run {
     /// Whether the head of a clause matches an argument.
-    pub(in crate::scryer::evaluator) fn has_clause(
+    pub(crate) fn has_clause(
         &mut self,
         program: &Program,
         predicate: usize,

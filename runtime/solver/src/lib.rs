@@ -1,0 +1,28 @@
+//! Solves plain clauses without a Prolog machine. It has two users: the Scryer engine, which it makes many times as fast,
+//! and the checks of invariants and partition keys, which must mean the same wherever they run.
+//!
+//! ```text
+//!   clauses ──compile──► program: instructions ──► run: calls and alternatives ──► World: facts and effects
+//!                                                   └─ store: terms and their order; arithmetic
+//! ```
+//!
+//! It never differs from the engine of its [`Dialect`], but gives up: whatever it does not know is [`Beyond`] it. An engine
+//! then undoes what the goal has done, and its machine runs the goal from the beginning. A check ends undecided.
+
+mod arithmetic;
+mod builtins;
+mod compile;
+mod dialect;
+mod program;
+mod run;
+mod solver;
+mod stop;
+mod store;
+#[cfg(test)]
+mod tests;
+mod world;
+
+pub use dialect::Dialect;
+pub use solver::{Handled, LIBRARY, Solver};
+pub use stop::{Beyond, Stop};
+pub use world::{Answers, End, Facts, World};

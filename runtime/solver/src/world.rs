@@ -1,0 +1,75 @@
+//! What a goal reaches outside of its clauses.
+
+use crate::stop::Beyond;
+use bytes::Bytes;
+use std::collections::VecDeque;
+use synod_term::Term;
+
+/// The end of a predicate at which a fact is added.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// `asserta/1`.
+    First,
+    /// `assertz/1`.
+    Last,
+}
+
+/// Facts that may match a goal.
+#[derive(Debug, Default)]
+pub struct Facts {
+    /// The encoded facts, in clause order.
+    pub facts: VecDeque<Bytes>,
+    /// The number by which to request more.
+    pub more: Option<u64>,
+}
+
+/// Some answers of another agent.
+#[derive(Debug, Default)]
+pub struct Answers {
+    /// The goal with the bindings of each answer.
+    pub goals: VecDeque<Term>,
+    /// The number by which to request more.
+    pub more: Option<u64>,
+}
+
+/// The facts that a goal sees, and what it does. A world that can only be read needs the first two methods.
+pub trait World {
+    /// Returns the first facts that may match a goal.
+    fn find(&mut self, goal: Term) -> Result<Facts, Beyond>;
+    /// Returns the next ones.
+    fn more(&mut self, number: u64) -> Result<Facts, Beyond>;
+    /// Adds a fact.
+    fn assert(&mut self, _end: End, _fact: &Term) -> Result<(), Beyond> {
+        Err(Beyond)
+    }
+    /// Retracts the first fact that matches. Returns it with the number by which to retract the next one.
+    fn retract(&mut self, _goal: Term) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {
+        Err(Beyond)
+    }
+    /// Retracts the next one.
+    fn retract_next(&mut self, _number: u64) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {
+        Err(Beyond)
+    }
+    /// Retracts all facts that match.
+    fn retract_all(&mut self, _goal: Term) -> Result<(), Beyond> {
+        Err(Beyond)
+    }
+    /// Has another agent solve a goal.
+    fn call(&mut self, _agent: &str, _goal: &Term) -> Result<Answers, Beyond> {
+        Err(Beyond)
+    }
+    /// Returns further answers of a call.
+    fn call_more(&mut self, _call: u64) -> Result<Answers, Beyond> {
+        Err(Beyond)
+    }
+    /// Ends a call that has more answers.
+    fn call_close(&mut self, _call: u64) {}
+    /// Returns the answer of a host call.
+    fn answer(&mut self, _request: Term) -> Result<Term, Beyond> {
+        Err(Beyond)
+    }
+    /// Performs an effect, by its host call.
+    fn perform(&mut self, _request: Term) -> Result<(), Beyond> {
+        Err(Beyond)
+    }
+}
