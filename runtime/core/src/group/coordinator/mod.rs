@@ -227,8 +227,8 @@ pub struct Coordinator<T, A> {
     removed_at: Option<u64>,
     /// The generation of the space after a recovery without this node, if it knows of one.
     superseded_by: Option<u64>,
-    /// When a former member was last told of its removal.
-    last_removal_notice: Option<Time>,
+    /// The former members that were told of their removal a moment ago, and when.
+    removal_notices: BTreeMap<u64, Time>,
     /// The requests that the leader, another member, has not answered, by number, with their deadlines.
     forwarded_requests: BTreeMap<u64, (A, Time)>,
     last_number: u64,
@@ -253,7 +253,7 @@ impl<T, A> Coordinator<T, A> {
             seen_requests: BTreeMap::new(),
             removed_at: None,
             superseded_by: None,
-            last_removal_notice: None,
+            removal_notices: BTreeMap::new(),
             forwarded_requests: BTreeMap::new(),
             last_number: 0,
             last_request_id: 0,

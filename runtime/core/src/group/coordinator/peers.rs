@@ -4,11 +4,10 @@ use super::super::Frame;
 use super::{Action, Context, Coordinator, ProposalError};
 use crate::apply::Membership;
 use crate::order;
-use crate::time::Time;
 use bytes::Bytes;
 use std::time::Duration;
 
-/// The shortest time between two notices of removal.
+/// The shortest time between two notices of removal to one node.
 const REMOVAL_NOTICE_INTERVAL: Duration = Duration::from_millis(200);
 
 impl<T, A> Coordinator<T, A> {
@@ -33,12 +32,12 @@ impl<T, A> Coordinator<T, A> {
     /// Notifies a peer that it was removed, unless it has joined again. It may not learn that from its own log, because
     /// nobody sends it entries any more.
     pub(super) fn notify_removed(&mut self, cx: &Context<'_, T>, peer: &Bytes) {
-        let is_early = |at: Time| cx.now.since(at) < REMOVAL_NOTICE_INTERVAL;
-        if self.last_removal_notice.is_some_and(is_early) {
+        let Some((member, index)) = cx.membership.removed_peer(peer) else { return };
+        self.removal_notices.retain(|_, at| cx.now.since(*at) < REMOVAL_NOTICE_INTERVAL);
+        if self.removal_notices.contains_key(&member) {
             return;
         }
-        let Some((member, index)) = cx.membership.removed_peer(peer) else { return };
-        self.last_removal_notice = Some(cx.now);
+        self.removal_notices.insert(member, cx.now);
         let frame = Frame::Removed { member, index };
         self.actions.push_back(Action::Send { peer: peer.clone(), urgent: true, frame });
     }

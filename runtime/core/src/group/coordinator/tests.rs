@@ -457,6 +457,9 @@ fn a_removed_node_that_does_not_know_is_told_but_not_at_each_frame() {
     node.now = node.now + Duration::from_secs(1);
     assert!(node.handle(Input::Connected("somebody".into())).is_empty(), "a stranger");
     assert_eq!(frames(node.handle(Input::Connected(peer(4)))).len(), 1);
+    let configure = Configure { removed: [3].into(), ..Configure::default() };
+    node.state.apply(0, &Command::Configure(configure).encode());
+    assert_eq!(frames(node.handle(Input::Connected(peer(3)))).len(), 1, "another removed node");
 }
 
 #[test]
