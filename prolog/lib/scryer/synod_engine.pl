@@ -23,6 +23,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_writes)).
 
 :- dynamic(dispatch/1).         % +Event: calls the program's on/1
+:- dynamic(has_permissions/0).  % the sandbox lets goals change files or use sockets
 :- dynamic(changes_last/0).     % later goals find what a goal has changed in the machine
 
 %% main is det.
@@ -166,6 +167,9 @@ serve(toplevel, Inferences) :-
     serve(side, Inferences).
 serve(side, Inferences) :-
     synod_names:send_own_predicates,
+    (   host(has_permissions, true) -> assertz(has_permissions)
+    ;   true
+    ),
     repeat,
     host(next_goal, Goal),
     solve(Goal, Inferences),
@@ -245,6 +249,12 @@ solve(call(Kind, Goal, Values, Most), Inferences0) :-
     solved_here(Goal),
     synod:least(Most, Inferences0, Inferences),
     solve(Kind, Kind, Goal, Values, Inferences).
+solve(transaction(Goal, Values, Most), Inferences0) :-
+    solved_here(Goal),
+    synod:least(Most, Inferences0, Inferences),
+    synod_program:program_module(Module),
+    synod_counters:begin_goal,
+    transact(asked, Goal, Module:Goal, Values, Inferences).
 solve(attempt(Work), Inferences) :-
     synod_program:program_module(Module),
     import_for_goal(Work, Module, Imported),
@@ -317,7 +327,11 @@ standard_goal(Goal0, Goal) :-
 
 % Succeeds in the process that solves the goal. If the goal may leave something in the machine, that is a forked child,
 % and this fails in the parent when the child has solved it. At a toplevel it is to stay.
+% It also fails if the goal may act outside by itself while it is one of several.
 solved_here(Goal) :-
+    (   has_permissions, may_act(Goal) -> host(acts, true)
+    ;   true
+    ),
     (   \+ changes_last, may_change(Goal) ->
         host(twin, Seed),
         integer(Seed),
@@ -330,21 +344,21 @@ solve(Kind, Told, Goal0, Names, Inferences) :-
     synod_program:program_module(Module),
     synod_counters:begin_goal,
     expanded(Kind, Goal0, Module, Goal),
-    (   Kind == transact ->
-        Transaction = synod_engine:with_answer(Told, Goal0, Goal, Names, Inferences),
-        solve_expanded(held(Told), Goal0, synod:transaction(Transaction, [fresh]), Names, 0)
+    (   Kind == transact -> transact(Told, Goal0, Goal, Names, Inferences)
     ;   solve_expanded(Told, Goal0, Goal, Names, Inferences)
     ).
 
-% The answer of a client's transaction is written before the commit, so that the space can keep it.
-with_answer(Told, Goal0, Goal, Names, Inferences) :-
-    call_residue_vars(synod_engine:limited(Inferences, Goal), Constrained),
-    !,
-    host_do(hold_answer),
-    (   catch(synod_engine:answer(Told, Goal0, Names, Constrained, false, _), _, true),
+% The host keeps the writes of a client's transaction when it gets the answer, and rolls them back if there is none.
+transact(Told, Goal0, Goal, Names, Inferences) :-
+    catch(synod_host:host_do(transact), Ball, true),
+    (   var(Ball) -> solve_expanded(Told, Goal0, synod_engine:first_answer(Inferences, Goal), Names, 0)
+    ;   threw(Ball),
         fail
-    ;   true
     ).
+
+first_answer(Inferences, Goal) :-
+    limited(Inferences, Goal),
+    !.
 
 solve_expanded(Told, Goal0, Goal, Names, Inferences) :-
     fresh_tables,
@@ -432,12 +446,6 @@ expanded(Kind, Goal0, Module, Goal) :-
     ;   Goal = Module:Goal0
     ).
 
-answer(held(Told), Goal, Names, Constrained, Open, Continue) :-
-    !,
-    host_do(held_answer, Word),
-    (   Word == text -> answer(Told, Goal, Names, Constrained, Open, Continue)
-    ;   continues(Word, Continue)
-    ).
 % The host knows the names of the variables whose values these are.
 answer(asked, Goal, Values, Constrained, Open, Continue) :-
     !,

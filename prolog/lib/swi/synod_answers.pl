@@ -15,9 +15,6 @@
 answer(goal(Goal), IsOpen, Word) :-
     residuals(Goal, Plain, Residuals),
     host(answer_term(IsOpen, answer(Plain, Residuals)), Word).
-answer(held(Form), IsOpen, Word) :-
-    host(held_answer, Held),
-    ( Held == text -> answer(Form, IsOpen, Word) ; Word = Held ).
 answer(terms(Names), IsOpen, Word) :-
     (   residuals(Names, _, []), is_term(Names) -> host(answer_terms(IsOpen, Names), Word)
     ;   answer(text(Names), IsOpen, Word)

@@ -68,14 +68,13 @@ is_pure(Library) :-
         uri, utf8, varnumbers, when, yall
     ]).
 
-% How the names of built-in predicates begin that change the machine, or call what their declaration does not show. A goal
-% that sleeps must not hold up a group.
+% How the names of built-in predicates begin that change the machine or files, or call what their declaration does not show.
 changer(Beginning) :-
     member(Beginning, [
         $, '[|]', @, abolish, add_import, append, apply, assert, at_halt, attach, autoload, char_conversion, close, compile,
-        consult, copy_predicate, create_prolog_flag, debug, delete_import, discontiguous, dynamic, engine, ensure_loaded, erase,
-        export, flag, format_predicate, import, load, locale, message_queue, meta_predicate, module, multifile, mutex, nb_delete,
-        nb_link, nb_set, on_signal, op, print, prolog_listen, prompt, protocol, put_attr, qcompile, recorda, recordz, redefine, reexport, see,
-        set_, setenv, setlocale, sleep, style_check, table, tell, thread, tmp_file, told, trace, trie, unload, unsetenv, untable,
+        consult, copy_predicate, create_prolog_flag, debug, delete_, discontiguous, dynamic, engine, ensure_loaded, erase,
+        export, flag, format_predicate, import, load, locale, make_directory, message_queue, meta_predicate, module, multifile, mutex, nb_delete,
+        nb_link, nb_set, on_signal, op, print, prolog_listen, prompt, protocol, put_attr, qcompile, recorda, recordz, redefine, reexport,
+        rename_, see, set_, setenv, setlocale, shell, sleep, style_check, table, tell, thread, tmp_file, told, trace, trie, unload, unsetenv, untable,
         use_, working_directory
     ]).

@@ -28,19 +28,20 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
     expand_goal(Permitted, Goal),
     writes_known(Kind, Module, Goal),
     ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
-    (   Kind == transact ->
-        answers(synod:transaction(synod_goals:with_answer(Module:Goal, text(Names), Inferences), [fresh]), held(text(Names)))
-    ;   ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
-        answers(limited(Inferences, Module:Goal), Form)
-    ).
+    ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
+    answers(Kind, limited(Inferences, Module:Goal), Form).
 solve(typed(_, Kind, Asked, Values), Role, Inferences0) :-
     program_module(Module),
     synod:permitted(Asked, Goal, Inferences0, Inferences),
     ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
     outputs(Values, Form),
-    (   Kind == transact -> answers(synod:transaction(synod_goals:with_answer(Module:Goal, Form, Inferences), [fresh]), held(Form))
-    ;   answers(limited(Inferences, Module:Goal), Form)
-    ).
+    answers(Kind, limited(Inferences, Module:Goal), Form).
+solve(transaction(Goal, Values, Most), Role, Inferences0) :-
+    program_module(Module),
+    outputs(Values, Form),
+    solved_here(Role, Module, Goal),
+    synod:least(Most, Inferences0, Inferences),
+    answers(transact, limited(Inferences, Module:Goal), Form).
 solve(call(Kind, Asked, Values, Most), Role, Inferences0) :-
     program_module(Module),
     ( Kind == call -> expand_goal(Asked, Goal) ; Goal = Asked ),
@@ -141,19 +142,30 @@ solved_here(Role, Module, Goal) :-
     ),
     synod_counters:begin_goal.
 
+% The host keeps the writes of a client's transaction when it gets the answer, and rolls them back if there is none.
+answers(Kind, Goal, Form) :-
+    (   Kind == transact -> host_do(transact), answers(once(Goal), Form)
+    ;   answers(Goal, Form)
+    ).
+
 answers(Goal, Form) :-
     abolish_all_tables,
+    host(slice, Most),
+    (   Most == 0 -> tell_answers(Goal, Form)
+    ;   statistics(inferences, Before),
+        call_cleanup(call_with_inference_limit(tell_answers(Goal, Form), Most, _), check_slice(Before, Most))
+    ).
+
+% The other members of its group wait for the goal. It may have caught the exception by which the limit ends it, even in a table.
+check_slice(Before, Most) :-
+    statistics(inferences, Now),
+    ( Now-Before < Most -> true ; host_do(slow), abolish_all_tables ).
+
+tell_answers(Goal, Form) :-
     call_cleanup(Goal, IsLast = true),
     ( IsLast == true -> IsOpen = false ; IsOpen = true ),
     \+ ( once(answer(Form, IsOpen, Word)), Word == k ),
     !.
-
-% The answer of a client's transaction is written before the commit, so that the space can keep it.
-with_answer(Goal, Form, Inferences) :-
-    limited(Inferences, Goal),
-    !,
-    host_do(hold_answer),
-    \+ \+ catch(answer(Form, false, _), _, true).
 
 %% limited(+Inferences, :Goal) is nondet.
 limited(Inferences, Goal) :-
@@ -171,31 +183,3 @@ check_inferences(Since, Most) :-
     statistics(inferences, Now),
     arg(1, Since, Before),
     ( Now-Before > Most -> host_do(inferences) ; nb_setarg(1, Since, Now) ).
-
-%%%% What the host calls in the middle of a request (`nested.rs`). If these fail, the goal comes to solve/3.
-
-goal_of(Text, Goal-Names) :-
-    program_module(Module),
-    catch(read_goal(Text, Module, Goal, Names), _, fail).
-
-text_of(Value, Text) :-
-    catch(term_text(Value, 699, [], Text), _, fail).
-
-answers_of(Wanted, Most, Asked, Values, Answers) :-
-    program_module(Module),
-    catch(
-        (   expand_goal(Asked, Goal),
-            \+ may_change(Module, Goal),
-            abolish_all_tables,
-            statistics(inferences, Before),
-            call_with_inference_limit(findall(Values, plain_answer(Wanted, Module:Goal, Values), Answers), Most, _),
-            statistics(inferences, After),
-            After-Before < Most
-        ),
-        _,
-        fail
-    ).
-
-plain_answer(Wanted, Goal, Values) :-
-    ( Wanted == first -> once(Goal) ; call(Goal) ),
-    ( residuals(Values, _, []) -> true ; throw(constrained) ).

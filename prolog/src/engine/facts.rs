@@ -4,10 +4,11 @@ use super::earlier_reads::EarlierReads;
 use super::enumerations::{Enumeration, Enumerations, FIRST_PAGE_FACTS, Source};
 use super::exit;
 use super::invariants::Invariants;
+use super::journal::Journal;
 use super::mirror::Mirror;
 use super::replica::Replica;
 use super::watched::Watched;
-use crate::frame::{Changes, Reading, StoredFact};
+use crate::frame::{Changes, ForkedWrite, Reading, StoredFact};
 use crate::terms::arguments::encoded;
 use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,7 @@ pub(crate) struct Facts {
     pub(super) watched: Watched,
     pub(super) invariants: Invariants,
     view: View,
+    pub(super) journal: Journal,
     pub(super) enumerations: Enumerations,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
@@ -64,6 +66,7 @@ impl Facts {
             copies,
             watched,
             view,
+            journal: Journal::default(),
             enumerations,
             invariants: Invariants::default(),
             is_behind: false,
@@ -94,6 +97,7 @@ impl Facts {
             self.earlier_reads = Some(earlier);
         }
         self.enumerations.detach();
+        self.journal.end_view();
         self.view = View::new(self.replica.version());
         self.copies.begin_view(&self.replica.kb, &mut self.view);
     }
@@ -338,9 +342,16 @@ impl Facts {
                 self.view.ends(&self.replica.kb, indicator),
             );
         }
+        let before = self.savepoint();
         let retracted = self.view.retract(&self.replica.kb, indicator, order);
         let was_there = retracted.map_err(errors::unwritable)?;
         if was_there {
+            let (name, arity) = (&indicator.name, indicator.arity);
+            self.journal.note(before, || ForkedWrite::Retract {
+                name: name.to_string(),
+                arity,
+                order,
+            });
             self.copies.retracted(indicator, fact);
         }
         Ok(was_there)
@@ -352,7 +363,9 @@ impl Facts {
         if let Some(indicator) = indicator.as_ref().filter(|of| self.watched.contains(of)) {
             self.watched.before_assert(indicator, self.view.ends(&self.replica.kb, indicator));
         }
+        let (before, is_first) = (self.savepoint(), end == End::First);
         self.view.assert(&self.replica.kb, end, fact).map_err(errors::unwritable)?;
+        self.journal.note(before, || ForkedWrite::Add { is_first, fact: fact.to_vec() });
         if let Some(indicator) = indicator {
             self.copies.added(&indicator, end, fact);
         }
@@ -361,12 +374,18 @@ impl Facts {
 
     /// Emits an event.
     pub(super) fn emit(&mut self, event: &[u8]) -> Result<(), Ball> {
-        self.view.emit(event).map_err(errors::unwritable)
+        let before = self.savepoint();
+        self.view.emit(event).map_err(errors::unwritable)?;
+        self.journal.note(before, || ForkedWrite::Emit { event: event.to_vec() });
+        Ok(())
     }
 
     /// Writes a note into the log, if the run commits.
     pub(super) fn note(&mut self, note: &Term) -> Result<(), Ball> {
-        self.view.add_note(encoded(note)?).map_err(errors::unwritable)
+        let (before, note) = (self.savepoint(), encoded(note)?);
+        self.view.add_note(note.clone()).map_err(errors::unwritable)?;
+        self.journal.note(before, || ForkedWrite::Note { note: note.to_vec() });
+        Ok(())
     }
 
     pub(super) fn savepoint(&self) -> Savepoint {
@@ -375,6 +394,7 @@ impl Facts {
 
     pub(super) fn rollback(&mut self, to: Savepoint) {
         self.view.rollback(to);
+        self.journal.roll_back(to);
         self.copies.reset_own_writes();
     }
 
@@ -404,6 +424,7 @@ impl Facts {
     pub(super) fn finish(&mut self) -> Draft {
         self.copies.note_reads(&mut self.view);
         let mut draft = self.view.finish();
+        self.journal.add_reads_to(&mut draft);
         self.invariants.vouch_for(&mut draft);
         draft
     }

@@ -9,12 +9,11 @@ use std::io;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Process {
     Child,
-    /// The parent, after the child has solved its goal.
-    Parent,
+    /// The parent, which has to [`join`] this child.
+    Parent(libc::pid_t),
 }
 
-/// Forks, and waits for the child in the parent. If the child dies, the parent ends in the same way, so that the node
-/// learns why.
+/// Forks the process. The watchdog measures the child from then on.
 pub(super) fn fork(watchdog: &Watchdog) -> io::Result<Process> {
     let parent = rustix::process::getpid();
     // SAFETY: the child has this thread only. It shares no locks with the other threads but those of the C library,
@@ -33,17 +32,20 @@ pub(super) fn fork(watchdog: &Watchdog) -> io::Result<Process> {
         }
         child => {
             watchdog.set_child(child);
-            let status = wait(child);
-            watchdog.set_child(0);
-            if libc::WIFEXITED(status) {
-                match libc::WEXITSTATUS(status) {
-                    exit::SOLVED => Ok(Process::Parent),
-                    status => exit::with(status),
-                }
-            } else {
-                exit::by_signal(libc::WTERMSIG(status))
-            }
+            Ok(Process::Parent(child))
         }
+    }
+}
+
+/// Waits until a child has solved its goal. If the child dies, this process ends in the same way, so that the node learns why.
+pub(super) fn join(watchdog: &Watchdog, child: libc::pid_t) {
+    let status = wait(child);
+    watchdog.set_child(0);
+    if !libc::WIFEXITED(status) {
+        exit::by_signal(libc::WTERMSIG(status));
+    }
+    if libc::WEXITSTATUS(status) != exit::SOLVED {
+        exit::with(libc::WEXITSTATUS(status));
     }
 }
 

@@ -12,18 +12,19 @@ mod evaluated;
 mod exchange;
 mod explaining;
 mod exported;
+mod forked;
 mod goals;
 mod group;
 mod handlers;
 mod http;
 mod invariants;
 mod loading;
+mod member;
 mod partitions;
 mod ranges;
 mod replies;
 mod requests;
 mod retract;
-mod solve;
 mod transact;
 mod trial;
 mod writes;
@@ -46,6 +47,7 @@ use crate::terms::errors::{self, Ball};
 use batch::Batch;
 use calls::Asked;
 use goals::Goals;
+use group::Group;
 use loading::Loading;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -53,12 +55,9 @@ use std::ops::Range;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use synod_term::Term;
-use synod_term::text::Read;
 
-/// How the machine reads and writes, as far as the host can do so in its place.
+/// How the machine writes, as far as the host can do so in its place.
 pub(crate) trait Notation: Send {
-    /// Reads a goal. `None` if only the machine can.
-    fn read(&self, text: &str) -> Option<Read>;
     /// Writes a value of an answer. `None` if only the machine can.
     fn write(&self, value: &Term) -> Option<String>;
     /// Returns what a program has printed while it was loaded, without needless warnings of the machine.
@@ -75,6 +74,7 @@ pub(crate) struct Host {
     pub(super) run: RunState,
     loading: Loading,
     batch: Batch,
+    group: Group,
     goals: Goals,
     pub(crate) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
@@ -147,6 +147,7 @@ impl Host {
             run: RunState::default(),
             loading,
             batch: Batch::default(),
+            group: Group::default(),
             goals: Goals::default(),
             renewal: RenewalPolicy::default(),
             evaluator: None,

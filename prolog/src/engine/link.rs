@@ -127,13 +127,27 @@ fn check(sent: Result<(), FrameError>) {
 impl Outgoing {
     /// Sends what waits, unless the machine is sending.
     pub(super) fn flush(&self) {
-        let mut waiting = match self.0.try_lock() {
-            Ok(waiting) => waiting,
-            Err(TryLockError::Poisoned(waiting)) => waiting.into_inner(),
-            Err(TryLockError::WouldBlock) => return,
-        };
+        let Some(mut waiting) = self.try_lock() else { return };
         // An error comes again when the machine sends.
         drop(waiting.put_answers().and_then(|()| Ok(waiting.flush()?)));
+    }
+
+    /// Sends a frame after which the machine can send no other, if it is not sending now and `is_due` still holds. Returns
+    /// whether it has. The caller then has to end the process.
+    pub(super) fn send_last(&self, frame: &FromEngine, is_due: impl FnOnce() -> bool) -> bool {
+        let Some(mut waiting) = self.try_lock().filter(|_| is_due()) else { return false };
+        // An error means that the node has gone.
+        drop(frame.write_to(&mut waiting.bytes).and_then(|()| Ok(waiting.flush()?)));
+        std::mem::forget(waiting);
+        true
+    }
+
+    fn try_lock(&self) -> Option<MutexGuard<'_, Waiting>> {
+        match self.0.try_lock() {
+            Ok(waiting) => Some(waiting),
+            Err(TryLockError::Poisoned(waiting)) => Some(waiting.into_inner()),
+            Err(TryLockError::WouldBlock) => None,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Waiting> {

@@ -5,7 +5,7 @@
 //!                         ├─ facts: what the running goal sees, its calls and writes
 //!   machine ⇄ host ───────┼─ run: side effects and nested transactions, until the commit
 //!                         ├─ batch: triggers and their handlers (an agent's engine)
-//!                         ├─ goals: goals and their answers (a side engine)
+//!                         ├─ group: goals and their answers (a side engine)
 //!                         └─ loading: problems in a program
 //! watchdog: a thread that ends the process at a limit
 //! ```
@@ -30,6 +30,7 @@ pub(crate) mod facts;
 mod fork;
 pub(crate) mod host;
 mod invariants;
+mod journal;
 mod link;
 pub(crate) mod mirror;
 pub(crate) mod output;

@@ -1,5 +1,5 @@
 //! A thread that ends the process when what runs passes the time or memory limit, or when the node has gone. It also
-//! sends answers that wait for others. It sleeps while nothing runs.
+//! sends answers that wait for others, and tells the node which member holds up a group. It sleeps while nothing runs.
 //!
 //! The machine cannot be interrupted safely: an interrupt is an exception, which a program can catch. The node replaces
 //! an engine that has ended. Native code could stop this thread, so the sandbox's supervisor checks the limits, too.
@@ -7,7 +7,7 @@
 use super::exit;
 use super::link::Outgoing;
 use super::output;
-use crate::frame::Limits;
+use crate::frame::{FromEngine, Limits};
 use rustix::event::{PollFd, PollFlags};
 use rustix::fs::{MemfdFlags, SealFlags};
 use rustix::net::SendFlags;
@@ -53,6 +53,10 @@ struct Shared {
     /// The limits of the running goal, if they are lower; 0 for none.
     goal_micros: AtomicU64,
     goal_bytes: AtomicU64,
+    /// The place of the running member in a group of several, counted from 1; 0 if there is none.
+    member: AtomicU64,
+    /// How long the others wait for that member at most; 0 for no limit.
+    member_micros: AtomicU64,
     /// The forked child that runs instead of this process, or 0.
     child: AtomicI32,
     /// How often the time limit was started.
@@ -197,6 +201,20 @@ impl Watchdog {
         self.shared.goal_bytes.store(bytes, Ordering::SeqCst);
     }
 
+    /// Notes which of several members runs, and after what time it costs the engine. The timer has to run already.
+    pub(super) fn begin_member(&self, place: u32, longest: Option<Duration>) {
+        let micros = longest.map_or(0, |it| u64::try_from(it.as_micros()).unwrap_or(u64::MAX));
+        self.shared.member_micros.store(micros, Ordering::SeqCst);
+        self.shared.member.store(u64::from(place) + 1, Ordering::SeqCst);
+    }
+
+    /// Ends the limits of the running goal.
+    pub(super) fn end_member(&self) {
+        self.shared.member.store(0, Ordering::SeqCst);
+        self.limit_time(0);
+        self.limit_memory(0);
+    }
+
     /// Stops the time limit while the engine waits for its node.
     pub(super) fn stop_timer(&self) {
         self.shared.started_at.store(0, Ordering::SeqCst);
@@ -266,6 +284,8 @@ impl Shared {
                 is_asleep: AtomicBool::new(false),
                 goal_micros: AtomicU64::new(0),
                 goal_bytes: AtomicU64::new(0),
+                member: AtomicU64::new(0),
+                member_micros: AtomicU64::new(0),
                 child: AtomicI32::new(0),
                 runs: AtomicU64::new(0),
                 forking: AtomicU64::new(0),
@@ -278,6 +298,16 @@ impl Shared {
         u64::try_from(self.origin.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
+    /// Tells the node that the engine ends because of a member, unless that has ended meanwhile. Returns whether it has told.
+    fn abandon(&self, outgoing: &Outgoing, member: u64, started_at: u64) -> bool {
+        let is_running = || {
+            self.member.load(Ordering::SeqCst) == member
+                && self.started_at.load(Ordering::SeqCst) == started_at
+        };
+        member > 0
+            && outgoing.send_last(&FromEngine::Abandoned { member: member as u32 - 1 }, is_running)
+    }
+
     fn watch(&self, timeout: u64, memory: &Memory, node: &UnixStream, outgoing: &Outgoing) {
         let lower = |limit: u64, goal: &AtomicU64| match (limit, goal.load(Ordering::SeqCst)) {
             (limit, 0) => limit,
@@ -285,7 +315,8 @@ impl Shared {
             (limit, goal) => limit.min(goal),
         };
         loop {
-            // Read before `started_at`, which is set anew before this flag is cleared.
+            // Read before `started_at`, which is set anew before these change.
+            let member = self.member.load(Ordering::SeqCst);
             let is_loading = self.is_loading.load(Ordering::SeqCst);
             let started_at = self.started_at.load(Ordering::SeqCst);
             let child = self.child.load(Ordering::SeqCst);
@@ -315,12 +346,18 @@ impl Shared {
                 if is_loading { timeout.max(MIN_LOAD_TIMEOUT.as_micros() as u64) } else { timeout };
             let timeout = lower(timeout, &self.goal_micros);
             if timeout > 0 && taken > timeout {
+                self.abandon(outgoing, member, started_at);
                 exit::fail(exit::TIME, "the time limit was exceeded");
             }
             let used = if child == 0 { memory.used() } else { memory.used_by(child) };
             let limit = lower(memory.limit, &self.goal_bytes);
             if limit > 0 && used > limit {
+                self.abandon(outgoing, member, started_at);
                 exit::fail(exit::MEMORY, "the memory limit was exceeded");
+            }
+            let longest = self.member_micros.load(Ordering::SeqCst);
+            if longest > 0 && taken > longest && self.abandon(outgoing, member, started_at) {
+                exit::success();
             }
             let mut fds = [PollFd::new(node, PollFlags::RDHUP)];
             let wait =

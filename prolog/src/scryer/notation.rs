@@ -40,10 +40,6 @@ impl Notation {
 }
 
 impl host::Notation for Notation {
-    fn read(&self, text: &str) -> Option<Read> {
-        self.read_simple(text).or_else(|| self.read_standard(text))
-    }
-
     fn write(&self, value: &Term) -> Option<String> {
         let mut text = String::new();
         plain::write(value, &self.operators, &mut text).map(|()| text)

@@ -1,7 +1,6 @@
 //! The requests that only SWI-Prolog makes. All others go on to the host.
 
 use super::machine::{Answer, Machine};
-use super::nested::Nested;
 use super::problem_text::message;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
@@ -14,6 +13,9 @@ use crate::terms::errors::{self, Ball};
 use synod_core::kb::Indicator;
 use synod_core::plain_text::{TextError, from_latin_1};
 use synod_term::Term;
+
+/// About how many inferences the machine makes in a millisecond.
+const INFERENCES_PER_MILLI: u128 = 25_000;
 
 const NOT_UTF_8: &str = "the file is not UTF-8, and is read as ISO 8859-1: save it as UTF-8, or begin it with `:- encoding(iso_latin_1).`";
 
@@ -62,6 +64,9 @@ impl Adapter {
                 return host.next_goal(|host, text, kind| {
                     Ok(Some(host.unread_goal(Term::String(with_line_feeds(text).into()), kind)))
                 });
+            }
+            ("slice", []) => {
+                return Ok(Reply::Term(Term::integer(host.slice_millis() * INFERENCES_PER_MILLI)));
             }
             ("throw", [ball]) => return Err(take(ball)),
             // It has been exported.
@@ -127,16 +132,7 @@ impl Adapter {
                 let source = source_of(host, &args[0], &args[1]);
                 host.declare_key_rule(&source);
             }
-            ("loaded", []) => {
-                let start = &host.start;
-                if start.evaluates
-                    && start.limits.inferences == 0
-                    && !matches!(start.role, Role::Side { lasting: true, .. })
-                {
-                    host.evaluator = Some(Box::new(Nested::new(self.machine)));
-                }
-                return Ok(host.loaded(&self.text).into());
-            }
+            ("loaded", []) => return Ok(host.loaded(&self.text).into()),
             (name, args) => return host.request(name, args),
         }
         Ok(Reply::Done)

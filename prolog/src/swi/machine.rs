@@ -35,7 +35,7 @@ pub(super) struct Machine {
     output: Handle,
     /// Whether the program wants all text as lists of characters.
     has_chars: AtomicBool,
-    /// The program's rules for facts. They are here, since nested goals get their facts past the adapter.
+    /// The program's rules for facts, which are applied as the facts are decoded.
     reading: Mutex<Reading>,
 }
 

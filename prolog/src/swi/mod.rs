@@ -5,20 +5,31 @@ mod export;
 mod ffi;
 mod import;
 mod machine;
-mod nested;
 mod problem_text;
 
 use crate::engine::exit;
-use crate::engine::host::Host;
+use crate::engine::host::{Host, Notation};
 use crate::frame::{Start, Swi};
 use adapter::Adapter;
 use machine::Machine;
-use nested::Nested;
 use std::os::unix::net::UnixStream;
 use synod_term::Term;
 
 /// SWI-Prolog's own limit of its stacks, for an engine without a memory limit.
 const STACK_BYTES: u64 = 1 << 30;
+
+/// The machine writes all answers itself, since its flags and hooks decide how they look.
+struct OwnNotation;
+
+impl Notation for OwnNotation {
+    fn write(&self, _: &Term) -> Option<String> {
+        None
+    }
+
+    fn program_output(&self, output: &[u8]) -> Vec<u8> {
+        output.to_vec()
+    }
+}
 
 /// Runs the machine on this thread until the engine ends.
 pub(crate) fn run(socket: UnixStream, start: Start, swi: &Swi) -> ! {
@@ -29,7 +40,7 @@ pub(crate) fn run(socket: UnixStream, start: Start, swi: &Swi) -> ! {
         Some(start.limits.memory_bytes / 2).filter(|bytes| *bytes > 0).unwrap_or(STACK_BYTES);
     let machine = Machine::boot(swi, stack_bytes)
         .unwrap_or_else(|why| exit::fail(exit::SETUP, &format!("cannot load SWI-Prolog: {why}")));
-    let host = Host::new(socket, start, Box::new(Nested::new(machine)))
+    let host = Host::new(socket, start, Box::new(OwnNotation))
         .unwrap_or_else(|why| exit::fail(exit::SETUP, &format!("cannot set up: {why}")));
     let mut adapter = Adapter::new(host, machine);
 

@@ -29,6 +29,7 @@ mod groups;
 mod invariants;
 mod line_ends;
 mod loading;
+mod members;
 mod native;
 mod node;
 mod oracle;
@@ -100,6 +101,7 @@ fn main() -> ExitCode {
         invariants::TESTS,
         line_ends::TESTS,
         loading::TESTS,
+        members::TESTS,
         oracle::TESTS,
         own_names::TESTS,
         prepared::TESTS,

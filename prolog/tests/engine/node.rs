@@ -508,7 +508,8 @@ impl Node {
             node: "beta".to_owned(),
             role: self.role.to_owned(),
         });
-        self.send(&ToEngine::Goal { id: self.goal, goal, kind, chunk, at_least, caller });
+        let context = GoalContext { caller, ..GoalContext::at(at_least) };
+        self.send(&ToEngine::alone(Member { id: self.goal, goal, kind, chunk, context }));
     }
 
     /// Returns all answers of a query as text, and how it ended.

@@ -232,28 +232,16 @@ fn a_call_is_answered_in_encoded_terms() {
     let program = ":- use_module(library(synod)). :- use_module(library(clpz)). p(1, a). p(2, b).";
     let mut node = Node::start(program, Options::side());
     let goal = GoalText::Term { term: encoded("p(X, Y)") };
-    node.send(&ToEngine::Goal {
-        id: 1,
-        goal,
-        kind: GoalKind::Call,
-        chunk: 5,
-        at_least: 0,
-        caller: None,
-    });
+    let context = GoalContext::at(0);
+    let first = Member { id: 1, goal, kind: GoalKind::Call, chunk: 5, context };
+    node.send(&ToEngine::alone(first.clone()));
     // Together, since nobody waits for the first alone.
     let FromEngine::Answers { answers, end, .. } = node.next_frame() else { panic!() };
     let terms: Vec<_> = answers.into_iter().filter_map(|answer| answer.term).collect();
     assert_eq!(terms, ["answer(p(1,a), [])", "answer(p(2,b), [])"].map(encoded));
     assert_eq!(end, End::Done);
     let goal = GoalText::Term { term: encoded("'#>'(X, 3)") };
-    node.send(&ToEngine::Goal {
-        id: 2,
-        goal,
-        kind: GoalKind::Call,
-        chunk: 5,
-        at_least: 0,
-        caller: None,
-    });
+    node.send(&ToEngine::alone(Member { id: 2, goal, ..first }));
     let FromEngine::Answers { answers, .. } = node.next_frame() else { panic!() };
     let wanted = encoded("answer('#>'(X, 3), [':'(clpz, in(X, '..'(4, sup)))])");
     assert_eq!(answers[0].term, Some(wanted));

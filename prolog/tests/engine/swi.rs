@@ -12,8 +12,6 @@ crate::tests! {
     no_way_leads_around_replicated_predicates
     no_goal_leaves_state_and_pure_ones_need_no_fork
     visitors_call_nothing_from_within_arguments
-    a_group_commits_once_and_leaves_out_what_cannot_be_undone
-    live_goals_are_solved_in_one_step_and_tables_hide_no_reads
     a_conflict_repeats_no_local_write_and_retracts_no_other_spelling
     unit_tests_reach_neither_goals_nor_facts_and_pass_only_if_they_ran
     problems_have_their_lines
@@ -22,7 +20,7 @@ crate::tests! {
 }
 
 /// The modules whose tests run on both machines.
-const SHARED: &str = "agent conversions counters deaths docs explanations facts groups invariants line_ends oracle queries tables terms";
+const SHARED: &str = "agent conversions counters deaths docs explanations facts groups invariants line_ends members oracle queries tables terms";
 /// How the names of their tests begin that are about Scryer's own messages, libraries or weaknesses.
 const FOR_SCRYER: &str = "the_program_may_change_how_strings a_load_that_runs_away memory_without_end renewal_is_asked \
     a_panic_of the_examples_of_library_cbor the_checker_answers a_program_has_the_same_clauses answers_are_those_of_scryer \
@@ -217,52 +215,6 @@ fn visitors_call_nothing_from_within_arguments() {
         );
         assert!(matches!(node.query("p({|string||x|})").1, End::Syntax { .. }));
     }
-}
-
-fn a_group_commits_once_and_leaves_out_what_cannot_be_undone() {
-    let mut node = side(
-        "add(X, T) :- catch(must_be(integer, X), _, fail), assertz(p(X)), format(string(T), 'got ~d', [X]).\n",
-    );
-    let texts = [
-        "add(1, T)",
-        "add(2, _), add(x, _)",
-        "add(3, _), throw(no)",
-        "add(4, _), catch(bert::g, _, true)",
-        "add(5, _), assertz(own(1))",
-        "add(6, _), repeat, fail",
-        "add(7, _), assertz(typo(1))",
-        "retract(p(X)), transaction(add(8, _))",
-    ];
-    let goals = texts
-        .map(|text| SolveGoal { goal: GoalText::Text { text: text.into() }, caller: None })
-        .into();
-    node.conflicts = 1;
-    node.send(&ToEngine::Group { goals, at_least: 0 });
-    let FromEngine::Group { results, .. } = node.next_frame() else { panic!("{}", node.stderr()) };
-    let told = results.iter().map(|result| match result {
-        GroupResult::Answered { answer, .. } => &answer.text,
-        GroupResult::Failed { .. } => "false",
-        GroupResult::Alone => "alone",
-        GroupResult::Threw { text, .. } => text,
-    });
-    assert_eq!(
-        Vec::from_iter(told),
-        ["T = \"got 1\"", "false", "alone", "alone", "alone", "alone", "alone", "X = 1"]
-    );
-    assert_eq!((node.facts("p", 1), node.proposals.len()), (vec!["p(8)".to_owned()], 1));
-}
-
-fn live_goals_are_solved_in_one_step_and_tables_hide_no_reads() {
-    let mut node = side(":- table t/1.\nt(X) :- rule(a, X).\n");
-    node.assert("rule(a, b)");
-    let goal = |text: &str| SolveGoal { goal: GoalText::Text { text: text.into() }, caller: None };
-    let goals =
-        ["t(X)", "t(X)", "assertz(p(1))", "between(1, inf, X)", "dif(X, a)"].map(goal).into();
-    node.send(&ToEngine::Solve { goals, at_least: node.state.index() });
-    let FromEngine::Solved { results, .. } = node.next_frame() else { panic!("{}", node.stderr()) };
-    let [Some(first), Some(second), None, None, None] = &results[..] else { panic!("{results:?}") };
-    assert_eq!((&*first.answers[0].text, &*first.reads[0].name), ("X = b", "rule"));
-    assert_eq!(first, second);
 }
 
 fn a_conflict_repeats_no_local_write_and_retracts_no_other_spelling() {

@@ -7,9 +7,9 @@ This is decided by the text of the program and the goal, and cautiously: whateve
 machine counts, except for writes to replicated predicates.
 */
 
-:- module(synod_changes, [changes/2, note_changes/1, may_change/1]).
+:- module(synod_changes, [changes/2, note_changes/1, may_act/1, may_change/1]).
 
-:- dynamic(noted/1).            % What: changes, or writes(Name, Arity)
+:- dynamic(noted/1).            % What: changes, acts, or writes(Name, Arity)
 
 %% note_changes(+Term) is det.
 %
@@ -47,6 +47,16 @@ may_change(Goal) :-
     is_change(What),
     !.
 
+%% may_act(+Goal) is semidet.
+%
+% True if a goal may change files or use sockets, where the sandbox permits that.
+may_act(Goal) :-
+    (   noted(What)
+    ;   mention(Goal, What)
+    ),
+    ( What == acts ; What == changes ),
+    !.
+
 is_change(changes).
 is_change(writes(Name, Arity)) :-
     \+ synod_program:replicated_pi(Name, Arity).
@@ -62,6 +72,7 @@ mention(Term, What) :-
             arg(1, Term, Clause),
             written(Clause, What)
         ;   changer(Name, Arity) -> What = changes
+        ;   actor(Name), What = acts
         ;   arg_of(Arity, Term, Argument),
             mention(Argument, What)
         )
@@ -96,6 +107,21 @@ closure(Name) :-
     writer(Name).
 closure(abolish).
 closure(bb_put).
+
+actor(delete_directory).
+actor(delete_file).
+actor(file_copy).
+actor(http_listen).
+actor(make_directory).
+actor(make_directory_path).
+actor(phrase_to_file).
+actor(process_create).
+actor(rename_file).
+actor(shell).
+actor(socket_client_open).
+actor(socket_server_accept).
+actor(socket_server_open).
+actor(use_foreign_module).
 
 changer(abolish, 1).
 changer(bb_put, 2).

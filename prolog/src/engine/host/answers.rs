@@ -138,30 +138,14 @@ impl Host {
         self.goals.end = Some(End::Error { text, term });
     }
 
-    /// Sends that answer, after the commit. Replies `text` if there is none.
-    pub(super) fn send_held_answer(&mut self) -> Result<Reply, Ball> {
-        self.goals.holds_answer = false;
-        let answer = self.goals.held_answer.take();
-        // It is converted already.
-        self.goals.signature.take_if(|_| answer.is_some());
-        self.answered_if(false, answer)
-    }
-
     pub(super) fn send_answer(
         &mut self,
         is_open: bool,
         answer: frame::Answer,
     ) -> Result<Reply, Ball> {
-        let answer = self.typed_answer(answer).inspect_err(|ball| {
-            // A client that is told of an error must not have written.
-            if self.goals.holds_answer {
-                self.run.refusal.get_or_insert(Err(ball.clone()));
-            }
-        })?;
-        if self.goals.holds_answer {
-            self.run.add_answer(&answer);
-            self.goals.held_answer = Some(answer);
-            return Ok(Reply::Done);
+        let answer = self.typed_answer(answer)?;
+        if self.group.is_transactional {
+            return self.keep_member(answer).map(|()| Reply::Term(Term::atom("stop")));
         }
         if self.goals.repeated > 0 {
             self.goals.repeated -= 1;
@@ -185,6 +169,12 @@ impl Host {
             (true, false) => End::Running,
             (true, true) => End::More,
         };
+        if self.group.is_shared() {
+            self.group.collect(Some(answer), end);
+            let continues = is_open && !is_full && !self.group.has_to_stop();
+            self.goals.is_running = continues;
+            return Ok(if continues { Reply::Done } else { Reply::Term(Term::atom("stop")) });
+        }
         // A child has no watchdog, which would send what waits.
         if self.goals.gathers && !self.goals.is_child && matches!(end, End::Running) {
             self.link.gather(self.goals.id, self.facts.replica.version(), answer);
@@ -237,9 +227,32 @@ impl Host {
     }
 
     fn send_answers(&mut self, last: Option<frame::Answer>, end: End) {
+        if self.group.holds_results() {
+            return self.group.collect(last, end);
+        }
         let mut answers = self.link.take_gathered();
         answers.extend(last);
-        let output = self.output_for_frame();
+        let output = self.output.drain();
+        self.send_frame(answers, end, output);
+    }
+
+    /// Sends the result of a transaction that has run alone. It stays committed if its answer is too large.
+    pub(super) fn send_committed(
+        &mut self,
+        answers: Vec<frame::Answer>,
+        end: End,
+        output: Vec<u8>,
+    ) {
+        if answers.iter().all(|answer| answer.size() <= MAX_ANSWER_BYTES) {
+            return self.send_frame(answers, end, output);
+        }
+        let ball = errors::resource("answer_size");
+        let end = End::Error { text: ball.to_string(), term: ball.encode().ok() };
+        self.send_frame(Vec::new(), end, output);
+    }
+
+    fn send_frame(&mut self, answers: Vec<frame::Answer>, end: End, output: Vec<u8>) {
+        let output = self.output_for_frame(output);
         if !matches!(end, End::Running) {
             self.ask_for_renewal();
         }
@@ -256,9 +269,8 @@ impl Host {
         if may_wait { self.link.send_soon(&frame) } else { self.link.send(&frame) }
     }
 
-    /// Returns what the goal has printed. What does not fit into one frame is sent ahead.
-    fn output_for_frame(&mut self) -> Vec<u8> {
-        let mut output = self.output.drain();
+    /// Returns the end of what the goal has printed. What does not fit into one frame is sent ahead.
+    fn output_for_frame(&mut self, mut output: Vec<u8>) -> Vec<u8> {
         let (id, at, mut from) = (self.goals.id, self.facts.replica.version(), 0);
         while output.len() - from > MAX_OUTPUT_BYTES {
             // Each part becomes text by itself, so it ends between two characters.
@@ -273,10 +285,10 @@ impl Host {
     }
 
     /// Tells the node to use another engine for the next goal, if goals have kept too many descriptors.
-    fn ask_for_renewal(&mut self) {
+    pub(super) fn ask_for_renewal(&mut self) {
         // What a child has opened ends with it, and a toplevel would lose its clauses.
         let is_kept = matches!(self.start.role, Role::Side { lasting: true, .. });
-        if self.goals.is_in_machine
+        if self.group.has_used_machine
             && !self.goals.is_child
             && !is_kept
             && let Some(open) = self.goals.descriptors.kept_by_goals()

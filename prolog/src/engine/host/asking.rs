@@ -17,6 +17,9 @@ const MAX_KEYS: usize = 16_384;
 
 impl Host {
     pub(super) fn ask(&mut self, ask: Ask) -> Result<Term, Ball> {
+        if matches!(ask, Ask::About { .. }) {
+            self.group.note_question();
+        }
         ask_node(&mut self.link, ask)
     }
 

@@ -374,7 +374,7 @@ impl Host {
 
     /// Runs handlers without the machine, up to the first one that needs it.
     fn evaluate_list(&mut self) {
-        let Some(mut evaluator) = self.evaluator.take_if(|it| it.is_faster()) else { return };
+        let Some(mut evaluator) = self.evaluator.take() else { return };
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
             let term = trigger.properties().is_frequent.then(|| trigger.value().decode());

@@ -20,7 +20,7 @@ impl Host {
     /// Solves a goal, whose answers are the values of `v(…)`. Returns false if the machine has to do so. It then leaves out
     /// the answers that were sent.
     pub(super) fn evaluate_goal(&mut self, goal: &Term, values: &Term) -> bool {
-        let Some(mut evaluator) = self.evaluator.take_if(|it| it.is_faster()) else { return false };
+        let Some(mut evaluator) = self.evaluator.take() else { return false };
         self.asked.begin(true);
         let is_solved = self.answer_here(&mut *evaluator, goal, values);
         self.asked.is_noted = false;
@@ -57,7 +57,7 @@ impl Host {
             }
             Err(Beyond) => {
                 self.goals.repeated = sent;
-                self.facts.begin();
+                self.restart_goal();
                 false
             }
         }
@@ -78,23 +78,17 @@ impl Host {
         let goals = found.answers.iter().map(goal).collect::<Result<_, _>>()?;
         Ok(Answers { goals, more: found.more.then_some(found.call) })
     }
-}
 
-impl World for Host {
+    /// Returns an error if what runs may not write.
     fn may_write(&self) -> Result<(), Beyond> {
         match self.run.phase {
             Phase::Handler | Phase::Transaction => Ok(()),
             _ => Err(Beyond),
         }
     }
-
-    fn page(&mut self, name: &str, arguments: &mut [Term]) -> Result<Page, Beyond> {
-        let Reply::Facts(page) = self.request(name, arguments)? else { return Err(Beyond) };
-        Ok(page)
-    }
 }
 
-impl synod_solver::World for Host {
+impl World for Host {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         Ok(self.facts.find_here(goal)?.into())
     }

@@ -77,6 +77,9 @@ impl Host {
         if self.trial.is_some() {
             return self.request_in_trial(name, args);
         }
+        if self.group.is_shared() {
+            return self.request_in_group(name, args);
+        }
         if self.is_atomic_attempt() {
             return self.request_in_attempt(name, args);
         }

@@ -4,13 +4,10 @@ use super::attempt::Attempt;
 use super::{Host, Reply};
 use crate::activity::attempt_in;
 use crate::engine::descriptors::Descriptors;
-use crate::engine::exit;
 use crate::engine::exports::CallLimits;
-use crate::engine::fork::{self, Process};
 use crate::engine::link::Link;
-use crate::engine::run::{Phase, unexpected};
 use crate::engine::values::{Shape, of_variables};
-use crate::frame::{Answer, Caller, End, FromEngine, GoalKind, GoalText, Problem, ToEngine};
+use crate::frame::{Caller, End, FromEngine, GoalKind, GoalText, Member, Problem};
 use crate::terms::arguments::indicators;
 use crate::terms::errors::{self, Ball};
 use std::fs::File;
@@ -39,9 +36,6 @@ pub(super) struct Goals {
     /// Whether the transaction is proposed even if it writes nothing. Otherwise a caller who has its writes refused, as by a
     /// number outside of its session, would learn for free which calls write.
     pub(super) must_commit: bool,
-    /// Whether its answer has to wait for the commit of its transaction.
-    pub(super) holds_answer: bool,
-    pub(super) held_answer: Option<Answer>,
     /// How many answers of the chunk were sent or gathered.
     pub(super) sent: u32,
     /// How many answers the machine is to leave out, since they were sent without it.
@@ -64,8 +58,6 @@ pub(super) struct Goals {
     pub(super) to_explain: Option<GoalKind>,
     pub(super) refusal: Option<Ball>,
     pub(super) limits: CallLimits,
-    /// Whether the machine has got the goal, and so may have opened something.
-    pub(super) is_in_machine: bool,
 }
 
 /// What the values of a goal's variables stand for.
@@ -100,51 +92,29 @@ impl Goals {
 }
 
 impl Host {
-    /// Replies the next goal to solve: `goal(IsOutside, Kind, File)`, `typed(IsOutside, Kind, Goal, Values)`, or `call(Kind,
-    /// Goal, Values, Inferences)` for one of another agent and for simple ones. Values is `v(…)` with the variables of Goal,
-    /// or `[]` if the whole goal is to be told of each answer. One from outside may only call what the program exports.
+    /// Replies the next goal to solve: `goal(IsOutside, Kind, File)`, `typed(IsOutside, Kind, Goal, Values)`, `call(Kind, Goal,
+    /// Values, Inferences)` for one of another agent and for a query of an export, or `transaction(Goal, Values, Inferences)`
+    /// for a transaction of an export. Values is `v(…)` with the variables of Goal, or `[]` if the whole goal is to be told
+    /// of each answer. One from outside may only call what the program exports.
     /// `typed` makes that of a text, or `None` if it is answered already.
     pub(crate) fn next_goal(
         &mut self,
         mut typed: impl FnMut(&mut Self, &str, &GoalKind) -> Result<Option<Term>, Ball>,
     ) -> Result<Reply, Ball> {
-        if self.goals.is_child {
-            exit::with(exit::SOLVED);
-        }
-        self.run.phase = Phase::Goal;
         loop {
-            self.facts.earlier_reads = None;
-            self.watchdog.stop_timer();
-            self.watchdog.limit_time(0);
-            self.watchdog.limit_memory(0);
-            let (id, goal, kind, chunk, at_least, caller) = match self.link.receive() {
-                ToEngine::Goal { id, goal, kind, chunk, at_least, caller } => {
-                    (id, goal, kind, chunk, at_least, caller)
-                }
-                ToEngine::Group { goals, at_least } => {
-                    self.watchdog.start_timer();
-                    self.solve_group(&goals, at_least);
-                    continue;
-                }
-                ToEngine::Solve { goals, at_least } => {
-                    self.watchdog.start_timer();
-                    self.solve_all(&goals, at_least);
-                    continue;
-                }
-                // These are about a goal that has ended meanwhile.
-                ToEngine::Stop { .. } | ToEngine::More { .. } => continue,
-                other => unexpected("a goal", &other),
-            };
-            self.watchdog.start_timer();
+            let member = self.next_member();
+            self.begin_member(&member);
+            let Member { id, goal, kind, chunk, context } = member;
             self.goals = Goals {
                 id,
+                is_child: self.goals.is_child,
                 is_running: true,
                 chunk: chunk.max(1),
                 is_call: matches!(kind, GoalKind::Call),
                 // An export that writes may be run again to locate its error.
                 is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
-                caller,
+                caller: context.caller,
                 to_explain: matches!(
                     kind,
                     GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. }
@@ -153,11 +123,6 @@ impl Host {
                 descriptors: std::mem::take(&mut self.goals.descriptors),
                 ..Goals::default()
             };
-            self.facts.earlier_reads = matches!(kind, GoalKind::Live).then(Default::default);
-            self.asked.begin(false);
-            self.run.clear();
-            self.reach(at_least);
-            self.facts.begin();
             let term = match goal {
                 GoalText::Text { text } => Ok(typed(self, &text, &kind)?),
                 GoalText::Term { term } => self.called(&term),
@@ -166,19 +131,22 @@ impl Host {
                     .map(|(goal, values)| self.single_call(goal, values, &kind)),
             };
             let term = match term {
-                Ok(Some(term)) => term,
-                Ok(None) => continue,
+                Ok(Some(term)) if !self.group.is_too_slow_for_machine() => term,
+                Ok(_) => continue,
                 Err(ball) => {
-                    self.goals.end =
-                        Some(End::Error { text: ball.to_string(), term: ball.encode().ok() });
-                    self.end_goal();
+                    self.end_goal_with(&ball);
                     continue;
                 }
             };
             self.goals.descriptors.begin();
-            self.goals.is_in_machine = true;
+            self.group.has_used_machine = true;
             return Ok(Reply::Term(term));
         }
+    }
+
+    fn end_goal_with(&mut self, ball: &Ball) {
+        self.goals.end = Some(End::Error { text: ball.to_string(), term: ball.encode().ok() });
+        self.end_goal();
     }
 
     /// Returns what the machine is to solve for another agent. `None` if it was answered here.
@@ -194,6 +162,7 @@ impl Host {
         }
         let goal = match attempt_in(&goal).filter(|_| self.goals.caller.is_none()) {
             Some((work, origin, is_atomic)) => {
+                self.group.check_alone()?;
                 self.goals.attempt = Some(Attempt::new(origin, is_atomic));
                 work.clone()
             }
@@ -285,27 +254,6 @@ impl Host {
         self.watchdog.limit_memory(limits.memory);
     }
 
-    /// Forks the process, because the goal may leave something in the machine. The reply is a seed for random numbers in
-    /// the child, which solves the goal, and `solved` in the parent when the child has done so.
-    pub(super) fn fork(&mut self) -> Result<Reply, Ball> {
-        // Otherwise the child might find it locked by a thread that it does not have.
-        let waiting = self.link.lock();
-        let process = fork::fork(&self.watchdog);
-        drop(waiting);
-        match process {
-            Ok(Process::Child) => {
-                self.goals.is_child = true;
-                // Otherwise all children would draw the same numbers.
-                Ok(Reply::Term(Term::Integer(i64::from(seed()?))))
-            }
-            Ok(Process::Parent) => {
-                self.goals.is_running = false;
-                Ok(Reply::Term(Term::atom("solved")))
-            }
-            Err(error) => exit::fail(exit::SETUP, &format!("no process for the goal: {error}")),
-        }
-    }
-
     /// Returns what the machine is to solve for a typed goal that is a single call. `None` if it was answered here.
     pub(crate) fn simple_goal(&mut self, read: text::Read, kind: &GoalKind) -> Option<Term> {
         let (goal, values) = self.name_variables(read, matches!(kind, GoalKind::Terms));
@@ -321,6 +269,9 @@ impl Host {
             return Some(Term::structure("typed", [self.is_outside(), word(kind), goal, values]));
         };
         let inferences = Term::integer(limits.inferences);
+        if self.group.is_transactional {
+            return Some(Term::structure("transaction", [goal, values, inferences]));
+        }
         Some(Term::structure("call", [Term::atom("asked"), goal, values, inferences]))
     }
 
@@ -347,7 +298,16 @@ impl Host {
 
     fn evaluate_within(&mut self, limits: CallLimits, goal: &Term, values: &Term) -> bool {
         self.limit_goal(limits);
-        limits.inferences == 0 && self.goals.variables.is_some() && self.evaluate_goal(goal, values)
+        if limits.inferences > 0 || self.goals.variables.is_none() || self.evaluator.is_none() {
+            return false;
+        }
+        if self.group.is_transactional
+            && let Err(ball) = self.begin_member_transaction()
+        {
+            self.end_goal_with(&ball);
+            return true;
+        }
+        self.evaluate_goal(goal, values)
     }
 
     /// Returns a goal and `v(…)` with its variables, whose names it notes.
@@ -358,24 +318,22 @@ impl Host {
         (read.term, values)
     }
 
-    /// Returns the limits of a goal that may be called and changes nothing, and whether it is an exported predicate, which the
-    /// machine can call as it is. Who may not call it is told so by the machine.
-    pub(super) fn permitted(&self, goal: &Term, kind: &GoalKind) -> Option<(CallLimits, bool)> {
-        if !matches!(kind, GoalKind::Query | GoalKind::Terms | GoalKind::Live)
-            || self.loading.access.writer_in(goal).is_some()
-        {
-            return None;
-        }
-        self.permitted_in_transaction(goal)
-    }
-
-    /// The same for a goal that is run as a transaction.
-    pub(super) fn permitted_in_transaction(&self, goal: &Term) -> Option<(CallLimits, bool)> {
-        let access = &self.loading.access;
-        match &self.goals.caller {
-            Some(caller) => access.permit(caller, goal).ok(),
-            None => Some((CallLimits::default(), access.has(goal))),
-        }
+    /// Returns the limits of a goal that may be called as it is, and whether it is an exported predicate, which the machine
+    /// need not expand. Who may not call it is told so by the machine, which also judges goals that combine exports.
+    fn permitted(&mut self, goal: &Term, kind: &GoalKind) -> Option<(CallLimits, bool)> {
+        let (access, caller) = (&self.loading.access, self.goals.caller.as_ref());
+        let (limits, is_exported) = match caller {
+            Some(caller) => access.permit(caller, goal).ok()?,
+            None => (CallLimits::default(), access.has(goal)),
+        };
+        let writes = access.writer_in(goal).is_some();
+        let is_plain = match kind {
+            GoalKind::Query | GoalKind::Terms | GoalKind::Live => !writes,
+            GoalKind::Transact => is_exported || !(writes || access.keeps_whole_for(caller)),
+            _ => false,
+        };
+        self.goals.must_commit = is_plain && writes;
+        is_plain.then_some((limits, is_exported))
     }
 }
 

@@ -1,112 +1,260 @@
-//! Transactions of several clients: they are run one after the other without the machine, and committed together.
+//! The life of a group of goals: its members run one after the other, and their transactions are committed as one. After a
+//! conflict all of them run again, in another *round*. A goal that runs alone is a group of one.
 
-use super::{Host, Reply};
-use crate::engine::evaluator::Evaluator;
-use crate::engine::exports::CallLimits;
-use crate::frame::{FromEngine, GroupResult, Run, SolveGoal};
-use crate::terms::arguments::arguments;
+use super::Host;
+use super::member::Running;
+use crate::engine::exit;
+use crate::engine::run::{Proposed, conflict, unexpected};
+use crate::frame::{
+    Answer, End, FromEngine, GoalKind, GoalText, Member, MemberResult, Run, ToEngine,
+};
 use crate::terms::errors::Ball;
-use synod_term::Term;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// Bytes of answers and output after which the remaining members are left for the next group.
+const MAX_ROUND_BYTES: usize = 1 << 20;
+/// The slices after which they are left for it.
+const SLICES_PER_ROUND: u32 = 2;
+/// About how many instructions the evaluator runs in a millisecond.
+const STEPS_PER_MILLI: u64 = 10_000;
+
+/// The goals that the node has sent together.
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    members: Vec<Member>,
+    /// Whether they are transactions of clients.
+    pub(super) is_transactional: bool,
+    /// Whether the replica has all that was committed before they were sent.
+    pub(super) is_fresh: bool,
+    /// The time that a member may take while others wait for it.
+    pub(super) slice: Option<Duration>,
+    /// The members that an earlier round has found to need an engine of their own.
+    left_out: BTreeSet<usize>,
+    /// Whether the machine has got a goal, and so may have opened something.
+    pub(super) has_used_machine: bool,
+    round: Round,
+    pub(super) running: Option<Running>,
+}
+
+/// One run of all members.
+#[derive(Debug, Default)]
+struct Round {
+    results: Vec<MemberResult>,
+    /// The places of the transactions whose writes are kept.
+    done: Vec<u32>,
+    /// Whether the round is proposed even if nothing was written.
+    must_commit: bool,
+    bytes: usize,
+    /// From when on no further member begins.
+    ends_at: Option<Instant>,
+}
+
+impl Group {
+    /// Whether members wait for each other.
+    pub(super) fn is_shared(&self) -> bool {
+        self.members.len() > 1
+    }
+
+    /// Whether results wait for the end of the round. Only a read that runs alone streams its answers.
+    pub(super) fn holds_results(&self) -> bool {
+        self.is_shared() || self.is_transactional
+    }
+
+    /// Returns the place of the member that runs, or is the next to run.
+    pub(super) fn place(&self) -> u32 {
+        self.round.results.len() as u32
+    }
+
+    /// Notes that the running transaction is to be committed.
+    pub(super) fn note_kept(&mut self, must_commit: bool) {
+        let place = self.place();
+        self.round.done.push(place);
+        self.round.must_commit |= must_commit;
+    }
+
+    /// Adds the result of the running member, which began at `began`.
+    pub(super) fn add_result(&mut self, result: MemberResult, began: Instant) {
+        if matches!(result, MemberResult::Alone) {
+            self.left_out.insert(self.round.results.len());
+        }
+        if self.slice.is_some_and(|slice| began.elapsed() > slice) {
+            self.round.ends_at = Some(began);
+        }
+        self.round.bytes += size_of_result(&result);
+        self.round.results.push(result);
+    }
+
+    /// Returns the result of a member that is not to run in this round.
+    fn passed_over(&self, member: &Member, has_room: bool) -> Option<MemberResult> {
+        let Round { results, bytes, ends_at, .. } = &self.round;
+        if !self.is_shared() {
+            return None;
+        }
+        if is_transaction(member) != Some(self.is_transactional)
+            || self.left_out.contains(&results.len())
+        {
+            return Some(MemberResult::Alone);
+        }
+        let is_over = ends_at.is_some_and(|end| Instant::now() >= end);
+        let is_full = !has_room || *bytes > MAX_ROUND_BYTES;
+        (!results.is_empty() && (is_over || is_full)).then_some(MemberResult::Later)
+    }
+}
 
 impl Host {
-    /// Runs goals as one transaction, and sends what came of each. Those that need the machine or call an agent are left out.
-    pub(super) fn solve_group(&mut self, goals: &[SolveGoal], at_least: u64) {
-        self.reach(at_least);
-        self.facts.begin();
-        self.run.clear();
-        self.goals.combines = false;
-        let results = match self.evaluator.take() {
-            Some(mut evaluator) => {
-                self.asked.is_in_group = true;
-                let results = self.transact_group(&mut *evaluator, goals);
-                self.asked.is_in_group = false;
-                self.evaluator = Some(evaluator);
-                results
-            }
-            None => goals.iter().map(|_| GroupResult::Alone).collect(),
-        };
-        let at = self.facts.replica.version();
-        self.link.send(&FromEngine::Group { results, at });
-    }
-
-    fn transact_group(
-        &mut self,
-        evaluator: &mut dyn Evaluator,
-        goals: &[SolveGoal],
-    ) -> Vec<GroupResult> {
-        let threw = |ball: &Ball| GroupResult::Threw {
-            text: ball.to_string(),
-            term: ball.encode().unwrap_or_default(),
-        };
+    /// Ends the running member, and returns the next one. That may be of another round, or of the node's next group.
+    pub(super) fn next_member(&mut self) -> Member {
+        self.end_member();
         loop {
-            // The node has made sure that the replica is fresh.
-            if let Err(ball) = self.begin(false) {
-                return goals.iter().map(|_| threw(&ball)).collect();
-            }
-            self.goals.must_commit = false;
-            let results: Vec<_> =
-                goals.iter().map(|goal| self.transact_one(evaluator, goal)).collect();
-            // The time until the outcome arrives is not the program's.
-            self.watchdog.stop_timer();
-            let is_done = |result: &GroupResult| matches!(result, GroupResult::Answered { .. });
-            let done = (0..).zip(&results).filter(|(_, result)| is_done(result));
-            let done = done.map(|(n, _)| n).collect();
-            let committed = self.commit(Run::Group { done });
-            self.watchdog.start_timer();
-            match committed {
-                // What they have read has changed.
-                Ok(Reply::Term(Term::Atom(word))) if &*word == "false" => {}
-                Ok(_) => return results,
-                Err(ball) => {
-                    let ended = |result| match result {
-                        GroupResult::Alone => GroupResult::Alone,
-                        _ => threw(&ball),
-                    };
-                    return results.into_iter().map(ended).collect();
+            let Some(member) = self.group.members.get(self.group.round.results.len()) else {
+                if self.end_round() {
+                    self.receive_group();
                 }
+                self.begin_round();
+                continue;
+            };
+            match self.group.passed_over(member, self.run.has_room_for_answer()) {
+                Some(result) => self.group.round.results.push(result),
+                None => return member.clone(),
             }
         }
     }
 
-    /// Runs a goal, and takes back what it has done if it fails or needs the machine.
-    fn transact_one(&mut self, evaluator: &mut dyn Evaluator, goal: &SolveGoal) -> GroupResult {
-        let SolveGoal { goal, caller } = goal;
-        self.goals.caller.clone_from(caller);
-        let Some((goal, values)) = self.goal_and_values(goal) else { return GroupResult::Alone };
-        let permitted = self.permitted_in_transaction(&goal);
-        let writes = self.loading.access.writer_in(&goal).is_some();
-        let is_guarded = writes || self.loading.access.keeps_whole_for(caller.as_ref());
-        let is_plain =
-            |(limits, is_exported)| limits == CallLimits::default() && (is_exported || !is_guarded);
-        if !permitted.is_some_and(is_plain) || !self.run.has_room_for_answer() {
-            return GroupResult::Alone;
+    fn receive_group(&mut self) {
+        if self.goals.is_child {
+            exit::with(exit::SOLVED);
         }
-
-        self.watchdog.start_timer();
-        self.asked.begin(true);
-        let mark = self.run.mark(&self.facts);
-        let found = evaluator.call(&goal, &values, self);
-        let answer = found.and_then(|found| found.then(|| evaluator.answer()).transpose());
-        if answer.is_ok() {
-            evaluator.end(self);
-        }
-        self.asked.is_noted = false;
-        let output = self.output.drain();
-        let result = match answer {
-            Ok(Some(_)) if self.check_invariants(mark.savepoint).is_err() => GroupResult::Alone,
-            Ok(Some(values)) => {
-                let answer = self.answer_of_values(arguments(&values)).ok().flatten();
-                let answer = answer.and_then(|it| self.typed_answer(it).ok());
-                answer.map_or(GroupResult::Alone, |answer| GroupResult::Answered { answer, output })
+        let (members, is_fresh, slice_ms) = loop {
+            match self.link.receive() {
+                ToEngine::Group { members, is_fresh, slice_ms } if !members.is_empty() => {
+                    break (members, is_fresh, slice_ms);
+                }
+                // These are about a goal that has ended meanwhile.
+                ToEngine::Stop { .. } | ToEngine::More { .. } => {}
+                other => unexpected("goals", &other),
             }
-            Ok(None) => GroupResult::Failed { output },
-            Err(_) => GroupResult::Alone,
         };
-        match &result {
-            GroupResult::Answered { answer, .. } => self.run.add_answer(answer),
-            _ => self.run.roll_back_all(&mut self.facts, mark),
+        let is_shared = members.len() > 1;
+        let slice_ms = Some(u64::from(slice_ms)).filter(|millis| is_shared && *millis > 0);
+        if let Some(evaluator) = &mut self.evaluator {
+            evaluator.limit(slice_ms.map(|millis| millis * STEPS_PER_MILLI));
         }
-        self.goals.must_commit |= writes && matches!(result, GroupResult::Answered { .. });
-        result
+        self.asked.is_in_group = is_shared;
+        self.run.end_conflicts();
+        self.watchdog.start_timer();
+        self.reach(members.iter().map(|it| it.context.at_least).max().unwrap_or(0));
+        self.group = Group {
+            is_transactional: members.iter().find_map(is_transaction).unwrap_or(false),
+            is_fresh: is_fresh || is_shared,
+            slice: slice_ms.map(Duration::from_millis),
+            members,
+            ..Group::default()
+        };
     }
+
+    fn begin_round(&mut self) {
+        let ends_at = self.group.slice.map(|slice| Instant::now() + slice * SLICES_PER_ROUND);
+        self.group.round = Round { ends_at, ..Round::default() };
+        self.run.clear();
+        // Transactions share one view. Each read gets its own.
+        if self.group.is_transactional {
+            self.facts.begin();
+        }
+    }
+
+    /// Commits what the members have written, and sends their results. Returns false if they have to run again.
+    fn end_round(&mut self) -> bool {
+        // The time until the outcome arrives is not the program's.
+        self.watchdog.stop_timer();
+        if !self.group.holds_results() {
+            return true;
+        }
+        let Round { mut results, done, must_commit, .. } = std::mem::take(&mut self.group.round);
+        let is_shared = self.group.is_shared();
+        let run = if is_shared { Run::Group { done } } else { Run::Transaction };
+        let proposed = if self.facts.is_read_only() && !must_commit {
+            self.send_effects(run);
+            Proposed::Committed
+        } else {
+            self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run)
+        };
+        // Output could give away the answer of an export with `writes`, or what another member has not committed.
+        let keeps_output = !must_commit && !is_shared;
+        match proposed {
+            Proposed::Committed => {}
+            Proposed::Conflict | Proposed::Reserved => {
+                self.pull_if_behind();
+                return false;
+            }
+            // One member may be the only cause.
+            Proposed::ConflictTimeout(_) | Proposed::Refused(_) if is_shared => {
+                let ran = results.iter_mut().filter(|it| matches!(it, MemberResult::Ended { .. }));
+                ran.for_each(|result| *result = MemberResult::Alone);
+            }
+            Proposed::ConflictTimeout(keys) => end_all(&mut results, &conflict(keys), keeps_output),
+            Proposed::Refused(ball) | Proposed::Unknown(ball) => {
+                end_all(&mut results, &ball, keeps_output);
+            }
+        }
+        self.end_transaction();
+        if is_shared {
+            self.ask_for_renewal();
+            self.link.send(&FromEngine::Group { results, at: self.facts.replica.version() });
+        } else if let Some(MemberResult::Ended { answers, end, output, .. }) = results.pop() {
+            self.send_committed(answers, end, output);
+        }
+        true
+    }
+
+    /// Forgets the group, which a fork of this engine has taken to its end.
+    pub(super) fn drop_group(&mut self) {
+        self.group = Group::default();
+        self.facts.earlier_reads = None;
+    }
+
+    /// Returns the time that the running member may take, in milliseconds; 0 if nobody waits for it.
+    pub(crate) fn slice_millis(&self) -> u128 {
+        self.group.slice.map_or(0, |slice| slice.as_millis())
+    }
+}
+
+/// Returns whether a member is a client's transaction, or else a read. `None` if it is neither, as an explanation is.
+fn is_transaction(member: &Member) -> Option<bool> {
+    match (&member.kind, &member.goal) {
+        (GoalKind::Transact, GoalText::Text { .. } | GoalText::Typed { .. }) => Some(true),
+        (GoalKind::Query | GoalKind::Terms | GoalKind::Call | GoalKind::Live, _) => Some(false),
+        _ => None,
+    }
+}
+
+/// Has all members that ran end with the error of their commit.
+fn end_all(results: &mut [MemberResult], ball: &Ball, keeps_output: bool) {
+    for result in results {
+        if let MemberResult::Ended { answers, end, output, .. } = result {
+            answers.clear();
+            *end = End::Error { text: ball.to_string(), term: ball.encode().ok() };
+            if !keeps_output {
+                output.clear();
+            }
+        }
+    }
+}
+
+/// Returns the bytes of an answer in a frame, roughly.
+pub(super) fn size_of_answer(answer: &Answer) -> usize {
+    answer.size() + answer.term.as_ref().map_or(0, Vec::len)
+}
+
+/// Returns the bytes of a result in a frame, roughly.
+pub(super) fn size_of_result(result: &MemberResult) -> usize {
+    let MemberResult::Ended { answers, end, output, reads, .. } = result else { return 0 };
+    let error = match end {
+        End::Error { text, term } => text.len() + term.as_ref().map_or(0, Vec::len),
+        _ => 0,
+    };
+    let keys: usize = reads.iter().map(|it| it.keys.len() * size_of::<u64>()).sum();
+    let ranges = reads.iter().flat_map(|it| &it.ranges).map(|it| it.low.len() + it.high.len());
+    let answers = answers.iter().map(size_of_answer);
+    error + output.len() + keys + ranges.chain(answers).sum::<usize>()
 }

@@ -4,7 +4,7 @@ use super::{Host, Reply};
 use crate::engine::run::Phase;
 use crate::engine::test_agenda::TestAgenda;
 use crate::engine::{cbor, conversions, descriptors, exit};
-use crate::frame::{Ask, Effect, Run, Trigger};
+use crate::frame::{Ask, Effect, Trigger};
 use crate::terms::arguments::{
     arguments, arity_of, chars, encoded, index, indicator, indicators, is_true, number, predicate,
     take,
@@ -35,7 +35,7 @@ impl Host {
             ("take_handle", [handle]) => self.retract_handle(handle),
             ("begin", [is_fresh]) => self.begin(is_true(is_fresh)),
             ("nesting", []) => Ok(Reply::Term(Term::integer(self.run.nesting()))),
-            ("commit", []) => self.commit(Run::Transaction),
+            ("commit", []) => self.commit(),
             ("has_conflicted", []) => Ok(std::mem::take(&mut self.run.has_conflicted).into()),
             ("linearizable", []) => self.linearizable(),
             ("as_of", [index]) => self.as_of(number(index)?),
@@ -48,6 +48,8 @@ impl Host {
             ("has_refused", []) => self.end_tested_handler(),
 
             ("twin", []) => self.fork(),
+            ("has_permissions", []) => Ok(self.has_permissions().into()),
+            ("acts", []) => Ok(self.may_act_itself().into()),
             ("locate", []) => Ok(self.locate_tested()),
             ("place", []) => Ok(self.tested_place()),
             ("explain", []) => self.explain_goal(),
@@ -63,7 +65,6 @@ impl Host {
             ("answer_terms", [open, names]) => self.answered_terms(is_true(open), names),
             ("plain_answer", [open, names]) => self.answered_plainly(is_true(open), names),
             ("answer_term", [open, answer]) => self.answered_term(is_true(open), answer),
-            ("held_answer", []) => self.send_held_answer(),
 
             ("call", [agent, goal, chunk, timeout]) => self.call_agent(agent, goal, chunk, timeout),
             ("call_more", [call]) => self.more_answers(number(call)?),
@@ -158,8 +159,8 @@ impl Host {
             ("as_of_end", []) => self.facts.leave_past(),
 
             ("named", [names]) => self.named_goal(names),
-            // The next answer is proposed with the running transaction, and not sent.
-            ("hold_answer", []) => (self.goals.holds_answer, self.goals.held_answer) = (true, None),
+            ("transact", []) => self.begin_member_transaction()?,
+            ("slow", []) => drop(self.group.check_alone()),
             ("goal_end", []) if self.goals.is_running => self.end_goal(),
             // Its last answer has ended it.
             ("goal_end", []) => {}

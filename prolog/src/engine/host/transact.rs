@@ -36,19 +36,15 @@ impl Host {
     }
 
     /// Commits the transaction. Replies false if its goal has to run again.
-    pub(super) fn commit(&mut self, run: Run) -> Result<Reply, Ball> {
+    pub(super) fn commit(&mut self) -> Result<Reply, Ball> {
         self.facts.enumerations.end_transaction();
         self.check_unrefused().inspect_err(|_| self.end_transaction())?;
-        if self.facts.is_read_only() && !self.goals.must_commit {
-            let effects = std::mem::take(&mut self.run.effects);
-            if !effects.is_empty() {
-                self.goals.note_action(&self.link);
-                self.link.send(&FromEngine::Effects { run, effects });
-            }
+        if self.facts.is_read_only() {
+            self.send_effects(Run::Transaction);
             self.end_transaction();
             return Ok(true.into());
         }
-        match self.propose_checked(run) {
+        match self.propose_checked() {
             Proposed::Committed => {
                 self.end_transaction();
                 Ok(true.into())
@@ -68,27 +64,30 @@ impl Host {
                 Err(conflict(keys))
             }
             Proposed::Unknown(ball) | Proposed::Refused(ball) => {
-                if self.goals.must_commit {
-                    // It would give the answer away.
-                    self.output.drain();
-                }
                 self.end_transaction();
                 Err(ball)
             }
         }
     }
 
-    /// Proposes the writes of a goal, unless they break an invariant. Those of a group were checked one by one.
-    pub(super) fn propose_checked(&mut self, run: Run) -> Proposed {
-        if !matches!(run, Run::Group { .. })
-            && let Err(ball) = self.check_invariants(Savepoint::default())
-        {
+    /// Sends the effects of a run that has written nothing.
+    pub(super) fn send_effects(&mut self, run: Run) {
+        let effects = std::mem::take(&mut self.run.effects);
+        if !effects.is_empty() {
+            self.goals.note_action(&self.link);
+            self.link.send(&FromEngine::Effects { run, effects });
+        }
+    }
+
+    /// Proposes what a goal writes by a transaction of its own, unless that breaks an invariant.
+    pub(super) fn propose_checked(&mut self) -> Proposed {
+        if let Err(ball) = self.check_invariants(Savepoint::default()) {
             self.facts.rollback(Savepoint::default());
             self.run.end_conflicts();
             return Proposed::Refused(ball);
         }
         self.goals.note_action(&self.link);
-        self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run)
+        self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, Run::Transaction)
     }
 
     pub(super) fn end_transaction(&mut self) {
@@ -145,7 +144,7 @@ impl Host {
         Ok(Reply::Done)
     }
 
-    fn catch_up(&mut self) -> Result<(), Ball> {
+    pub(super) fn catch_up(&mut self) -> Result<(), Ball> {
         let index = self.ask(Ask::ReadIndex)?;
         self.pull(number(&index)?);
         Ok(())

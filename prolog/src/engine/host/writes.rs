@@ -24,12 +24,13 @@ impl Host {
             Phase::Loading => Err(errors::permission("modify", "facts", Term::atom("load"))),
             Phase::Engine => Err(errors::permission("modify", "facts", Term::atom("engine"))),
             Phase::Goal => loop {
+                self.group.check_alone()?;
                 let result = write.clone()(&mut self.facts)?;
                 if self.facts.is_read_only() {
                     self.run.end_conflicts();
                     return Ok(result);
                 }
-                let proposed = self.propose_checked(Run::Transaction);
+                let proposed = self.propose_checked();
                 self.facts.renew_view();
                 match proposed {
                     Proposed::Committed => return Ok(result),
@@ -72,7 +73,10 @@ impl Host {
             _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }
+            // It is sent at the end of the round.
+            Phase::Goal if is_log && self.group.is_shared() => self.run.add_effect(effect)?,
             Phase::Goal => {
+                self.group.check_alone()?;
                 self.goals.note_action(&self.link);
                 self.link
                     .send(&FromEngine::Effects { run: Run::Transaction, effects: vec![effect] });

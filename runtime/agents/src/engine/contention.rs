@@ -56,16 +56,12 @@ impl Contention {
 
     /// Follows what the engine is sent.
     pub(crate) fn sent(&mut self, frame: &ToEngine) {
-        use ToEngine::{Goal, Group, More, Triggers};
+        use ToEngine::{Group, More, Triggers};
         match frame {
             ToEngine::Outcome { outcome: Outcome::Reserved { .. }, .. } => {
                 self.began = Instant::now()
             }
-            ToEngine::Outcome { .. }
-            | Triggers { .. }
-            | Goal { .. }
-            | Group { .. }
-            | More { .. } => self.end(),
+            ToEngine::Outcome { .. } | Triggers { .. } | Group { .. } | More { .. } => self.end(),
             _ => {}
         }
     }

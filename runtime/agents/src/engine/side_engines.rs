@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use synod_net::Rights;
-use synod_prolog::frame::{SolveGoal, Solved, SourceFile};
+use synod_prolog::frame::{Member, MemberResult, SourceFile};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -119,7 +119,7 @@ impl SideEngines {
 }
 
 /// An agent's live goals that wait. One that has to be solved alone is told `None`.
-pub(crate) type LiveGoals = Together<(SolveGoal, Rights), Option<SolvedAt>>;
+pub(crate) type LiveGoals = Together<(Member, Rights), Option<SolvedAt>>;
 
 /// What came of a goal, and the index of the facts.
-pub(crate) type SolvedAt = (Solved, u64);
+pub(crate) type SolvedAt = (MemberResult, u64);

@@ -4,7 +4,7 @@ use super::SideEvent;
 use super::together::Together;
 use synod_api::{Code, ErrorBody, Once, Scope, error};
 use synod_core::receipt::Receipt;
-use synod_prolog::frame::SolveGoal;
+use synod_prolog::frame;
 
 /// The transactions of an agent's clients that wait for others. One that has to be solved alone is told `None`.
 pub(crate) type Groups = Together<Member, Option<Vec<SideEvent>>>;
@@ -12,7 +12,7 @@ pub(crate) type Groups = Together<Member, Option<Vec<SideEvent>>>;
 /// A transaction of a client.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
-    pub(crate) goal: SolveGoal,
+    pub(crate) goal: frame::Member,
     /// The index that the client knows.
     pub(crate) at_least: u64,
     pub(crate) number: Option<Number>,

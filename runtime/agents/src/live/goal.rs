@@ -16,7 +16,7 @@ use synod_api::{Code, ErrorBody, Visitor, error};
 use synod_core::kb::Indicator;
 use synod_core::transaction::Reading;
 use synod_net::Rights;
-use synod_prolog::frame::{self, GoalKind, GoalText, SolveGoal};
+use synod_prolog::frame::{self, GoalKind, GoalText};
 use tokio::time::{Instant, sleep_until};
 
 /// The maximum number of answers, since all of them are found again after each change.
@@ -139,13 +139,15 @@ impl LiveGoal {
     }
 
     /// Returns the goal and who asks it, as an engine is told.
-    fn to_solve(&self) -> SolveGoal {
+    fn to_solve(&self) -> frame::Member {
         let goal = match &self.name.goal {
             Asked::Text(text) => GoalText::Text { text: text.clone() },
             Asked::Typed(name, body) => GoalText::Typed { name: name.clone(), body: body.clone() },
             Asked::Term(term) => GoalText::Term { term: term.clone() },
         };
-        SolveGoal { goal, caller: self.name.visitor.clone().map(caller_of) }
+        let caller = self.name.visitor.clone().map(caller_of);
+        let context = frame::GoalContext { caller, at_least: 0, is_read_only: true };
+        frame::Member { id: 0, goal, kind: GoalKind::Live, chunk: MAX_CHUNK, context }
     }
 
     /// Solves the goal with others that wait. Returns `None` if it has to be solved alone.
@@ -158,10 +160,20 @@ impl LiveGoal {
             .ok()?;
         let (solved, index) =
             together::solve(&agent, context, self.to_solve(), self.rights()).await?;
+        let frame::MemberResult::Ended {
+            answers,
+            end: frame::End::Done | frame::End::False,
+            reads: read,
+            has_asked_node,
+            ..
+        } = solved
+        else {
+            return None;
+        };
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
-        reads.has_asked_others.store(solved.has_called, Ordering::Relaxed);
-        let answers = solved.answers.into_iter().map(found).collect();
-        let readings = solved.reads.iter().map(reading).collect();
+        reads.has_asked_others.store(has_asked_node, Ordering::Relaxed);
+        let answers = answers.into_iter().map(found).collect();
+        let readings = read.iter().map(reading).collect();
         Some(Solution { answers: Ok(answers), readings: Some(readings), index })
     }
 
@@ -180,7 +192,8 @@ impl LiveGoal {
                 format!("the agent {} does not run", self.name.agent),
             ));
         };
-        let SolveGoal { goal: text, caller } = self.to_solve();
+        let frame::Member { goal: text, context: frame::GoalContext { caller, .. }, .. } =
+            self.to_solve();
         let goal = Goal {
             kind: GoalKind::Live,
             text,

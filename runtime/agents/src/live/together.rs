@@ -8,14 +8,14 @@ use crate::goal::Goal;
 use crate::side::turn::ready_engine;
 use std::sync::Arc;
 use synod_net::Rights;
-use synod_prolog::frame::{FromEngine, SolveGoal, Solved, ToEngine};
+use synod_prolog::frame::{FromEngine, Member, MemberResult, ToEngine};
 use tokio::task::yield_now;
 
 /// Solves a goal together with others. Returns `None` if it has to be solved alone.
 pub(super) async fn solve(
     agent: &AgentHandle,
     context: &Arc<Context>,
-    goal: SolveGoal,
+    goal: Member,
     rights: Rights,
 ) -> Option<SolvedAt> {
     if agent.definition.options.toplevel {
@@ -43,21 +43,24 @@ async fn solve_all(agent: AgentHandle, context: Arc<Context>) {
         let (results, at) = solve_some(&agent, &context, &goals, &rights).await.unwrap_or_default();
         let mut results = results.into_iter();
         for reply in replies {
-            let solved = results.next().flatten();
+            let solved = results.next();
             drop(reply.send(solved.map(|solved| (solved, at))));
         }
     }
 }
 
 /// What came of each goal, and the index of the facts.
-type Results = (Vec<Option<Solved>>, u64);
+type Results = (Vec<MemberResult>, u64);
 
 async fn solve_some(
     agent: &AgentHandle,
     context: &Arc<Context>,
-    goals: &[SolveGoal],
+    goals: &[Member],
     rights: &Rights,
 ) -> Option<Results> {
+    if goals.len() == 1 {
+        return None;
+    }
     let mut may_be_warm = true;
     loop {
         let (turn, mut engine) = ready_engine(agent, context, may_be_warm).await.ok()?;
@@ -79,15 +82,18 @@ async fn exchange(
     engine: &mut Engine,
     agent: &AgentHandle,
     context: &Arc<Context>,
-    goals: Vec<SolveGoal>,
+    mut members: Vec<Member>,
 ) -> Result<Results, EngineError> {
     // What concerned the goals has been applied.
     let at_least = agent.space.feed().applied();
-    engine.send(&ToEngine::Solve { goals, at_least }).await?;
+    members.iter_mut().for_each(|it| it.context.at_least = at_least);
+    engine.send(&ToEngine::Group { members, is_fresh: false, slice_ms: 20 }).await?;
     loop {
         match engine.receive().await? {
-            FromEngine::Solved { results, at } => return Ok((results, at)),
-            FromEngine::Renew { .. } => {}
+            FromEngine::Group { results, at } => return Ok((results, at)),
+            FromEngine::Renew { .. }
+            | FromEngine::Abandoned { .. }
+            | FromEngine::Effects { .. } => {}
             frame => {
                 let name = &agent.definition.name;
                 ask::answer(context, &agent.space, name, engine, frame).await?;

@@ -12,7 +12,9 @@ use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
-use synod_prolog::frame::{Ask, Effect, End, FromEngine, GoalKind, GoalText, Role, ToEngine};
+use synod_prolog::frame::{
+    Ask, Effect, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Role, ToEngine,
+};
 use synod_term::Term;
 
 /// By how much a batch shrinks that does not succeed. That finds the fact at fault, or a size within the engine's limits.
@@ -147,7 +149,13 @@ impl<'a> Rules<'a> {
         let (goal, kind, at_least) =
             (GoalText::Term { term }, GoalKind::Live, space.feed().applied());
         engine
-            .send(&ToEngine::Goal { id: 1, goal, kind, chunk: 2, at_least, caller: None })
+            .send(&ToEngine::alone(Member {
+                id: 1,
+                goal,
+                kind,
+                chunk: 2,
+                context: GoalContext::at(at_least),
+            }))
             .await?;
         let (mut all, mut is_reusable) = (Vec::new(), true);
         let is_told = |it: &Effect| matches!(it, Effect::Output { .. } | Effect::Log { .. });

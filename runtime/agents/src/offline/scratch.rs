@@ -20,7 +20,8 @@ use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
 use synod_prolog::frame::{
-    self, Ask, End, FromEngine, GoalKind, GoalText, Outcome, Role, Start, ToEngine,
+    self, Ask, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Outcome, Role, Start,
+    ToEngine,
 };
 use synod_store::{FsDisk, folder};
 use synod_term::Term;
@@ -153,8 +154,8 @@ impl PastEngine {
     pub fn ask(&mut self, goal: &str) -> Result<(), PastGoalError> {
         self.answered = 0;
         let goal = GoalText::Text { text: goal.to_owned() };
-        let (kind, chunk, at_least) = (GoalKind::Query, 1, self.index);
-        let frame = ToEngine::Goal { id: ID, goal, kind, chunk, at_least, caller: None };
+        let (kind, chunk, context) = (GoalKind::Query, 1, GoalContext::at(self.index));
+        let frame = ToEngine::alone(Member { id: ID, goal, kind, chunk, context });
         Ok(self.engine.send(&frame)?)
     }
 

@@ -217,7 +217,9 @@ impl<'a> GoalRun<'a> {
         };
         let caller = self.goal.caller.clone();
         let (kind, goal, size) = (kind.clone(), text.clone(), within(chunk, 0));
-        engine.send(&ToEngine::Goal { id: ID, goal, kind, chunk: size, at_least, caller }).await?;
+        let context = frame::GoalContext { caller, at_least, is_read_only: self.goal.is_read_only };
+        let member = frame::Member { id: ID, goal, kind, chunk: size, context };
+        engine.send(&ToEngine::alone(member)).await?;
         // `used` of the answers are known to have been used, and `has_acted` is about the next one.
         let (mut answered, mut used, mut has_acted) = (0, 0, false);
         let is_call = matches!(self.goal.kind, GoalKind::Call);

@@ -16,7 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, Once};
 use synod_net::{CLIENTS_SINCE, Rights};
-use synod_prolog::frame::{FromEngine, GoalKind, GoalText, GroupResult, Run, SolveGoal, ToEngine};
+use synod_prolog::frame::{
+    self, End, FromEngine, GoalContext, GoalKind, GoalText, MemberResult, Run, ToEngine,
+};
 use synod_space::Space;
 use tokio::sync::mpsc;
 use tokio::sync::oneshot::Sender;
@@ -58,7 +60,13 @@ pub(super) async fn transact(
     let member = Member {
         receipt: goal.receipt.clone(),
         scope: goal.rights.scope().cloned(),
-        goal: SolveGoal { goal: goal.text.clone(), caller: goal.caller.clone() },
+        goal: frame::Member {
+            id: 0,
+            goal: goal.text.clone(),
+            kind: GoalKind::Transact,
+            chunk: 1,
+            context: GoalContext { caller: goal.caller.clone(), ..GoalContext::at(0) },
+        },
         at_least: goal.at_least,
         number,
     };
@@ -146,6 +154,9 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
     let failed = |why: &ErrorBody| {
         Some(members.iter().map(|_| Some(vec![SideEvent::Failed(why.clone())])).collect())
     };
+    if members.len() == 1 {
+        return None;
+    }
     // All that was acknowledged before the goals were sent.
     let Some(fresh) = agent.space.read_index().await else {
         return failed(&unavailable::unread(context, &agent.space));
@@ -178,8 +189,9 @@ async fn run(agent: &AgentHandle, context: &Arc<Context>, members: &[Member]) ->
             }
             let index = of_group.committed().unwrap_or(at);
             // Any other may have failed, or found nothing to do, since a copy of it was committed meanwhile.
-            let is_committed = |result: &GroupResult| {
-                of_group.committed().is_some() && matches!(result, GroupResult::Answered { .. })
+            let is_committed = |result: &MemberResult| {
+                of_group.committed().is_some()
+                    && matches!(result, MemberResult::Ended { end: End::Done, .. })
             };
             let mut earlier = match results.iter().all(is_committed) {
                 true => Vec::new().into_iter(),
@@ -208,9 +220,10 @@ async fn exchange(
     context: &Arc<Context>,
     members: &[Member],
     at_least: u64,
-) -> Result<Option<(Vec<GroupResult>, u64)>, EngineError> {
-    let goals = members.iter().map(|member| member.goal.clone()).collect();
-    engine.send(&ToEngine::Group { goals, at_least }).await?;
+) -> Result<Option<(Vec<MemberResult>, u64)>, EngineError> {
+    let mut goals: Vec<_> = members.iter().map(|member| member.goal.clone()).collect();
+    goals.iter_mut().for_each(|it| it.context.at_least = at_least);
+    engine.send(&ToEngine::Group { members: goals, is_fresh: true, slice_ms: 20 }).await?;
     loop {
         match engine.receive().await? {
             FromEngine::Propose { proposal, run, draft, effects, answers } => {
@@ -227,7 +240,7 @@ async fn exchange(
             }
             FromEngine::Effects { effects, .. } => group.perform(effects).await,
             FromEngine::Group { results, at } => return Ok(Some((results, at))),
-            FromEngine::Halted { .. } => return Ok(None),
+            FromEngine::Abandoned { .. } => return Ok(None),
             FromEngine::Renew { .. } => {}
             frame => {
                 let name = &agent.definition.name;
@@ -237,14 +250,12 @@ async fn exchange(
     }
 }
 
-fn told(result: GroupResult, index: u64) -> Option<Vec<SideEvent>> {
+fn told(result: MemberResult, index: u64) -> Option<Vec<SideEvent>> {
     let (answers, output) = match result {
-        GroupResult::Alone => return None,
-        GroupResult::Threw { text, term } => {
-            return Some(vec![SideEvent::Threw { text, term: Some(term) }]);
+        MemberResult::Ended { answers, end: End::Done | End::False, output, .. } => {
+            (answers, output)
         }
-        GroupResult::Answered { answer, output } => (vec![answer], output),
-        GroupResult::Failed { output } => (Vec::new(), output),
+        _ => return None,
     };
     let succeeded = !answers.is_empty();
     let end = SideEvent::End { answers, succeeded, more: false, index, stale_ms: None };

@@ -189,10 +189,10 @@ wire_enum! {
             /// What it has read of each predicate.
             reads: Vec<Reading>,
         },
-        /// The reply to `Group`.
+        /// The reply to a `Group` of several members.
         17 => Group {
-            /// What came of each goal, in their order.
-            results: Vec<GroupResult>,
+            /// What came of each member, in their order.
+            results: Vec<super::MemberResult>,
             /// The version of the replica.
             at: u64,
         },
@@ -201,52 +201,12 @@ wire_enum! {
             /// None if it was not found.
             place: Option<super::Place>,
         },
-        /// The reply to `Solve`.
-        18 => Solved {
-            /// What came of each goal, in their order; none for one that needs the machine or takes too long.
-            results: Vec<Option<Solved>>,
-            /// The version of the replica.
-            at: u64,
+        /// In place of `Group`: the engine ends because of a member, which has halted, passed a limit, or taken ten slices
+        /// without a chance to be stopped. No member has done anything.
+        18 => Abandoned {
+            /// Its place in the group.
+            member: u32,
         },
-    }
-}
-
-wire_enum! {
-    /// What came of a goal in a group.
-    pub enum GroupResult {
-        /// Its writes are committed.
-        0 => Answered {
-            /// Its first answer.
-            answer: Answer,
-            /// What it has printed.
-            output: Vec<u8>,
-        },
-        /// It has no answer.
-        1 => Failed {
-            /// What it has printed.
-            output: Vec<u8>,
-        },
-        /// It cannot be solved in a group, and has done nothing.
-        2 => Alone,
-        /// The group was not committed, for this reason.
-        3 => Threw {
-            /// The error as text.
-            text: String,
-            /// The encoded error.
-            term: Vec<u8>,
-        },
-    }
-}
-
-wire_struct! {
-    /// All answers of a goal.
-    pub struct Solved {
-        /// The answers.
-        pub answers: Vec<Answer>,
-        /// What it has read of each predicate.
-        pub reads: Vec<Reading>,
-        /// Whether it has called another agent.
-        pub has_called: bool,
     }
 }
 

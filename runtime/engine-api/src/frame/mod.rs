@@ -1,5 +1,5 @@
 //! The protocol between the node and an engine: CBOR items over a socket pair, each behind its length in four bytes,
-//! big-endian. The engine sends requests and the node replies, except for [`ToEngine::Goal`], [`ToEngine::Stop`] and
+//! big-endian. The engine sends requests and the node replies, except for [`ToEngine::Group`], [`ToEngine::Stop`] and
 //! [`ToEngine::Shutdown`].
 //!
 //! ```text
@@ -8,13 +8,14 @@
 //!   -> Wants                                -> Wants
 //!   -> Pull  <- Changes (until no more)     -> Pull  <- Changes (until no more)
 //!   -> Loaded | NotLoaded                   -> Loaded | NotLoaded
-//!   -> Next                                 <- Goal
-//!   <- Triggers                             -> Pull  <- Changes (until Goal's version)
-//!   -> Propose <- Outcome                   -> Propose <- Outcome (a transaction with writes)
+//!   -> Next                                 <- Group
+//!   <- Triggers                             -> Pull  <- Changes (until the goals' version)
+//!   -> Propose <- Outcome                   -> Propose <- Outcome (transactions with writes)
 //!      | Effects (no reply)                 -> Answers (end = More: wait for More or Stop)
-//!   -> Next …                               <- Goal …
+//!                                              | Group (if it had several members)
+//!   -> Next …                               <- Group …
 //! ```
-//! In place of `Goal` there may be `Group`, whose reply is `Group`, too, or `Solve`, whose reply is `Solved`.
+//! `group.rs` has the rules for groups of goals.
 //!
 //! While a handler or a goal runs, the engine may also send `Pull`, `Ask`, `Call`, `CallMore` and, without a reply,
 //! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch; before `Answers`, to get no further goal.
@@ -25,6 +26,7 @@
 mod effect;
 mod explanation;
 mod from_engine;
+mod group;
 mod shared;
 mod to_engine;
 mod trigger;
@@ -33,13 +35,14 @@ mod wire;
 pub use effect::Effect;
 pub use explanation::{Explanation, Finding, Place, Port, Step, StepKind, StoredFact, Verdict};
 pub use from_engine::{
-    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, GroupResult, Mode,
-    Problem, Reading, Renewal, Run, Severity, Solved, Wanted,
+    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, Mode, Problem,
+    Reading, Renewal, Run, Severity, Wanted,
 };
+pub use group::{ForkedMember, ForkedWrite, GoalContext, Member, MemberResult};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalKind, Limits, Outcome, Predicate, Role, Sandbox, SealedFacts,
-    SolveGoal, Start, Swi, ToEngine,
+    Start, Swi, ToEngine,
 };
 pub use trigger::{Source, Trigger, What, trigger_term};
 
@@ -54,6 +57,7 @@ pub const VERSION: u64 = {
         include_str!("effect.rs"),
         include_str!("explanation.rs"),
         include_str!("from_engine.rs"),
+        include_str!("group.rs"),
         include_str!("shared.rs"),
         include_str!("to_engine.rs"),
         include_str!("trigger.rs"),
@@ -159,6 +163,16 @@ impl Frame for FromEngine {
 }
 
 impl Frame for Finding {
+    fn encode(&self) -> Result<Vec<u8>, FrameError> {
+        encode(self)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, FrameError> {
+        decode(bytes)
+    }
+}
+
+impl Frame for ForkedMember {
     fn encode(&self) -> Result<Vec<u8>, FrameError> {
         encode(self)
     }

@@ -75,18 +75,25 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             outcome: Outcome::Conflict { keys: vec!["a/1".into()] },
             changes,
         },
-        ToEngine::Goal {
-            id: 1,
-            goal: GoalText::Text { text: "p(X)".into() },
-            kind: GoalKind::Transact,
-            chunk: 10,
-            at_least: 7,
-            caller: Some(Caller {
-                agent: text(),
-                claims: text(),
-                node: "n".into(),
-                role: "voter".into(),
-            }),
+        ToEngine::Group {
+            members: vec![Member {
+                id: 1,
+                goal: GoalText::Text { text: "p(X)".into() },
+                kind: GoalKind::Transact,
+                chunk: 10,
+                context: GoalContext {
+                    caller: Some(Caller {
+                        agent: text(),
+                        claims: text(),
+                        node: "n".into(),
+                        role: "voter".into(),
+                    }),
+                    at_least: 7,
+                    is_read_only: true,
+                },
+            }],
+            is_fresh: true,
+            slice_ms: 20,
         },
         ToEngine::More { id: 1, chunk: 32 },
         ToEngine::Stop { id: 1 },
@@ -108,17 +115,13 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         ToEngine::Reply { answer: Some(term()), error: None },
         ToEngine::Shutdown,
         ToEngine::Queued,
-        ToEngine::Solve {
-            goals: vec![SolveGoal { goal: GoalText::Term { term: term() }, caller: None }],
-            at_least: 7,
-        },
-        ToEngine::Group {
-            goals: vec![SolveGoal {
-                goal: GoalText::Typed { name: text(), body: text() },
-                caller: None,
-            }],
-            at_least: 7,
-        },
+        ToEngine::alone(Member {
+            id: 2,
+            goal: GoalText::Typed { name: text(), body: text() },
+            kind: GoalKind::Terms,
+            chunk: 1,
+            context: GoalContext::at(7),
+        }),
     ];
     let problem = Problem {
         severity: Severity::Error,
@@ -225,36 +228,23 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 keys: vec![7, u64::MAX],
             }],
         },
-        FromEngine::Solved {
-            results: vec![
-                None,
-                Some(Solved {
-                    answers: vec![],
-                    reads: vec![Reading {
-                        name: "a".into(),
-                        arity: 2,
-                        ranges: vec![],
-                        keys: vec![7],
-                    }],
-                    has_called: true,
-                }),
-            ],
-            at: 7,
-        },
+        FromEngine::Abandoned { member: 3 },
         FromEngine::Group {
             results: vec![
-                GroupResult::Answered {
-                    answer: Answer {
+                MemberResult::Ended {
+                    answers: vec![Answer {
                         text: "X = 1".into(),
                         bindings: vec![],
                         residuals: vec![],
                         term: None,
-                    },
+                    }],
+                    end: End::Done,
                     output: b"x".to_vec(),
+                    reads: vec![],
+                    has_asked_node: true,
                 },
-                GroupResult::Failed { output: vec![] },
-                GroupResult::Alone,
-                GroupResult::Threw { text: "e".into(), term: term() },
+                MemberResult::Alone,
+                MemberResult::Later,
             ],
             at: 7,
         },

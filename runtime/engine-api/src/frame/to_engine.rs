@@ -1,6 +1,7 @@
 //! Frames from the node to an engine.
 
-use super::shared::{Changes, GoalText};
+use super::group::Member;
+use super::shared::Changes;
 use super::trigger::Trigger;
 use super::wire::{wire_enum, wire_struct};
 
@@ -48,20 +49,15 @@ wire_enum! {
             /// To be applied at once. They contain the proposal's own changes if it was committed.
             changes: Changes,
         },
-        /// Asks a side engine to solve a goal.
-        4 => Goal {
-            /// Repeated in each `Answers`.
-            id: u64,
-            /// The goal.
-            goal: GoalText,
-            /// How to solve it.
-            kind: GoalKind,
-            /// The most answers before `More` is needed; at least 1.
-            chunk: u32,
-            /// The version that the replica must reach first.
-            at_least: u64,
-            /// Who calls, if it is from elsewhere and may only call what the program exports.
-            caller: Option<Caller>,
+        /// Asks a side engine to solve goals.
+        4 => Group {
+            /// The goals; at least one.
+            members: Vec<Member>,
+            /// Whether the index of a member is a read index, so that a transaction asks for none. With several members
+            /// it has to be.
+            is_fresh: bool,
+            /// Milliseconds that one of several members may take; 0 for no limit.
+            slice_ms: u32,
         },
         /// Requests further answers of a goal.
         5 => More {
@@ -106,30 +102,6 @@ wire_enum! {
         },
         /// In place of `Start`: copies of this process become engines.
         11 => Template,
-        /// Asks a side engine to run goals one after the other, and to commit them as one transaction.
-        12 => Group {
-            /// The goals.
-            goals: Vec<SolveGoal>,
-            /// The version that the replica must reach first.
-            at_least: u64,
-        },
-        /// Asks a side engine for all answers of goals that only read, without the machine.
-        13 => Solve {
-            /// The goals.
-            goals: Vec<SolveGoal>,
-            /// The version that the replica must reach first.
-            at_least: u64,
-        },
-    }
-}
-
-wire_struct! {
-    /// A goal of `Group` or `Solve`.
-    pub struct SolveGoal {
-        /// The goal.
-        pub goal: GoalText,
-        /// As in `Goal`.
-        pub caller: Option<Caller>,
     }
 }
 
