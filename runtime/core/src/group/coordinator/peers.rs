@@ -4,6 +4,7 @@ use super::super::Frame;
 use super::{Action, Context, Coordinator, ProposalError};
 use crate::apply::Membership;
 use crate::order;
+use crate::time::Time;
 use bytes::Bytes;
 use std::time::Duration;
 
