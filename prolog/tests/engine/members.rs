@@ -175,7 +175,7 @@ fn compare(kind: &GoalKind, mut prepare: impl FnMut(&mut Node)) {
     let mut single = start(Options { evaluates: false, ..Options::side() });
     prepare(&mut shared);
     prepare(&mut single);
-    for seed in seeds(4) {
+    for seed in seeds() {
         let mut random = Random::new(seed);
         let members: Vec<_> = (0..24).map(|_| generated(&mut random, kind)).collect();
         shared.conflicts = (seed % 2) as u32;
@@ -317,7 +317,7 @@ fn a_slow_member_is_given_up_and_the_others_are_not_lost() {
     assert_eq!(node.facts("p", 2).len(), 1);
 
     let stuck = either("dif(_, a), repeat, fail", "sleep(30)");
-    send(&mut node, &transactions(&[stuck, "add(2, 1, _)"]), 20);
+    send(&mut node, &transactions(&[stuck]), 20);
     match node.next_frame() {
         FromEngine::Abandoned { member } => assert_eq!(member, 0),
         // Its slice was over before the machine got it.

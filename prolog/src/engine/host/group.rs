@@ -51,9 +51,9 @@ struct Round {
 }
 
 impl Group {
-    /// Whether members wait for each other.
+    /// Whether the running member has to leave the engine to others, in this group or in the next.
     pub(super) fn is_shared(&self) -> bool {
-        self.members.len() > 1
+        self.members.len() > 1 || self.slice.is_some()
     }
 
     /// Whether results wait for the end of the round. Only a read that runs alone streams its answers.
@@ -135,8 +135,8 @@ impl Host {
                 other => unexpected("goals", &other),
             }
         };
-        let is_shared = members.len() > 1;
-        let slice_ms = Some(u64::from(slice_ms)).filter(|millis| is_shared && *millis > 0);
+        let is_shared = members.len() > 1 || slice_ms > 0;
+        let slice_ms = Some(u64::from(slice_ms)).filter(|millis| *millis > 0);
         if let Some(evaluator) = &mut self.evaluator {
             evaluator.limit(slice_ms.map(|millis| millis * STEPS_PER_MILLI));
         }

@@ -189,7 +189,7 @@ wire_enum! {
             /// What it has read of each predicate.
             reads: Vec<Reading>,
         },
-        /// The reply to a `Group` of several members.
+        /// The reply to a `Group` with several members or a slice.
         17 => Group {
             /// What came of each member, in their order.
             results: Vec<super::MemberResult>,

@@ -6,6 +6,8 @@
 //! **Several members** are all transactions or all reads. Transactions share one `Propose`, and each sees the writes of
 //! those before it. The only reply is [`super::FromEngine::Group`]. Until then nothing leaves the engine but questions that can
 //! be asked again, so every member can be run again. One that is about to act outside gets [`MemberResult::Alone`].
+//!
+//! A single member with a slice is treated as one of several, since other goals wait for its engine.
 
 use super::effect::Effect;
 use super::from_engine::{Answer, End, Reading};
