@@ -1,170 +1,273 @@
-//! Arithmetic on integers of 64 bits and floats. Larger numbers, rationals and errors are the machine's.
+//! Evaluates expressions as a dialect does. `exact` has what the dialects have in common, and each has a file for the rest.
 
+mod exact;
+mod legacy;
+mod scryer;
+mod swi;
+#[cfg(test)]
+mod tests;
+
+use crate::dialect::Dialect;
+use crate::number::Number;
 use crate::program::{Comparison, Shape};
-use crate::stop::{Beyond, Stop};
-use crate::store::{Cell, Store, Symbol};
+use crate::stop::Stop;
+use crate::store::{Cell, Reason, Store, Symbol};
+use exact::Fault;
 use std::cmp::Ordering;
+use synod_term::Term;
 
-/// Integers up to here are floats without loss.
-const MAX_EXACT: u64 = 1 << 53;
-/// Levels of an expression.
-const MAX_LEVELS: usize = 10_000;
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Number {
-    Integer(i64),
-    Float(f64),
-}
-
-impl From<Number> for Cell {
-    fn from(number: Number) -> Self {
-        match number {
-            Number::Integer(n) => Self::Integer(n),
-            Number::Float(f) => Self::Float(f),
-        }
-    }
-}
-
-impl Number {
-    fn float(self) -> Result<f64, Beyond> {
-        match self {
-            Self::Integer(n) if n.unsigned_abs() <= MAX_EXACT => Ok(n as f64),
-            Self::Integer(_) => Err(Beyond),
-            Self::Float(f) => Ok(f),
-        }
-    }
-
-    /// Compares two numbers by value.
-    fn is(self, how: Comparison, other: Self) -> Result<bool, Beyond> {
-        let order = match (self, other) {
-            (Self::Integer(a), Self::Integer(b)) => a.cmp(&b),
-            (a, b) => a.float()?.partial_cmp(&b.float()?).ok_or(Beyond)?,
-        };
-        Ok(match how {
-            Comparison::Equal => order == Ordering::Equal,
-            Comparison::Unequal => order != Ordering::Equal,
-            Comparison::Less => order == Ordering::Less,
-            Comparison::AtMost => order != Ordering::Greater,
-            Comparison::Greater => order == Ordering::Greater,
-            Comparison::AtLeast => order != Ordering::Less,
-        })
-    }
-}
+/// Levels of an expression, which is evaluated recursively.
+const MAX_LEVELS: usize = 256;
 
 /// `is/2` for a term of a clause, whose variables begin at an address.
 pub(crate) fn evaluate_shape(
+    dialect: Dialect,
     shape: &Shape,
     variables: u32,
     store: &mut Store,
 ) -> Result<Cell, Stop> {
-    Ok(of_shape(shape, variables, store)?.into())
+    let operand = Operand::Shape(shape);
+    let value = match (dialect, shape) {
+        (Dialect::ScryerSwi, Shape::Variable(_)) => {
+            Evaluation { dialect, variables, store }.value(operand, 0)?
+        }
+        // library(swi) expands a quotient by itself, and leaves plain operands to the machine.
+        (Dialect::ScryerSwi, Shape::Compound(name, args))
+            if store.name(*name) == "/"
+                && args.len() == 2
+                && expanded(dialect, args.iter(), store) == Dialect::Scryer =>
+        {
+            let mut plain = Evaluation { dialect: Dialect::Scryer, variables, store };
+            let (a, b) = plain.both([&args[0], &args[1]].map(Operand::Shape), 0)?;
+            Evaluation { dialect, variables, store }.apply(*name, &[a, b])?
+        }
+        _ => {
+            let dialect = expanded(dialect, [shape], store);
+            Evaluation { dialect, variables, store }.value(operand, 0)?
+        }
+    };
+    Ok(store.number(value)?)
+}
+
+/// `is/2` for a term that was built at run time.
+pub(crate) fn evaluate(dialect: Dialect, cell: Cell, store: &mut Store) -> Result<Cell, Stop> {
+    let value = Evaluation { dialect, variables: 0, store }.value(Operand::Cell(cell), 0)?;
+    Ok(store.number(value)?)
 }
 
 /// Compares the values of two terms of a clause.
 pub(crate) fn compare_shapes(
+    dialect: Dialect,
     how: Comparison,
-    [a, b]: [&Shape; 2],
+    sides: [&Shape; 2],
     variables: u32,
     store: &mut Store,
 ) -> Result<bool, Stop> {
-    Ok(of_shape(a, variables, store)?.is(how, of_shape(b, variables, store)?)?)
+    let dialect = expanded(dialect, sides, store);
+    Evaluation { dialect, variables, store }.holds(how, sides.map(Operand::Shape))
 }
 
-fn of_shape(shape: &Shape, variables: u32, store: &Store) -> Result<Number, Beyond> {
-    match shape {
-        Shape::Constant(cell) => of_cell(*cell, store, 0),
-        Shape::Variable(n) => of_cell(Cell::Variable(variables + n), store, 0),
-        Shape::Compound(name, args) => match &**args {
-            [a] => one(*name, of_shape(a, variables, store)?, store),
-            [a, b] => {
-                let (a, b) = (of_shape(a, variables, store)?, of_shape(b, variables, store)?);
-                two(*name, a, b, store)
+/// Compares the values of two terms that were built at run time.
+pub(crate) fn compare(
+    dialect: Dialect,
+    how: Comparison,
+    sides: [Cell; 2],
+    store: &mut Store,
+) -> Result<bool, Stop> {
+    Evaluation { dialect, variables: 0, store }.holds(how, sides.map(Operand::Cell))
+}
+
+/// Whether checks have a function. Those such as `sin/1` are left out: their last digit depends on the node's system.
+pub fn is_function(dialect: Dialect, name: &str, arity: usize) -> bool {
+    match (dialect, name, arity) {
+        (Dialect::Legacy, ..) => legacy::is_function(name, arity),
+        (_, "$quotient", _) => false,
+        (_, "pi" | "e" | "epsilon", 0)
+        | (_, "\\" | "float_integer_part" | "float_fractional_part", 1)
+        | (_, "**" | "<<" | ">>" | "xor" | "gcd", 2)
+        | (Dialect::ScryerSwi | Dialect::Swi, "integer", 1)
+        | (Dialect::ScryerSwi, "$divide" | "$power", 2)
+        | (Dialect::Swi, "inf" | "nan", 0) => true,
+        _ => legacy::is_function(name, arity),
+    }
+}
+
+/// Returns whose arithmetic evaluates terms of a clause: library(swi) takes only those in which it sees one of its functions.
+fn expanded<'a>(
+    dialect: Dialect,
+    shapes: impl IntoIterator<Item = &'a Shape>,
+    store: &Store,
+) -> Dialect {
+    fn has_function(shape: &Shape, store: &Store) -> bool {
+        match shape {
+            Shape::Constant(Cell::Atom(name)) => scryer::is_of_library(store.name(*name), 0),
+            Shape::Compound(name, args) => {
+                scryer::is_of_library(store.name(*name), args.len())
+                    || args.iter().any(|arg| has_function(arg, store))
             }
-            _ => Err(Beyond),
-        },
-        Shape::List(..) => Err(Beyond),
+            Shape::List(..) | Shape::Constant(Cell::Text(..)) => true,
+            _ => false,
+        }
+    }
+    match dialect {
+        Dialect::ScryerSwi if !shapes.into_iter().any(|it| has_function(it, store)) => {
+            Dialect::Scryer
+        }
+        dialect => dialect,
     }
 }
 
-fn of_cell(cell: Cell, store: &Store, level: usize) -> Result<Number, Beyond> {
-    if level > MAX_LEVELS {
-        return Err(Beyond);
+#[derive(Clone, Copy)]
+enum Operand<'a> {
+    Shape(&'a Shape),
+    Cell(Cell),
+}
+
+struct Evaluation<'a> {
+    dialect: Dialect,
+    /// Where the variables of the clause begin.
+    variables: u32,
+    store: &'a mut Store,
+}
+
+impl Evaluation<'_> {
+    fn holds(&mut self, how: Comparison, sides: [Operand<'_>; 2]) -> Result<bool, Stop> {
+        let (a, b) = self.both(sides, 0)?;
+        if matches!(self.dialect, Dialect::Scryer | Dialect::ScryerSwi)
+            && a.is_float() != b.is_float()
+            && (scryer::is_misrounded(&a) || scryer::is_misrounded(&b))
+        {
+            return Err(self.store.give_up(Reason::Uncertain(scryer::FAULT)).into());
+        }
+        let order = a.compare(&b);
+        Ok(match how {
+            Comparison::Equal => order.is_some_and(Ordering::is_eq),
+            Comparison::Unequal => order.is_none_or(Ordering::is_ne),
+            Comparison::Less => order.is_some_and(Ordering::is_lt),
+            Comparison::AtMost => order.is_some_and(Ordering::is_le),
+            Comparison::Greater => order.is_some_and(Ordering::is_gt),
+            Comparison::AtLeast => order.is_some_and(Ordering::is_ge),
+        })
     }
-    match store.value(cell) {
-        Cell::Integer(n) => Ok(Number::Integer(n)),
-        Cell::Float(f) => Ok(Number::Float(f)),
-        Cell::Compound(at) => match store.at(at) {
-            Cell::Functor(name, 1) => {
-                one(name, of_cell(store.at(at + 1), store, level + 1)?, store)
+
+    fn value(&mut self, operand: Operand<'_>, level: usize) -> Result<Number, Stop> {
+        let cell = match operand {
+            Operand::Cell(cell) | Operand::Shape(&Shape::Constant(cell)) => cell,
+            Operand::Shape(Shape::Variable(n)) => Cell::Variable(self.variables + n),
+            Operand::Shape(Shape::Compound(name, args)) => {
+                return self.call(*name, args.len(), |_, n| Operand::Shape(&args[n]), level);
             }
-            Cell::Functor(name, 2) => {
-                let a = of_cell(store.at(at + 1), store, level + 1)?;
-                let b = of_cell(store.at(at + 2), store, level + 1)?;
-                two(name, a, b, store)
-            }
-            _ => Err(Beyond),
-        },
-        _ => Err(Beyond),
-    }
-}
-
-fn one(name: Symbol, a: Number, store: &Store) -> Result<Number, Beyond> {
-    match (store.name(name), a) {
-        ("+", a) => Ok(a),
-        ("-", Number::Integer(a)) => whole(a.checked_neg()),
-        ("-", Number::Float(a)) => finite(-a),
-        ("abs", Number::Integer(a)) => whole(a.checked_abs()),
-        ("abs", Number::Float(a)) => finite(a.abs()),
-        ("sign", Number::Integer(a)) => whole(Some(a.signum())),
-        ("\\", Number::Integer(a)) => whole(Some(!a)),
-        _ => Err(Beyond),
-    }
-}
-
-fn two(name: Symbol, a: Number, b: Number, store: &Store) -> Result<Number, Beyond> {
-    let name = store.name(name);
-    let (Number::Integer(x), Number::Integer(y)) = (a, b) else {
-        let (x, y) = (a.float()?, b.float()?);
-        return match name {
-            "+" => finite(x + y),
-            "-" => finite(x - y),
-            "*" => finite(x * y),
-            "/" if y != 0.0 => finite(x / y),
-            _ => Err(Beyond),
+            Operand::Shape(Shape::List(..)) => return Err(self.not_evaluable(".", 2)),
         };
-    };
-    match name {
-        "+" => whole(x.checked_add(y)),
-        "-" => whole(x.checked_sub(y)),
-        "*" => whole(x.checked_mul(y)),
-        "/" if y != 0 => finite(a.float()? / b.float()?),
-        "//" => whole(x.checked_div(y)),
-        "rem" => whole(x.checked_rem(y)),
-        "mod" => match y {
-            0 => Err(Beyond),
-            // The result has the sign of the divisor.
-            y => {
-                let rest = x.checked_rem(y).ok_or(Beyond)?;
-                let has_other_sign = rest != 0 && (rest < 0) != (y < 0);
-                whole(Some(if has_other_sign { rest + y } else { rest }))
+        match self.store.value(cell) {
+            Cell::Integer(n) => Ok(Number::Integer(n)),
+            Cell::Float(f) => Ok(Number::Float(f)),
+            Cell::Variable(_) => Err(Stop::error(Term::atom("instantiation_error"), "is", 2)),
+            Cell::Atom(name) => self.apply(name, &[]),
+            Cell::Compound(at) => {
+                let (name, arity) = self.store.functor_at(at);
+                let argument = |store: &Store, n| Operand::Cell(store.at(at + 1 + n as u32));
+                self.call(name, arity as usize, argument, level)
             }
-        },
-        "min" => whole(Some(x.min(y))),
-        "max" => whole(Some(x.max(y))),
-        "/\\" => whole(Some(x & y)),
-        "\\/" => whole(Some(x | y)),
-        _ => Err(Beyond),
+            other => {
+                let number =
+                    self.store.number_of(other).ok_or_else(|| self.not_evaluable(".", 2))?;
+                self.store.spend(number.bits() as usize / 8)?;
+                Ok(number)
+            }
+        }
+    }
+
+    fn call<'s>(
+        &mut self,
+        name: Symbol,
+        arity: usize,
+        argument: impl Fn(&Store, usize) -> Operand<'s>,
+        level: usize,
+    ) -> Result<Number, Stop> {
+        if level > MAX_LEVELS {
+            return Err(self.store.give_up(Reason::Depth).into());
+        }
+        match arity {
+            1 => {
+                let a = self.value(argument(self.store, 0), level + 1)?;
+                self.apply(name, &[a])
+            }
+            2 => {
+                let (a, b) = self.both([0, 1].map(|n| argument(self.store, n)), level + 1)?;
+                self.apply(name, &[a, b])
+            }
+            _ => Err(self.not_evaluable(self.store.name(name), arity)),
+        }
+    }
+
+    fn both(&mut self, [a, b]: [Operand<'_>; 2], level: usize) -> Result<(Number, Number), Stop> {
+        match self.value(a, level) {
+            Ok(a) => Ok((a, self.value(b, level)?)),
+            // Which of two errors Scryer meets first depends on how it has compiled the expression.
+            Err(ball @ Stop::Throw(_)) if !self.store.is_check => match self.value(b, level) {
+                Err(other) if other != ball => Err(Stop::Beyond),
+                _ => Err(ball),
+            },
+            Err(stop) => Err(stop),
+        }
+    }
+
+    fn apply(&mut self, name: Symbol, args: &[Number]) -> Result<Number, Stop> {
+        self.store.spend(1)?;
+        let (dialect, name) = (self.dialect, self.store.name(name));
+        if let [Number::Integer(a), Number::Integer(b)] = args
+            && let Some(result) = exact::small(name, *a, *b)
+        {
+            return Ok(Number::Integer(result));
+        }
+        let result = match dialect {
+            _ if self.store.is_check && !is_function(self.store.dialect, name, args.len()) => {
+                Err(Fault::NotEvaluable)
+            }
+            Dialect::Scryer => scryer::apply(name, args),
+            Dialect::ScryerSwi => scryer::apply_with_library(name, args),
+            Dialect::Swi => swi::apply(name, args),
+            Dialect::Legacy => legacy::apply(name, args),
+        };
+        match result.and_then(exact::within_limits) {
+            Ok(value) => {
+                self.store.spend(value.bits() as usize / 8)?;
+                Ok(value)
+            }
+            Err(fault) => Err(self.stop(fault, name, args)),
+        }
+    }
+
+    fn stop(&self, fault: Fault, name: &str, args: &[Number]) -> Stop {
+        let evaluation = |what| Term::structure("evaluation_error", [Term::atom(what)]);
+        let formal = match &fault {
+            Fault::ZeroDivisor => evaluation("zero_divisor"),
+            Fault::Undefined => evaluation("undefined"),
+            Fault::FloatOverflow => evaluation("float_overflow"),
+            Fault::Type(kind, culprit) => {
+                Term::structure("type_error", [Term::atom(*kind), culprit.term()])
+            }
+            Fault::NotEvaluable => not_evaluable(name, args.len()),
+            Fault::TooLarge => return self.store.give_up(Reason::Integer).into(),
+            Fault::Uncertain(what) => return self.store.give_up(Reason::Uncertain(what)).into(),
+        };
+        match scryer::context(self.dialect, name, args, &fault) {
+            Some((name, arity)) => Stop::error(formal, name, arity),
+            None => Stop::Throw(Box::new(Term::structure("error", [formal, Term::Var(0)]))),
+        }
+    }
+
+    /// For lists and long compounds, Scryer's error depends on what is in them. A check only has to say what is wrong.
+    fn not_evaluable(&self, name: &str, arity: usize) -> Stop {
+        match self.store.is_check {
+            true => Stop::error(not_evaluable(name, arity), "is", 2),
+            false => Stop::Beyond,
+        }
     }
 }
 
-fn whole(n: Option<i64>) -> Result<Number, Beyond> {
-    n.map(Number::Integer).ok_or(Beyond)
-}
-
-/// A result that is a term: no infinity, and no negative zero, which the machine tells from zero.
-fn finite(f: f64) -> Result<Number, Beyond> {
-    match f.is_finite() && !(f == 0.0 && f.is_sign_negative()) {
-        true => Ok(Number::Float(f)),
-        false => Err(Beyond),
-    }
+fn not_evaluable(name: &str, arity: usize) -> Term {
+    let culprit = Term::structure("/", [Term::atom(name), Term::integer(arity)]);
+    Term::structure("type_error", [Term::atom("evaluable"), culprit])
 }

@@ -13,6 +13,7 @@ mod arithmetic;
 mod builtins;
 mod compile;
 mod dialect;
+mod number;
 mod program;
 mod run;
 mod solver;
@@ -22,6 +23,7 @@ mod store;
 mod tests;
 mod world;
 
+pub use arithmetic::is_function;
 pub use dialect::Dialect;
 pub use solver::{Handled, LIBRARY, Solver};
 pub use stop::{Beyond, Stop};

@@ -246,13 +246,18 @@ impl Run {
                 return self.store.unify(a, b);
             }
             Instruction::Evaluate(result, expression) => {
-                let value =
-                    arithmetic::evaluate_shape(expression, self.variables, &mut self.store)?;
+                let value = arithmetic::evaluate_shape(
+                    self.store.dialect,
+                    expression,
+                    self.variables,
+                    &mut self.store,
+                )?;
                 let result = self.build(result)?;
                 return self.store.unify(result, value);
             }
             Instruction::Compare(how, a, b) => {
                 return Ok(arithmetic::compare_shapes(
+                    self.store.dialect,
                     *how,
                     [a, b],
                     self.variables,

@@ -1,20 +1,21 @@
 //! Terms while a goal runs: cells, which are freed on backtracking.
 
+mod order;
+mod saved;
+mod terms;
+
 use crate::dialect::Dialect;
+use crate::number::Number;
 use crate::stop::Beyond;
-use std::cmp::Ordering;
+pub(crate) use order::{Kind, SortKey, Sorting};
+pub(crate) use saved::Saved;
 use std::collections::HashMap;
 use std::sync::Arc;
-use synod_term::Term;
 
 /// The most cells, which take 16 bytes each.
 const MAX_CELLS: usize = 4 << 20;
 /// The steps of one unification or comparison. Cyclic terms have no end.
 const MAX_STEPS: usize = 1 << 24;
-/// The most parts of a term that leaves the store. A longer one cannot be encoded.
-const MAX_PARTS: usize = 1 << 20;
-/// Its levels. They are read recursively.
-const MAX_LEVELS: usize = 250;
 /// Atoms that are kept from one goal to the next, beside those of the program.
 const MAX_ATOMS: usize = 1 << 16;
 /// Cells that stay allocated from one goal to the next.
@@ -25,9 +26,8 @@ pub(crate) type Symbol = u32;
 
 /// The atom `[]`.
 pub(crate) const EMPTY: Cell = Cell::Atom(0);
-/// Compounds with these names and two arguments are lists and numbers in Scryer.
+/// The name of a list as a compound with two arguments.
 const CELL: Symbol = 1;
-const RDIV: Symbol = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Cell {
@@ -43,8 +43,23 @@ pub(crate) enum Cell {
     List(u32),
     /// A list of characters: a text from one of its bytes on, which is not its end.
     Text(u32, u32),
-    /// A large integer or a rational.
+    /// A string of SWI-Prolog, which is no list: a whole text.
+    String(u32),
+    /// A large integer, a rational, or a float that `==` on floats gets wrong: -0.0 and NaN, which only SWI-Prolog has.
     Number(u32),
+}
+
+/// Why the store has given up, for the error of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    Steps,
+    Memory,
+    /// A term is nested too deeply, or cyclic.
+    Depth,
+    /// A number is too large.
+    Integer,
+    /// The engine's result depends on something that the solver cannot know.
+    Uncertain(&'static str),
 }
 
 /// How far the store was filled at some time.
@@ -59,11 +74,18 @@ pub(crate) struct Level {
 #[derive(Debug, Default)]
 pub(crate) struct Store {
     pub(crate) dialect: Dialect,
+    /// Whether it serves a check. No machine can take over then, and nobody sees the engine's warnings or the details of errors.
+    pub(crate) is_check: bool,
+    /// The work on terms since the last goal began, and how much of it is allowed.
+    pub(crate) work: u64,
+    pub(crate) max_work: Option<u64>,
+    /// Why the store has last given up.
+    pub(crate) reason: std::cell::Cell<Option<Reason>>,
     cells: Vec<Cell>,
     /// The variables that were bound, in this order.
     trail: Vec<u32>,
     texts: Vec<Arc<str>>,
-    numbers: Vec<Term>,
+    numbers: Vec<Number>,
     names: Vec<Arc<str>>,
     symbols: HashMap<Arc<str>, Symbol>,
     /// What belongs to the program.
@@ -74,8 +96,11 @@ pub(crate) struct Store {
 impl Store {
     pub(crate) fn new(dialect: Dialect) -> Self {
         let mut store = Self { dialect, ..Self::default() };
-        for name in ["[]", ".", "rdiv"] {
-            store.symbol(name);
+        store.symbol("[]");
+        store.symbol(if dialect == Dialect::Swi { "[|]" } else { "." });
+        if dialect == Dialect::Swi {
+            // There the empty list is not the atom '[]', which gets a symbol of its own.
+            store.symbols.remove("[]");
         }
         store
     }
@@ -89,12 +114,30 @@ impl Store {
     /// Frees what the last goal has left.
     pub(crate) fn clear(&mut self) {
         self.return_to(self.program);
+        self.work = 0;
+        self.reason.set(None);
         self.cells.shrink_to(KEPT_CELLS);
         self.trail.shrink_to(KEPT_CELLS);
         if self.names.len() > self.program_names + MAX_ATOMS {
             for name in self.names.drain(self.program_names..) {
                 self.symbols.remove(&name);
             }
+        }
+    }
+
+    /// Notes why a goal cannot go on.
+    pub(crate) fn give_up(&self, reason: Reason) -> Beyond {
+        self.reason.set(Some(reason));
+        Beyond
+    }
+
+    /// Counts work that one instruction does in proportion to its terms.
+    #[inline]
+    pub(crate) fn spend(&mut self, work: usize) -> Result<(), Beyond> {
+        self.work += work as u64;
+        match self.max_work.is_some_and(|max| self.work > max) {
+            true => Err(self.give_up(Reason::Steps)),
+            false => Ok(()),
         }
     }
 
@@ -155,6 +198,14 @@ impl Store {
         self.cells[address as usize]
     }
 
+    /// Returns the name and the arity of the compound at an address.
+    pub(crate) fn functor_at(&self, address: u32) -> (Symbol, u32) {
+        match self.at(address) {
+            Cell::Functor(name, arity) => (name, arity),
+            _ => (CELL, 0),
+        }
+    }
+
     pub(crate) fn set(&mut self, address: u32, cell: Cell) {
         self.cells[address as usize] = cell;
     }
@@ -164,7 +215,7 @@ impl Store {
         match self.cells.len() < MAX_CELLS {
             // It is below the most cells.
             true => Ok(self.cells.len() as u32),
-            false => Err(Beyond),
+            false => Err(self.give_up(Reason::Memory)),
         }
     }
 
@@ -188,8 +239,8 @@ impl Store {
     }
 
     pub(crate) fn compound(&mut self, name: Symbol, args: &[Cell]) -> Result<Cell, Beyond> {
-        if args.len() == 2 && matches!(name, CELL | RDIV) {
-            return Err(Beyond);
+        if let (CELL, [head, tail]) = (name, args) {
+            return self.list(*head, *tail);
         }
         let at = self.push(Cell::Functor(name, args.len() as u32))?;
         self.cells.extend_from_slice(args);
@@ -202,6 +253,38 @@ impl Store {
         }
         self.texts.push(text.into());
         Cell::Text(self.texts.len() as u32 - 1, 0)
+    }
+
+    /// Adds a result of arithmetic.
+    #[inline]
+    pub(crate) fn number(&mut self, number: Number) -> Result<Cell, Beyond> {
+        let number = match number {
+            Number::Integer(n) => return Ok(Cell::Integer(n)),
+            // Scryer has only one zero in its table of floats.
+            Number::Float(f) if self.dialect != Dialect::Swi => return Ok(Cell::Float(f + 0.0)),
+            Number::Float(f) if f.abs() > 0.0 || f.to_bits() == 0 => return Ok(Cell::Float(f)),
+            Number::Ratio(_) => match number.simplified() {
+                ratio @ Number::Ratio(_) => ratio,
+                whole if self.is_check => return self.number(whole),
+                // It is equal to the integer, but the machine's index and its functions on integers refuse it.
+                _ => return Err(Beyond),
+            },
+            number => number,
+        };
+        // Its digits count towards the limit of memory.
+        self.variables((number.bits() / 128) as u32)?;
+        self.numbers.push(number);
+        Ok(Cell::Number(self.numbers.len() as u32 - 1))
+    }
+
+    /// Returns the number that a value is.
+    pub(crate) fn number_of(&self, value: Cell) -> Option<Number> {
+        match value {
+            Cell::Integer(n) => Some(Number::Integer(n)),
+            Cell::Float(f) => Some(Number::Float(f)),
+            Cell::Number(n) => Some(self.numbers[n as usize].clone()),
+            _ => None,
+        }
     }
 
     /// Returns the rest of a text.
@@ -254,8 +337,9 @@ impl Store {
                         pending.extend(args.map(|n| (self.at(x + n), self.at(y + n))));
                     }
                 }
-                (Cell::Text(t, i), Cell::Text(u, j)) => {
-                    if self.rest(t, i) != self.rest(u, j) {
+                (x @ Cell::Text(..), y @ Cell::Text(..))
+                | (x @ Cell::String(_), y @ Cell::String(_)) => {
+                    if self.compare_texts(x, y)?.is_ne() {
                         return Ok(false);
                     }
                 }
@@ -269,7 +353,7 @@ impl Store {
                     }
                 }
                 (Cell::Number(x), Cell::Number(y)) => {
-                    if self.numbers[x as usize] != self.numbers[y as usize] {
+                    if !self.numbers[x as usize].is_same(&self.numbers[y as usize]) {
                         return Ok(false);
                     }
                 }
@@ -283,160 +367,11 @@ impl Store {
                 Some(next) => (a, b) = next,
                 None => return Ok(true),
             }
-        }
-        Err(Beyond)
-    }
-
-    /// Compares by the standard order of terms. The order of variables is the machine's.
-    pub(crate) fn compare(&mut self, a: Cell, b: Cell) -> Result<Ordering, Beyond> {
-        let mut pending = vec![(a, b)];
-        for _ in 0..MAX_STEPS {
-            let Some((a, b)) = pending.pop() else { return Ok(Ordering::Equal) };
-            let (a, b) = (self.value(a), self.value(b));
-            if a == b {
-                continue;
-            }
-            let order = match (a, b) {
-                (Cell::Integer(x), Cell::Integer(y)) => x.cmp(&y),
-                (Cell::Atom(x), Cell::Atom(y)) => self.name(x).cmp(self.name(y)),
-                (Cell::Number(x), Cell::Number(y))
-                    if self.numbers[x as usize] == self.numbers[y as usize] =>
-                {
-                    Ordering::Equal
-                }
-                (Cell::Variable(_) | Cell::Float(_) | Cell::Number(_), _)
-                | (_, Cell::Variable(_) | Cell::Float(_) | Cell::Number(_)) => {
-                    return Err(Beyond);
-                }
-                (Cell::Integer(_), _)
-                | (Cell::Atom(_), Cell::Compound(_) | Cell::List(_) | Cell::Text(..)) => {
-                    Ordering::Less
-                }
-                (_, Cell::Integer(_)) | (_, Cell::Atom(_)) => Ordering::Greater,
-                (Cell::Compound(x), Cell::Compound(y)) => {
-                    let (Cell::Functor(f, n), Cell::Functor(g, m)) = (self.at(x), self.at(y))
-                    else {
-                        return Err(Beyond);
-                    };
-                    let args = (1..=n.min(m)).rev();
-                    pending.extend(args.map(|n| (self.at(x + n), self.at(y + n))));
-                    n.cmp(&m).then_with(|| self.name(f).cmp(self.name(g)))
-                }
-                (Cell::Text(t, i), Cell::Text(u, j)) => self.rest(t, i).cmp(self.rest(u, j)),
-                (Cell::Compound(x), _) => self.compare_functor(x),
-                (_, Cell::Compound(y)) => self.compare_functor(y).reverse(),
-                _ => {
-                    if let (Some((head, tail)), Some((other, rest))) =
-                        (self.parts(a), self.parts(b))
-                    {
-                        pending.push((tail, rest));
-                        pending.push((head, other));
-                    }
-                    Ordering::Equal
-                }
-            };
-            if order != Ordering::Equal {
-                return Ok(order);
+            self.spend(1)?;
+            if pending.len() > MAX_CELLS {
+                break;
             }
         }
-        Err(Beyond)
-    }
-
-    /// Compares the functor of a compound with that of a list, which is never the same.
-    fn compare_functor(&self, compound: u32) -> Ordering {
-        match self.at(compound) {
-            Cell::Functor(name, arity) => arity.cmp(&2).then_with(|| self.name(name).cmp(".")),
-            _ => Ordering::Equal,
-        }
-    }
-}
-
-/// Conversion of terms.
-impl Store {
-    /// Adds a term. `variables` has the cells of those that it shares with others.
-    pub(crate) fn import(
-        &mut self,
-        term: &Term,
-        variables: &mut Vec<(u32, Cell)>,
-    ) -> Result<Cell, Beyond> {
-        Ok(match term {
-            Term::Integer(n) => Cell::Integer(*n),
-            Term::Float(f) => Cell::Float(*f),
-            Term::Atom(name) => Cell::Atom(self.symbol(name)),
-            Term::String(text) => self.text(text),
-            Term::Big(_) | Term::Rational(_) => {
-                self.numbers.push(term.clone());
-                Cell::Number(self.numbers.len() as u32 - 1)
-            }
-            Term::Var(n) => match variables.iter().find(|(known, _)| known == n) {
-                Some((_, cell)) => *cell,
-                None => {
-                    let cell = Cell::Variable(self.variables(1)?);
-                    variables.push((*n, cell));
-                    cell
-                }
-            },
-            Term::List(items) => self.import_list(items, EMPTY, variables)?,
-            Term::Partial(items, tail) => {
-                let tail = self.import(tail, variables)?;
-                self.import_list(items, tail, variables)?
-            }
-            Term::Compound(name, args) => {
-                let args = args.iter().map(|arg| self.import(arg, variables));
-                let args = args.collect::<Result<Vec<_>, _>>()?;
-                let name = self.symbol(name);
-                self.compound(name, &args)?
-            }
-        })
-    }
-
-    fn import_list(
-        &mut self,
-        items: &[Term],
-        mut tail: Cell,
-        variables: &mut Vec<(u32, Cell)>,
-    ) -> Result<Cell, Beyond> {
-        for item in items.iter().rev() {
-            let head = self.import(item, variables)?;
-            tail = self.list(head, tail)?;
-        }
-        Ok(tail)
-    }
-
-    /// Returns a cell as a term. Its variables are numbered by their addresses.
-    pub(crate) fn export(&self, cell: Cell) -> Result<Term, Beyond> {
-        let mut left = MAX_PARTS;
-        self.export_below(cell, 0, &mut left)
-    }
-
-    fn export_below(&self, cell: Cell, depth: usize, left: &mut usize) -> Result<Term, Beyond> {
-        *left = left.checked_sub(1).ok_or(Beyond)?;
-        if depth > MAX_LEVELS {
-            return Err(Beyond);
-        }
-        Ok(match self.value(cell) {
-            Cell::Variable(at) => Term::Var(at),
-            Cell::Integer(n) => Term::Integer(n),
-            Cell::Float(f) => Term::float(f).map_err(|_| Beyond)?,
-            Cell::Atom(name) => Term::atom(self.name(name)),
-            Cell::Text(text, from) => Term::string(self.rest(text, from)),
-            Cell::Number(n) => self.numbers[n as usize].clone(),
-            Cell::Compound(at) => {
-                let Cell::Functor(name, arity) = self.at(at) else { return Err(Beyond) };
-                let args = (1..=arity).map(|n| self.export_below(self.at(at + n), depth + 1, left));
-                let args = args.collect::<Result<Vec<_>, _>>()?;
-                Term::compound(self.name(name), args).map_err(|_| Beyond)?
-            }
-            list @ Cell::List(_) => {
-                let (mut items, mut rest) = (Vec::new(), list);
-                while let Cell::List(at) = rest {
-                    items.push(self.export_below(self.at(at), depth + 1, left)?);
-                    rest = self.value(self.at(at + 1));
-                }
-                let tail = self.export_below(rest, depth + 1, left)?;
-                Term::partial(items, tail)
-            }
-            Cell::Functor(..) => return Err(Beyond),
-        })
+        Err(self.give_up(Reason::Depth))
     }
 }

@@ -192,7 +192,7 @@ fn terms_and_numbers_are_as_in_the_machine() {
         ("X is 7 / 2", "3.5"),
         ("X is 2 * 1.5", "3.0"),
         ("X is max(2, 3) - min(2, 3)", "1"),
-        ("X is 9223372036854775807 + 1", "beyond"),
+        ("X is 9223372036854775807 + 1", "9223372036854775808"),
         ("X is 1 // 0", "beyond"),
         ("X is foo", "beyond"),
         ("1 =:= 1.0, X = yes", "yes"),
