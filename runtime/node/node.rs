@@ -51,6 +51,7 @@ use synod_agents::{Accept, Agents, Trust, check_node_grants};
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::{Part, lock};
 use synod_space::{Space, rates};
+use synod_store::cgroup::memory_limit;
 use synod_store::folder::{Folder, FolderError, name_reminder};
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -173,6 +174,7 @@ impl Node {
                 is_for_tests: config.is_for_tests,
             },
             config.drain,
+            config.goal_memory.unwrap_or_else(|| memory_limit().map_or(0, |all| all / 4 * 3)),
         );
         let parts = parts::parts(folder.root(), monitor.as_ref());
         for part in &parts {

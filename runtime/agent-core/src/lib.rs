@@ -17,6 +17,7 @@ mod action;
 pub mod agenda;
 mod agent;
 mod failures;
+pub mod goals;
 mod held;
 mod input;
 mod letters;

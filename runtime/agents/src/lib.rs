@@ -36,6 +36,7 @@ mod reading;
 pub mod rebuild;
 mod remote;
 mod replies;
+mod resident;
 mod service;
 mod side;
 mod subscriptions;
@@ -61,7 +62,6 @@ pub use import::import;
 pub use letters::Letters;
 pub use lifecycle::drain::Drained;
 pub use lifecycle::in_space::{Presence, agents_in};
-pub use lifecycle::info::resident;
 pub use lifecycle::pauses::observe_agents;
 pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings};
 pub use live::is_cut_off;
@@ -73,13 +73,14 @@ use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;
 pub use replies::Replies;
+pub use resident::resident;
 pub use service::place::{hand_over, place};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
 use std::time::Duration;
 pub use synod_agent_core::placement::Trust;
-use synod_api::{Code, ErrorBody, RunRequest, error};
+use synod_api::{Code, ErrorBody, GoalsInfo, RunRequest, error};
 use synod_prolog::Template;
 use synod_prolog::frame::Trigger;
 use synod_term::Term;
@@ -129,7 +130,8 @@ pub struct Agents {
 }
 
 impl Agents {
-    /// Starts with no agents. The folders of the agents are in `folder`.
+    /// Starts with no agents. The folders of the agents are in `folder`. `goal_memory` is the budget of all
+    /// engines for goals in bytes, or 0.
     pub fn new(
         node: String,
         executable: PathBuf,
@@ -137,8 +139,9 @@ impl Agents {
         monitor: Option<Arc<Monitor>>,
         accept: Accept,
         drain_time: Duration,
+        goal_memory: u64,
     ) -> Self {
-        let mut context = Context::new(node, executable, folder);
+        let mut context = Context::new(node, executable, folder, goal_memory);
         (context.deployed.accept, context.drain_time) = (accept, drain_time);
         let context = Arc::new(context);
         Self {
@@ -163,6 +166,11 @@ impl Agents {
     pub fn grants(&self) -> Vec<String> {
         let granted = program::needs::granted_by(&self.context.deployed.accept.options);
         granted.iter().map(ToString::to_string).collect()
+    }
+
+    /// Returns the figures of the goals of all agents.
+    pub fn goals_info(&self) -> GoalsInfo {
+        self.context.goals.lock().machine.info()
     }
 
     /// Returns what engines are copied from.

@@ -41,7 +41,7 @@ impl Thrown {
     ) -> ErrorBody {
         let reason = self.term.as_deref().and_then(reason_of);
         let hint = if reason.is_some() { NEEDS_WRITES } else { "" };
-        let user = goal.caller.as_ref().filter(|it| it.role == Caller::USER);
+        let user = goal.context.caller.as_ref().filter(|it| it.role == Caller::USER);
         let (Some(user), Some(outline), GoalText::Typed { name, .. }) =
             (user, self.outline(), &goal.text)
         else {
@@ -159,9 +159,9 @@ async fn locate(
     call: Goal,
     thrown: Vec<u8>,
 ) -> Option<String> {
-    let Goal { text, caller, rights, .. } = call;
-    let (kind, plain) = (GoalKind::Locate { thrown }, Goal::call(Vec::new(), 1, 0));
-    let again = Goal { kind, text, caller, rights, is_read_only: true, ..plain };
+    let mut again = Goal::call(Vec::new(), 1, call.context);
+    (again.kind, again.text, again.context.is_read_only) =
+        (GoalKind::Locate { thrown }, call.text, true);
     let mut events = agent.solve(context, again).ok()?;
     loop {
         if let SideEvent::End { mut answers, .. } = events.recv().await? {

@@ -279,6 +279,27 @@ pub struct LogLine {
     pub text: String,
 }
 
+/// The queries, transactions and calls of all agents of a node, and the engines that solve them.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct GoalsInfo {
+    /// Goals that wait for an engine.
+    pub waiting: u64,
+    /// Goals that are being solved or committed.
+    pub running: u64,
+    /// The limit of both together.
+    pub max_goals: u64,
+    /// Goals that were refused as `busy`, since the node started.
+    pub refused: u64,
+    /// The engines, including idle ones.
+    pub engines: u64,
+    /// Their resident memory in bytes.
+    pub memory: u64,
+    /// The budget for that (`--goal-memory`); 0 for no limit.
+    pub max_memory: u64,
+    /// Working engines that were ended to keep the budget, since the node started.
+    pub evicted: u64,
+}
+
 /// The state of a node, for `status`.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Status {
@@ -300,6 +321,9 @@ pub struct Status {
     pub drain_ms: u64,
     /// Its resident memory in bytes.
     pub memory: u64,
+    /// The goals of all its agents. 0.3.0 does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub goals: Option<GoalsInfo>,
     /// The number of frames and streams from peers that belong to no space of this node, since it started.
     #[serde(default)]
     pub refused_frames: u64,

@@ -9,7 +9,7 @@ use synod_bridge::PeerId;
 use synod_space::Space;
 
 /// On whose behalf something is done.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Rights {
     /// This node's own agents and clients, which reach every agent here.
     #[default]
@@ -32,14 +32,6 @@ impl Rights {
         match scope {
             Some(scope) => Self::Within(Arc::new((self, scope))),
             None => self,
-        }
-    }
-
-    /// Whether they are those of this node, or a part of these.
-    pub fn are_own(&self) -> bool {
-        match self {
-            Self::Within(within) => within.0.are_own(),
-            _ => matches!(self, Self::Own),
         }
     }
 

@@ -26,6 +26,9 @@ use tracing::level_filters::LevelFilter;
 /// Signals within this time count as one, since a process and its process group often both get one.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
+/// A smaller budget has no room for one engine.
+const MIN_GOAL_MEMORY: u64 = 64 << 20;
+
 /// The options of a node.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct NodeArgs {
@@ -80,6 +83,13 @@ pub(crate) struct NodeArgs {
           value_parser = drain_time, hide_env = true)]
     #[arg(help_heading = "Node", hide_short_help = true)]
     drain: Duration,
+    /// Memory for the engines that solve the goals of all agents; 0 for no limit [default: 3/4 of the container's limit]
+    ///
+    /// Queries, transactions and calls wait while there is no room for another engine. If running engines outgrow the
+    /// budget, those of the caller that uses the most are ended. Without a container limit, the default is 0.
+    #[arg(long, env = "SYNOD_GOAL_MEMORY", value_name = "SIZE", value_parser = goal_memory, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
+    goal_memory: Option<u64>,
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
     /// Set by `synod run`.
@@ -206,6 +216,7 @@ impl NodeArgs {
             log_json: false,
             election_timeout: synod_space::ELECTION_TIMEOUT,
             drain: Duration::ZERO,
+            goal_memory: None,
             cluster: ClusterArgs::default(),
             awaits_agent: false,
             is_for_tests: true,
@@ -264,6 +275,7 @@ impl NodeArgs {
         args.extend(["--busy-poll".into(), busy_poll.into()]);
         args.push(format!("--election-timeout={}ms", self.election_timeout.as_millis()).into());
         args.push(format!("--drain={}ms", self.drain.as_millis()).into());
+        args.extend(self.goal_memory.map(|it| OsString::from(format!("--goal-memory={it}"))));
         args.extend(self.cluster.to_args());
         let options = self.deployed_options.iter().flat_map(serde_json::to_string);
         args.extend(options.map(|it| format!("--deployed-options={it}").into()));
@@ -315,6 +327,15 @@ fn election_timeout(text: &str) -> Result<Duration, String> {
 
 fn agent_options(json: &str) -> Result<AgentOptions, String> {
     serde_json::from_str(json).map_err(|e| e.to_string())
+}
+
+fn goal_memory(text: &str) -> Result<u64, String> {
+    match units::bytes(text)? {
+        1..MIN_GOAL_MEMORY => {
+            Err(format!("give at least {}MiB, or 0 for no limit", MIN_GOAL_MEMORY >> 20))
+        }
+        bytes => Ok(bytes),
+    }
 }
 
 fn drain_time(text: &str) -> Result<Duration, String> {
@@ -374,6 +395,7 @@ impl Foreground {
             cluster,
             election_timeout: args.election_timeout,
             drain: args.drain,
+            goal_memory: args.goal_memory,
             awaits_agent: args.awaits_agent,
             deployed_options: args.deployed_options.unwrap_or_default(),
             is_for_tests: args.is_for_tests,

@@ -1,21 +1,31 @@
 //! Limits of the control API.
 
-use axum::body::Body;
+use super::pool::{Pool, Portion};
+use axum::body::{Body, HttpBody};
 use axum::extract::{Request, State};
+use axum::http::header::CONTENT_LENGTH;
 use axum::middleware::Next;
 use axum::response::Response;
 use http_body_util::BodyExt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use synod_api::{Code, lock};
+use synod_api::{Code, Credential, Visitor, lock};
 pub(super) use synod_capability::mark_listening;
 use synod_capability::{ApiError, Listening};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
 
 pub use synod_capability::{BODY_TIMEOUT, HEAD_TIMEOUT, MAX_BODY_BYTES, MAX_HEAD_BYTES};
 
-/// Maximum number of concurrent requests. Further ones are refused as busy, except for `status` and `shutdown`.
+/// Maximum number of concurrent requests. Further ones wait, except for `status` and `shutdown`.
 pub const MAX_REQUESTS: usize = 192;
+/// How many requests may wait, and for how long, before they are refused as busy.
+const MAX_WAITING: usize = 4096;
+const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Bytes of the goals of clients over the network. These wait in the queue for goals, and so do not count as requests.
+const MAX_GOAL_BYTES: usize = 256 << 20;
+/// What a goal counts for at least, in bytes.
+const MIN_GOAL_BYTES: usize = 8 << 10;
 /// Maximum number of clients that wait for events: gossip, changes, a reply or an agent's log. They are mostly idle, so they do
 /// not count as requests.
 pub const MAX_LISTENING: usize = 192;
@@ -30,50 +40,118 @@ pub const MAX_TAIL: usize = 100_000;
 /// How long connections may stay open after the node has stopped.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The free slots for requests and for clients that wait for events.
+/// The free slots for requests, for goals and for clients that wait for events.
 #[derive(Clone, Debug)]
 pub(super) struct Slots {
     requests: Arc<Semaphore>,
-    listening: Arc<Semaphore>,
+    waiting: Arc<Semaphore>,
+    goals: Option<Arc<Pool>>,
+    listening: Arc<Pool>,
     max_listening: usize,
 }
 
 impl Slots {
-    /// Slots for as many requests as ever, and for this number of clients that wait for events.
-    pub(super) fn new(max_listening: usize) -> Self {
-        let slots = |count| Arc::new(Semaphore::new(count));
-        Self { requests: slots(MAX_REQUESTS), listening: slots(max_listening), max_listening }
+    /// Slots for the control socket. Its goals count as requests, so that they leave a connection for `status`.
+    pub(super) fn of_socket() -> Self {
+        Self::new(MAX_LISTENING, None)
     }
+
+    /// Slots for clients over the network.
+    pub(super) fn of_network() -> Self {
+        Self::new(MAX_LISTENING_ELSEWHERE, Some(Pool::new(MAX_GOAL_BYTES)))
+    }
+
+    fn new(max_listening: usize, goals: Option<Arc<Pool>>) -> Self {
+        let slots = |count| Arc::new(Semaphore::new(count));
+        let (requests, waiting) = (slots(MAX_REQUESTS), slots(MAX_WAITING));
+        Self { requests, waiting, goals, listening: Pool::new(max_listening), max_listening }
+    }
+
+    async fn request_slot(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+        if let Ok(slot) = Arc::clone(&self.requests).try_acquire_owned() {
+            return Ok(slot);
+        }
+        if let Ok(_place) = self.waiting.try_acquire()
+            && let Ok(Ok(slot)) =
+                timeout(WAIT_TIMEOUT, Arc::clone(&self.requests).acquire_owned()).await
+        {
+            return Ok(slot);
+        }
+        let why = format!("{MAX_REQUESTS} requests are under way: try again in a moment");
+        Err(ApiError::new(Code::Busy, why))
+    }
+}
+
+/// What a request holds until its response has been sent.
+#[derive(Debug)]
+enum Held {
+    Request { _slot: OwnedSemaphorePermit },
+    Pooled { _portion: Portion },
 }
 
 /// The slot that a request holds.
 #[derive(Clone, Debug)]
-pub(super) struct Slot(Arc<(Slots, Mutex<OwnedSemaphorePermit>)>);
+pub(super) struct Slot(Arc<SlotState>);
+
+#[derive(Debug)]
+struct SlotState {
+    slots: Slots,
+    /// The user of a JWT. A token is often that of a whole application, which may have all listeners.
+    user: Option<String>,
+    held: Mutex<Held>,
+}
 
 impl Slot {
     /// Exchanges it for that of a client that waits for events.
     pub(super) fn listen(&self) -> Result<(), ApiError> {
-        let (slots, held) = &*self.0;
-        *lock(held) = Arc::clone(&slots.listening).try_acquire_owned().map_err(|_| {
+        let SlotState { slots, user, held } = &*self.0;
+        let portion = slots.listening.take(user.as_deref(), 1).ok_or_else(|| {
             let max = slots.max_listening;
-            let why = format!("{max} clients listen already: try again when one has gone");
+            let why = match user {
+                Some(_) => format!(
+                    "this user has its share of the {max} clients that may listen: close one"
+                ),
+                None => format!("{max} clients listen already: try again when one has gone"),
+            };
             ApiError::new(Code::Busy, why)
         })?;
+        *lock(held) = Held::Pooled { _portion: portion };
         Ok(())
     }
 }
 
-/// Refuses a request if there is no free slot. Otherwise the slot is held until the response has been sent.
+/// Returns what a request counts for, if it is for a goal.
+fn goal_bytes(request: &Request) -> Option<usize> {
+    let path = request.uri().path();
+    let is_goal = matches!(path, "/v1/query" | "/v1/transact" | "/v1/live" | "/v1/why")
+        || ["/v1/rpc/", "/v1/goals/", "/pengine/"].iter().any(|start| path.starts_with(start));
+    let announced = || request.headers().get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
+    let known = || usize::try_from(request.body().size_hint().upper()?).ok();
+    is_goal.then(|| {
+        known().or_else(announced).unwrap_or(MAX_BODY_BYTES).clamp(MIN_GOAL_BYTES, MAX_BODY_BYTES)
+    })
+}
+
+/// Refuses a request if it gets no slot. Otherwise the slot is held until the response has been sent.
 pub(super) async fn admit(
     State(slots): State<Slots>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let permit = Arc::clone(&slots.requests).try_acquire_owned().map_err(|_| {
-        let why = format!("{MAX_REQUESTS} requests are under way: try again in a moment");
-        ApiError::new(Code::Busy, why)
-    })?;
-    let slot = Slot(Arc::new((slots, Mutex::new(permit))));
+    let visitor = request.extensions().get::<Visitor>();
+    let is_user = visitor.is_some_and(|it| matches!(it.credential, Credential::User(_)));
+    let name = visitor.map(|it| it.name.clone());
+    let held = match slots.goals.as_ref().zip(goal_bytes(&request)) {
+        Some((goals, bytes)) => {
+            let why =
+                "this caller has its share of the goals under way: try again when some have ended";
+            let portion = goals.take(Some(name.as_deref().unwrap_or_default()), bytes);
+            Held::Pooled { _portion: portion.ok_or_else(|| ApiError::new(Code::Busy, why))? }
+        }
+        None => Held::Request { _slot: slots.request_slot().await? },
+    };
+    let user = name.filter(|_| is_user);
+    let slot = Slot(Arc::new(SlotState { slots, user, held: Mutex::new(held) }));
     request.extensions_mut().insert(slot.clone());
     let mut response = next.run(request).await;
     if response.extensions_mut().remove::<Listening>().is_some() {

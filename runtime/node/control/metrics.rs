@@ -7,7 +7,9 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{AgentInfo, AgentOverview, MemberOverview, NetInfo, Overview, SpaceInfo, Status};
+use synod_api::{
+    AgentInfo, AgentOverview, GoalsInfo, MemberOverview, NetInfo, Overview, SpaceInfo, Status,
+};
 use synod_capability::{Kind, Metric, Metrics, Part};
 
 /// The format's media type.
@@ -83,6 +85,21 @@ const SPACES: &[Metric<SpaceInfo>] = &[
     }),
     ("proposals_size_limit_bytes", Kind::Gauge, "Size that they may have.", |s| {
         Some(s.max_proposal_bytes as f64)
+    }),
+];
+
+const GOALS: &[Metric<GoalsInfo>] = &[
+    ("waiting", Kind::Gauge, "Goals that wait for an engine.", |g| Some(g.waiting as f64)),
+    ("running", Kind::Gauge, "Goals being solved or committed.", |g| Some(g.running as f64)),
+    ("limit", Kind::Gauge, "Goals that may wait or run.", |g| Some(g.max_goals as f64)),
+    ("refused_total", Kind::Counter, "Goals refused as busy.", |g| Some(g.refused as f64)),
+    ("engines", Kind::Gauge, "Engines for goals, idle ones included.", |g| Some(g.engines as f64)),
+    ("memory_bytes", Kind::Gauge, "Resident memory of these engines.", |g| Some(g.memory as f64)),
+    ("memory_limit_bytes", Kind::Gauge, "Their budget; absent if there is none.", |g| {
+        (g.max_memory > 0).then_some(g.max_memory as f64)
+    }),
+    ("evicted_total", Kind::Counter, "Working engines ended to keep the budget.", |g| {
+        Some(g.evicted as f64)
     }),
 ];
 
@@ -207,6 +224,7 @@ fn text(status: &Status, is_ready: bool, parts: &[Arc<dyn Part>]) -> String {
     }
     out.head("synod_memory_bytes", Kind::Gauge, "Resident memory of the node.");
     out.value("synod_memory_bytes", &[], status.memory as f64);
+    out.family("goals", GOALS, status.goals.as_slice(), |_| Vec::new());
     let losses = status.warnings.iter().filter(|warning| status.is_loss(warning));
     out.head("synod_data_losses", Kind::Gauge, "Warnings of lost or unreadable writes.");
     out.value("synod_data_losses", &[], losses.count() as f64);

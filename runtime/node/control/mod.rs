@@ -27,6 +27,7 @@ mod metrics;
 mod narrowing;
 mod peers;
 mod pending;
+mod pool;
 pub mod propose;
 mod publishing;
 mod rebuild;
@@ -39,7 +40,7 @@ mod streaming;
 mod why;
 
 use crate::node::Node;
-use limits::{DRAIN_TIMEOUT, MAX_CONNECTIONS, MAX_LISTENING, MAX_LISTENING_ELSEWHERE, Slots};
+use limits::{DRAIN_TIMEOUT, MAX_CONNECTIONS, Slots};
 pub use socket::BindError;
 use std::path::Path;
 use std::pin::pin;
@@ -70,8 +71,8 @@ impl Control {
 
     /// Serves requests until the node has stopped.
     pub async fn serve(self, node: Node) {
-        let router = routes::router(node.clone(), Slots::new(MAX_LISTENING)).into_router();
-        let elsewhere = routes::router(node.clone(), Slots::new(MAX_LISTENING_ELSEWHERE));
+        let router = routes::router(node.clone(), Slots::of_socket()).into_router();
+        let elsewhere = routes::router(node.clone(), Slots::of_network());
         let tabs: Vec<Tab> = node.parts.iter().flat_map(|part| part.tabs()).copied().collect();
         let mut connections = JoinSet::new();
         for part in &node.parts {

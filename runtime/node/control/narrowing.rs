@@ -18,6 +18,7 @@ pub(super) fn status(by: &By, mut status: Status) -> Status {
         warnings: Vec::new(),
         losses: Some(Vec::new()),
         grants: if scope.agent.is_some() { Vec::new() } else { status.grants },
+        goals: None,
         net: None,
         monitor: None,
         ..status

@@ -32,6 +32,8 @@ pub struct NodeConfig {
     pub election_timeout: Duration,
     /// How long an orderly stop waits for an agent's calls to other systems.
     pub drain: Duration,
+    /// Bytes for the engines of all goals; 0 for no limit. By default three quarters of the cgroup's limit, if there is one.
+    pub goal_memory: Option<u64>,
     /// The cluster of which it is a replica.
     pub cluster: Option<ClusterConfig>,
     /// Whether it is started for an agent, and is not ready until that runs.

@@ -70,6 +70,10 @@ pub(crate) async fn status(node: &Node) -> Status {
             warnings.push(format!("{name}: {letters} {noun}: see `synod agent letters {name}`"));
         }
     }
+    let goals = node.agents.goals_info();
+    let queue = synod_api::near::limit("queue", goals.waiting + goals.running, goals.max_goals);
+    let memory = synod_api::near::limit("memory", goals.memory, goals.max_memory);
+    warnings.extend([queue, memory].into_iter().flatten().map(|it| format!("goals: {it}")));
     Status {
         node: node.spaces.folder.name.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -79,6 +83,7 @@ pub(crate) async fn status(node: &Node) -> Status {
         uptime_s: node.started.elapsed().as_secs(),
         drain_ms: node.agents.drain_time().as_millis() as u64,
         memory: synod_agents::resident(std::process::id()).unwrap_or(0),
+        goals: Some(goals),
         refused_frames: node.network.joined().map_or(0, |net| net.refusals()),
         rejoins: node.memberships.rejoins.load(Ordering::Relaxed),
         disk_full_in_s: forecast.map(|it| it.left.as_secs()),

@@ -26,6 +26,7 @@ async fn node(folder: &std::path::Path) -> Node {
         busy_poll: synod_space::BUSY_POLL,
         election_timeout: synod_space::ELECTION_TIMEOUT,
         drain: Duration::ZERO,
+        goal_memory: None,
         cluster: None,
         awaits_agent: false,
         deployed_options: Default::default(),

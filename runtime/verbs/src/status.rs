@@ -109,6 +109,19 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
         Some(space) => out.line(format_args!("data {data}, {} free", bytes(space.free_bytes)))?,
         None => out.line(format_args!("data {data}"))?,
     }
+    if let Some(goals) = status.goals.filter(|it| it.engines > 0 || it.max_memory > 0) {
+        let budget = match goals.max_memory {
+            0 => String::new(),
+            most => format!(" of {}", bytes(most)),
+        };
+        out.line(format_args!(
+            "goals: {} running, {} waiting, engines {}, {}{budget}",
+            goals.running,
+            goals.waiting,
+            goals.engines,
+            bytes(goals.memory)
+        ))?;
+    }
     if let Some(net) = &status.net {
         out.line(format_args!("peer {}, connected with {}", net.peer, net.connected))?;
     }

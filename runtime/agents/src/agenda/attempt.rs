@@ -4,11 +4,12 @@ use crate::agent::outside_calls::{CallUnderWay, Caller};
 use crate::context::{AgentHandle, Context};
 use crate::errors::system_error;
 use crate::goal::activity::ops_after;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, GoalContext, SideEvent};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed};
+use synod_agent_core::goals::Share;
 use synod_api::{ErrorBody, Scope, lock};
 use synod_core::agenda::Entry;
 use synod_core::command::Op;
@@ -112,11 +113,13 @@ impl Attempts {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
         let (work, is_atomic) = (activity.entry.work.clone(), !activity.policy.commits_each);
         let work = attempt_goal(work, activity.origin_of_work(), is_atomic);
-        let goal = Goal::call(work.encode().unwrap_or_default(), 1, 0);
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
         let rights = Rights::Own.within(Some(Scope { space, agent: None }));
-        let goal = Goal { limit: Some(1), rights, activity: Some(Arc::clone(activity)), ..goal };
+        let context =
+            GoalContext { share: Share::named("activities"), ..GoalContext::of(None, rights) };
+        let goal = Goal::call(work.encode().unwrap_or_default(), 1, context);
+        let goal = Goal { limit: Some(1), activity: Some(Arc::clone(activity)), ..goal };
         let mut events = self.agent.solve(&self.context, goal).map_err(broken)?;
         let mut answers = Vec::new();
         loop {

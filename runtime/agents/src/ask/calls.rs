@@ -4,6 +4,7 @@ use crate::agent::status::State;
 use crate::context::Context;
 use crate::engine::{Engine, EngineError};
 use crate::errors::{error_term, existence_error, limit_error, system_error};
+use crate::goal::clock::now;
 use crate::goal::open_call::{OpenCall, TimedOut, no_answers, thrown};
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::goal::{Goal, MAX_CALL_DEPTH, SideEvent};
@@ -32,13 +33,13 @@ pub(crate) async fn open_call(
     engine: &Engine,
     agent: &str,
     callee: String,
-    goal: Goal,
+    (goal, chunk): (Vec<u8>, u32),
     timeout_ms: u64,
 ) -> Result<OpenCall, Term> {
     if engine.calls.len() >= MAX_CALLS {
         return Err(limit_error("open_calls"));
     }
-    if engine.depth >= MAX_CALL_DEPTH {
+    if engine.context.depth >= MAX_CALL_DEPTH {
         return Err(limit_error("call_depth"));
     }
     let timeout = match timeout_ms {
@@ -46,42 +47,40 @@ pub(crate) async fn open_call(
         ms => Duration::from_millis(ms),
     };
     let agent = engine.rebuilds.as_deref().unwrap_or(agent);
+    // Another node finds out for itself which role this one has.
+    let caller = |role: &str| Caller {
+        agent: agent.to_owned(),
+        node: context.node.clone(),
+        role: role.to_owned(),
+        claims: String::new(),
+    };
+    let mut goal = Goal::call(goal, chunk, engine.context.for_call(caller(""), now() + timeout));
     let rebuild = calling_rebuild(context, engine).filter(|_| !goal.asks_for_exports());
     let callee = match &rebuild {
         Some(rebuild) => rebuild.callee(callee, &context.node),
         None => callee,
     };
-    // Another node finds out for itself which role this one has.
-    let caller = |role: &str| {
-        Some(Caller {
-            agent: agent.to_owned(),
-            node: context.node.clone(),
-            role: role.to_owned(),
-            claims: String::new(),
-        })
-    };
-    let (rights, is_read_only) = (engine.rights.clone(), engine.is_read_only || rebuild.is_some());
-    let goal =
-        Goal { rights, is_read_only, for_rebuild: rebuild.clone(), caller: caller(""), ..goal };
+    goal.context.is_read_only |= rebuild.is_some();
+    let (rights, is_read_only) = (&engine.context.rights, goal.context.is_read_only);
     // Else the program has said how many answers it wants at a time.
     let may_run_ahead = goal.chunk == 0;
     let (name, step) = (callee.clone(), Some(Arc::default()));
-    let goal = Goal { step: step.clone(), ..goal };
-    wait_for_takeover(context, &callee, &goal.rights, timeout.min(TAKEOVER_TIMEOUT)).await;
+    (goal.step, goal.for_rebuild) = (step.clone(), rebuild.clone());
+    wait_for_takeover(context, &callee, rights, timeout.min(TAKEOVER_TIMEOUT)).await;
     // A standby has the same facts, and unlike another node keeps the goal from writing.
     let standby = || {
         context.agent(&callee).filter(|it| {
-            let is_in_reach = goal.rights.cover(&it.space) && goal.rights.cover_agent(&callee);
+            let is_in_reach = rights.cover(&it.space) && rights.cover_agent(&callee);
             is_read_only && rebuild.is_none() && it.status.state() == State::Standby && is_in_reach
         })
     };
-    if let Some(callee) = context.running_agent_for(&callee, &goal.rights).or_else(standby) {
+    if let Some(callee) = context.running_agent_for(&callee, rights).or_else(standby) {
         let role = own_role(&callee.space, &context.node);
-        let goal = Goal { caller: caller(role), ..goal };
+        goal.context.caller = Some(caller(role));
         let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;
         return Ok(OpenCall::new(events, timeout, step, name, may_run_ahead));
     }
-    let Some(found) = locate(context, &callee, None, &goal.rights).await else {
+    let Some(found) = locate(context, &callee, None, rights).await else {
         return Err(match rebuild {
             Some(rebuild) => rebuild.refuse(&callee),
             None => existence_error("agent", Term::atom(callee)),

@@ -40,7 +40,7 @@ pub(crate) async fn all(
         calls.iter().map(|_| result(Vec::new(), None, None)).collect();
     let most = MAX_BYTES / calls.len().max(1);
     let solve = |(n, Called { agent: callee, goal }): (usize, Called)| async move {
-        let goal = Goal::call(goal, u32::from(!matches!(wanted, Wanted::All)), engine.depth + 1);
+        let goal = (goal, u32::from(!matches!(wanted, Wanted::All)));
         let opened = open_call(context, engine, agent, callee, goal, timeout_ms).await;
         let result = match opened {
             Ok(open) => one(open, engine, deadline, wanted, most).await,

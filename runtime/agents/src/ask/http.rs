@@ -35,10 +35,10 @@ pub(super) fn request(
             "a rebuild cannot call external systems: use an activity or once_outside/2",
         ));
     }
-    if engine.is_read_only || engine.fixed_version.is_some() {
+    if engine.context.is_read_only || engine.fixed_version.is_some() {
         return Err(read_only_error());
     }
-    if !engine.rights.cover(space) {
+    if !engine.context.rights.cover(space) {
         return Err(refused("a goal from a node outside the space cannot call external systems"));
     }
     let name = agent.split('@').next().unwrap_or(agent);

@@ -9,7 +9,6 @@ pub(crate) mod outside;
 use crate::context::Context;
 use crate::engine::{Engine, EngineError};
 use crate::errors::{error_term, existence_error, not_newest, system_error};
-use crate::goal::Goal;
 use crate::goal::frames::{read_only_error, reply};
 use crate::program::modules::{module_text, write_version};
 use calls::{begin_call, open_call, open_udp_request, send_answers};
@@ -48,8 +47,7 @@ pub(crate) async fn answer(
             engine.send(&reply(result)).await
         }
         FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms } => {
-            let goal = Goal::call(goal, chunk, engine.depth + 1);
-            let opened = open_call(context, engine, agent, callee, goal, timeout_ms).await;
+            let opened = open_call(context, engine, agent, callee, (goal, chunk), timeout_ms).await;
             begin_call(engine, call, opened).await
         }
         FromEngine::CallAll { calls, wanted, timeout_ms } => {
@@ -107,7 +105,7 @@ async fn about(
         ("members", []) => Ok(members_of(space, context)),
         ("addresses", [Term::Atom(host)]) if engine.has_sockets => Ok(addresses_of(host).await),
         ("instances", [Term::Atom(agent)]) => {
-            Ok(gather::instances(space, context, agent.to_string(), &engine.rights).await)
+            Ok(gather::instances(space, context, agent.to_string(), &engine.context.rights).await)
         }
         _ => Err(existence_error("host_call", Term::atom(name))),
     }
@@ -162,7 +160,7 @@ async fn resolve(
             match (known, &engine.for_rebuild) {
                 // Without an answer from before, the other system would be called next.
                 (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
-                (Ok(Term::Atom(_)), None) if engine.is_read_only => Err(read_only_error()),
+                (Ok(Term::Atom(_)), None) if engine.context.is_read_only => Err(read_only_error()),
                 (Ok(Term::Atom(_)), None) => {
                     outside::begin(context, space, agent, &key, engine).await
                 }

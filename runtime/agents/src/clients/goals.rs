@@ -3,7 +3,7 @@
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::answer_of;
 use crate::goal::step::{Step, Steps};
-use crate::goal::{Goal, SideEvent, caller_of, scope_of};
+use crate::goal::{Goal, SideEvent, context_of, scope_of};
 use crate::remote::{self, RemoteGoal, locate};
 use crate::subscriptions::goal::Asked;
 use crate::{MAX_QUEUED_EVENTS, live};
@@ -121,6 +121,9 @@ impl Goals {
         let step = request.step.map(|name| self.steps.begin(name)).transpose()?;
         // A toplevel asks for each answer.
         let chunk = u32::from(step.is_some());
+        let mut context = context_of(request.visitor);
+        context.at_least = request.min_index;
+        context.is_read_only |= request.read_only;
         Ok(Goal {
             kind: match kind {
                 SolveKind::Query => GoalKind::Query,
@@ -128,15 +131,10 @@ impl Goals {
             },
             text: GoalText::Text { text: request.goal },
             limit: request.limit,
-            at_least: request.min_index,
             as_of: request.as_of.filter(|_| kind == SolveKind::Query),
             once: request.once,
-            is_read_only: request.read_only
-                || request.visitor.as_ref().is_some_and(|visitor| !visitor.may_write),
-            rights: Rights::Own.within(scope_of(request.visitor.as_ref()).cloned()),
-            caller: request.visitor.map(caller_of),
             step: step.map(Arc::new),
-            ..Goal::call(Vec::new(), chunk, 0)
+            ..Goal::call(Vec::new(), chunk, context)
         })
     }
 

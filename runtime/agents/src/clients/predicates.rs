@@ -2,7 +2,7 @@
 
 use super::goals::Goals;
 use crate::goal::frames::argument;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, GoalContext, SideEvent};
 use crate::stopping;
 use synod_api::{Code, ErrorBody, PredicateInfo, error};
 use synod_prolog::frame::Answer;
@@ -16,7 +16,7 @@ impl Goals {
         let goal = Term::structure("visible_predicates", [Term::Var(0)]);
         let goal = Term::structure(":", [Term::atom("synod_names"), goal]);
         let term = goal.encode().map_err(|e| error(Code::Engine, e.to_string()))?;
-        let goal = Goal { limit: Some(1), ..Goal::call(term, 1, 0) };
+        let goal = Goal { limit: Some(1), ..Goal::call(term, 1, GoalContext::default()) };
         let mut events = agent.solve(&self.context, goal)?;
         while let Some(event) = events.recv().await {
             match event {

@@ -3,7 +3,7 @@
 use super::goals::Goals;
 use crate::agent::exports::is_open_to;
 use crate::context::AgentHandle;
-use crate::goal::{Goal, SideEvent, caller_of, scope_of};
+use crate::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
 use crate::side::{kept, switch};
 use crate::subscriptions::goal::Asked;
 use crate::thrown::Thrown;
@@ -11,7 +11,6 @@ use crate::{live, stopping};
 use data_encoding::BASE64_NOPAD;
 use synod_api::{Code, Credential, ErrorBody, ExportInfo, LiveEvent, Reason, Visitor, error};
 use synod_core::receipt::Receipt;
-use synod_net::Rights;
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
@@ -80,14 +79,12 @@ impl Goals {
         } else if let Some(earlier) = replayed(&agent.space, receipt.as_ref()).await {
             return earlier;
         }
+        let context = GoalContext { is_read_only: !writes, ..context_of(rpc.visitor) };
         let goal = Goal {
             kind: if writes { GoalKind::Transact } else { GoalKind::Terms },
             text: GoalText::Typed { name: rpc.name, body: rpc.body },
             receipt: receipt.clone(),
-            is_read_only: !writes,
-            rights: Rights::Own.within(scope_of(rpc.visitor.as_ref()).cloned()),
-            caller: rpc.visitor.map(caller_of),
-            ..Goal::call(Vec::new(), CHUNK, 0)
+            ..Goal::call(Vec::new(), CHUNK, context)
         };
         let ended = match collect(&agent, agent.solve(&self.context, goal.clone())?).await {
             Ok(done) if !done.answers.is_empty() => return Ok(done),

@@ -38,7 +38,8 @@ impl Goals {
             (Ok(here), _) => here.solve(&self.context, goal)?,
             (Err(unknown), None) => return Err(unknown),
             (Err(unknown), Some(agent)) => {
-                let found = locate(&self.context, &agent, space.as_deref(), &goal.rights).await;
+                let found =
+                    locate(&self.context, &agent, space.as_deref(), &goal.context.rights).await;
                 let remote = RemoteGoal { agent, space, goal };
                 remote::solve(&self.context, found.ok_or(unknown)?, remote)
             }

@@ -5,11 +5,12 @@ use crate::agent::multicast;
 use crate::agent::udp_group::{Group, Groups, MAX_ANSWERING};
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::argument;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, GoalContext, SideEvent};
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_agent_core::goals::Share;
 use synod_agent_core::swi_message;
 use synod_term::Term;
 use synod_term::swi::{Asked, Swi};
@@ -112,7 +113,9 @@ impl Group {
                 return agent.log.line("warning", &text);
             };
             let Some(goal) = goal else { return };
-            let mut events = match agent.solve(&context, Goal::call(goal, 1, 1)) {
+            let asked =
+                GoalContext { share: Share::named("udp"), depth: 1, ..GoalContext::default() };
+            let mut events = match agent.solve(&context, Goal::call(goal, 1, asked)) {
                 Ok(events) => events,
                 Err(why) => {
                     let text = format!("{from} is not answered: {}", why.message);

@@ -3,6 +3,7 @@
 pub(crate) mod capabilities;
 pub(crate) mod deployed;
 pub(crate) mod folders;
+pub(crate) mod goals;
 mod host;
 pub(crate) mod listeners;
 
@@ -25,6 +26,7 @@ use crate::stopping;
 use crate::subscriptions::readers::Live;
 use capabilities::Capabilities;
 use folders::Folders;
+use goals::SharedGoals;
 use listeners::Listeners;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -73,6 +75,8 @@ pub(crate) struct Context {
     pub(crate) call_streams: Arc<IdleStreams>,
     /// Where agents of other nodes were found.
     pub(crate) locations: Arc<KnownLocations>,
+    /// The goals of all agents.
+    pub(crate) goals: SharedGoals,
     /// Goals whose answers are kept up to date.
     pub(crate) live: Live,
     /// The network, once this node takes part in it.
@@ -105,7 +109,12 @@ pub(crate) struct AgentHandle {
 }
 
 impl Context {
-    pub(crate) fn new(node: String, executable: PathBuf, folder: PathBuf) -> Self {
+    pub(crate) fn new(
+        node: String,
+        executable: PathBuf,
+        folder: PathBuf,
+        goal_memory: u64,
+    ) -> Self {
         let (agents, is_stopping) = (Mutex::default(), watch::Sender::new(false));
         Self {
             node,
@@ -123,6 +132,7 @@ impl Context {
             outbox: Outbox::default(),
             call_streams: Arc::default(),
             locations: Arc::default(),
+            goals: SharedGoals::new(goal_memory),
             live: Live::default(),
             net: OnceLock::new(),
             capabilities: OnceLock::new(),

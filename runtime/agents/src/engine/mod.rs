@@ -6,9 +6,9 @@ pub(crate) mod side_engines;
 
 use crate::agent::outside_calls::{CallUnderWay, Caller, OutsideCalls};
 use crate::file_names::as_original;
-use crate::goal::Goal;
 use crate::goal::open_call::OpenCall;
 use crate::goal::rebuild_calls::CallingRebuild;
+use crate::goal::{Goal, GoalContext};
 use crate::log::AgentLog;
 use crate::program::versions::versions;
 use bytes::Bytes;
@@ -21,7 +21,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use synod_core::kb::Indicator;
-use synod_net::Rights;
 use synod_prolog::frame::{self, Changes, Declaration, Frame, FromEngine, Start, ToEngine};
 use synod_prolog::{Death, Process, Spawned, Template};
 use synod_space::Space;
@@ -52,18 +51,14 @@ pub(crate) struct Engine {
     pub(crate) outside_call: Option<CallUnderWay>,
     /// Whether its goal is part of an attempt, or of the call of another agent.
     is_nested: bool,
-    /// How many calls between agents led to its current goal.
-    pub(crate) depth: u32,
-    /// Whether what it runs may change nothing, also by other agents.
-    pub(crate) is_read_only: bool,
+    /// That of the goal which it runs. Handlers have the default one.
+    pub(crate) context: GoalContext,
     /// Whether its sandbox lets it open sockets.
     pub(crate) has_sockets: bool,
     /// The agent that its program rebuilds.
     pub(crate) rebuilds: Option<String>,
     /// See [`Goal::for_rebuild`].
     pub(crate) for_rebuild: Option<CallingRebuild>,
-    /// The rights with which it calls agents and sends messages.
-    pub(crate) rights: Rights,
     socket: OwnedWriteHalf,
     /// What works on the reply that it waits for, and the part of that reply which is not written yet.
     later: JoinSet<ToEngine>,
@@ -149,12 +144,10 @@ impl Engine {
             pid,
             frames,
             calls: BTreeMap::new(),
-            depth: 0,
-            is_read_only: false,
+            context: GoalContext::default(),
             has_sockets: start.sandbox.net,
             rebuilds: start.alias.as_ref().map(|alias| alias.agent.clone()),
             for_rebuild: None,
-            rights: Rights::Own,
             socket: writing,
             later: JoinSet::new(),
             unsent: Bytes::new(),
@@ -249,10 +242,8 @@ impl Engine {
     pub(crate) fn serve(&mut self, goal: &Goal) {
         // Its calls have the same numbers as those of the last goal.
         self.calls.clear();
-        self.depth = goal.depth;
-        self.is_nested = goal.depth > 0 || goal.activity.is_some();
-        self.rights = goal.rights.clone();
-        self.is_read_only = goal.is_read_only;
+        self.context.clone_from(&goal.context);
+        self.is_nested = goal.context.depth > 0 || goal.activity.is_some();
         self.for_rebuild.clone_from(&goal.for_rebuild);
     }
 

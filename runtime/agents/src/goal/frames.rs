@@ -3,7 +3,7 @@
 use crate::errors::error_term;
 use crate::file_names::as_original;
 use std::collections::BTreeMap;
-use synod_api::{Code, ErrorBody, Problem, Reason, error, json};
+use synod_api::{Problem, Reason, json};
 use synod_prolog::frame::{self, Severity, ToEngine};
 use synod_term::Term;
 
@@ -59,11 +59,6 @@ pub(crate) fn reason_of(thrown: &[u8]) -> Option<Reason> {
         thrown.parts().next().filter(|it| it.predicate() == Some(("permission_error", 3)))?;
     let marks = ["read_only", "outside_transaction", "agent_of_other_node"].map(Term::atom);
     formal.parts().any(|it| marks.contains(it)).then_some(Reason::WouldWrite)
-}
-
-/// Returns the error for a goal that has called `halt`.
-pub(crate) fn halted(status: i64) -> ErrorBody {
-    error(Code::Halted, format!("the goal called halt({status})"))
 }
 
 /// Returns the frame that answers a request of an engine.

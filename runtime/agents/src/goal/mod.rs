@@ -1,24 +1,26 @@
 //! A goal to be solved, and the events that come of it.
 
 pub(crate) mod activity;
+pub(crate) mod clock;
 pub(crate) mod frames;
-pub(crate) mod group_member;
 pub(crate) mod open_call;
-pub(crate) mod pipeline;
 pub(crate) mod rebuild_calls;
 pub(crate) mod step;
-pub(crate) mod together;
 
 use rebuild_calls::CallingRebuild;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use step::Step;
 use synod_agent_core::agenda::Activity;
-use synod_api::{Credential, ErrorBody, Once, Scope, Visitor};
+pub(crate) use synod_agent_core::goals::SideEvent;
+use synod_api::{Credential, Once, Scope, Visitor};
 use synod_core::receipt::Receipt;
 use synod_net::Rights;
-use synod_prolog::frame::{self, Answer, Caller, GoalKind, GoalText};
+use synod_prolog::frame::{self, Caller, GoalKind, GoalText};
 use synod_term::Term;
+
+/// On whose behalf, and within which bounds, a goal runs.
+pub(crate) type GoalContext = synod_agent_core::goals::GoalContext<Rights>;
 
 /// A goal to be solved.
 #[derive(Clone, Debug)]
@@ -28,25 +30,17 @@ pub(crate) struct Goal {
     /// The answers after which the engine waits. With 0 they are few at first, and more each time.
     pub(crate) chunk: u32,
     pub(crate) limit: Option<u64>,
-    pub(crate) at_least: u64,
+    pub(crate) context: GoalContext,
     /// Solves the goal on the facts of this index.
     pub(crate) as_of: Option<u64>,
     pub(crate) once: Option<Once>,
     /// What its commit leaves for a request with an idempotency key, still without the answer.
     pub(crate) receipt: Option<Receipt>,
-    /// How many calls between agents led to the goal.
-    pub(crate) depth: u32,
-    /// The other agent or node that calls, which may only call what the program exports.
-    pub(crate) caller: Option<Caller>,
-    /// Whether the goal may change nothing: neither facts nor anything outside.
-    pub(crate) is_read_only: bool,
     pub(crate) for_rebuild: Option<CallingRebuild>,
     /// Receives whether the agent had events up to `at_least` left to handle.
     pub(crate) agent_behind: Arc<AtomicBool>,
     /// Receives whether it has committed something.
     pub(crate) has_written: Arc<AtomicBool>,
-    /// Limits what the goal can call and send to.
-    pub(crate) rights: Rights,
     pub(crate) step: Option<Arc<Step>>,
     /// Receives what a goal of [`GoalKind::Live`] has read.
     pub(crate) reads: Option<Arc<Reads>>,
@@ -65,23 +59,19 @@ pub(crate) struct Reads {
 
 impl Goal {
     /// Returns a goal that an agent calls, on the current facts.
-    pub(crate) fn call(term: Vec<u8>, chunk: u32, depth: u32) -> Self {
+    pub(crate) fn call(term: Vec<u8>, chunk: u32, context: GoalContext) -> Self {
         Self {
             kind: GoalKind::Call,
             text: GoalText::Term { term },
             chunk,
             limit: None,
-            at_least: 0,
+            context,
             as_of: None,
             once: None,
             receipt: None,
-            depth,
-            caller: None,
-            is_read_only: false,
             for_rebuild: None,
             agent_behind: Arc::default(),
             has_written: Arc::default(),
-            rights: Rights::Own,
             step: None,
             reads: None,
             activity: None,
@@ -104,40 +94,6 @@ impl Goal {
     }
 }
 
-/// An event of a goal that is being solved.
-#[derive(Debug)]
-pub(crate) enum SideEvent {
-    Answers(Vec<Answer>),
-    Output(Vec<u8>),
-    /// The goal waits until more answers are requested.
-    More,
-    /// There are no further answers; the last event.
-    End {
-        /// The last answers, if they were not sent before.
-        answers: Vec<Answer>,
-        succeeded: bool,
-        more: bool,
-        index: u64,
-        /// For how long another node has known of no leader, if it solved the goal.
-        stale_ms: Option<u64>,
-    },
-    /// The goal threw; the last event.
-    Threw {
-        text: String,
-        term: Option<Vec<u8>>,
-    },
-    /// The goal cannot be read, or its engine ended; the last event.
-    Failed(ErrorBody),
-}
-
-impl SideEvent {
-    /// The end of a goal whose client wants no more of it.
-    pub(crate) fn stopped() -> Self {
-        let answers = Vec::new();
-        Self::End { answers, succeeded: true, more: true, index: 0, stale_ms: None }
-    }
-}
-
 /// Depth of calls between agents, at most. Each holds an engine.
 pub(crate) const MAX_CALL_DEPTH: u32 = 8;
 
@@ -146,8 +102,15 @@ pub(crate) fn scope_of(visitor: Option<&Visitor>) -> Option<&Scope> {
     visitor?.scope.as_ref()
 }
 
+/// Returns the context of a client's goal.
+pub(crate) fn context_of(visitor: Option<Visitor>) -> GoalContext {
+    let rights = Rights::Own.within(scope_of(visitor.as_ref()).cloned());
+    let is_read_only = visitor.as_ref().is_some_and(|visitor| !visitor.may_write);
+    GoalContext { is_read_only, ..GoalContext::of(visitor.map(caller_of), rights) }
+}
+
 /// Returns the caller that a visitor is for programs.
-pub(crate) fn caller_of(visitor: Visitor) -> Caller {
+fn caller_of(visitor: Visitor) -> Caller {
     let (role, claims) = match visitor.credential {
         Credential::Token => (Caller::VISITOR.to_owned(), String::new()),
         Credential::User(claims) => (Caller::USER.to_owned(), claims),

@@ -2,9 +2,10 @@
 
 use super::SideEvent;
 use super::step::Step;
-use crate::errors::{existence_error, system_error};
+use crate::errors::{existence_error, limit_error, system_error};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use synod_agent_core::goals::overdue;
 use synod_api::{Code, ErrorBody};
 use synod_prolog::frame::ToEngine;
 use synod_term::Term;
@@ -49,6 +50,7 @@ impl OpenCall {
     pub(crate) fn failure(&self, why: ErrorBody) -> Term {
         match why.code {
             Code::NotFound => existence_error("agent", Term::atom(&*self.callee)),
+            _ if why == overdue() => limit_error("call_time"),
             _ => system_error(why.message),
         }
     }

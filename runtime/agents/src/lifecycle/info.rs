@@ -6,6 +6,7 @@ use crate::context::{AgentHandle, Context};
 use crate::program::choice::engine_in;
 use crate::program::deployment::Seen;
 use crate::program::needs::granted_by;
+use crate::resident::resident;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_agent_core::MAILBOX_BYTES;
@@ -138,12 +139,4 @@ fn shown_state(agent: &AgentHandle) -> RunState {
     }
     let why = format!("this node is no longer a member of the space {}", agent.space.name());
     RunState { state: State::Waiting, why: Some(why), ..run_state }
-}
-
-/// Returns a process's resident memory in bytes, without the files that it shares.
-pub fn resident(pid: u32) -> Option<u64> {
-    let statm = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
-    let mut sizes = statm.split_whitespace().skip(1).flat_map(str::parse::<u64>);
-    let pages = sizes.next()?.saturating_sub(sizes.next()?);
-    Some(pages * rustix::param::page_size() as u64)
 }

@@ -1,9 +1,8 @@
 //! Solves one live goal again whenever it has to be.
 
-use super::together;
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::answer_of;
-use crate::goal::{Goal, Reads, SideEvent, caller_of, scope_of};
+use crate::goal::{Goal, GoalContext, Reads, SideEvent, context_of, scope_of};
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
@@ -29,8 +28,6 @@ const MAX_CHUNK: u32 = 1024;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after a goal was solved.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
-/// For how long a goal is solved alone, if it cannot be solved together with others or takes too long.
-const ALONE_TIME: Duration = Duration::from_secs(10);
 
 /// The answers, and what was read for them. `index` is that of the facts, as far as it is known.
 struct Solution {
@@ -59,8 +56,6 @@ pub(super) fn subscribe(
 impl LiveGoal {
     /// Keeps the answers up to date as long as somebody is told of them.
     pub(super) async fn keep(self: Arc<Self>, context: Arc<Context>, goals: Arc<SpaceGoals>) {
-        // One that fails may take the engine with it.
-        let (mut has_failed, mut alone_until) = (false, Instant::now());
         let mut logged = None;
         loop {
             let started = Instant::now();
@@ -68,21 +63,11 @@ impl LiveGoal {
             let _ = self.changed.notified().now_or_never();
             let applied = goals.space.feed().applied();
             let reads = Arc::new(Reads::default());
-            let solved = match !has_failed && alone_until <= started {
-                true => self.solve_together(&context, &reads).await,
-                false => None,
+            let Solution { answers, readings, index } = tokio::select! {
+                solution = self.solve(&context, &goals, &reads, &mut logged) => solution,
+                () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
             };
-            let Solution { answers, readings, index } = match solved {
-                Some(solution) => solution,
-                None => {
-                    alone_until = Instant::now() + ALONE_TIME;
-                    tokio::select! {
-                        solution = goals.turns.take(self.solve(&context, &goals, &reads, &mut logged)) => solution,
-                        () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
-                    }
-                }
-            };
-            has_failed = answers.is_err();
+            let has_failed = answers.is_err();
             logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
             self.seen.send_replace(applied);
@@ -138,45 +123,6 @@ impl LiveGoal {
         agent.filter(|agent| agent.status.is_alive() && self.rights().cover(&agent.space))
     }
 
-    /// Returns the goal and who asks it, as an engine is told.
-    fn to_solve(&self) -> frame::Member {
-        let goal = match &self.name.goal {
-            Asked::Text(text) => GoalText::Text { text: text.clone() },
-            Asked::Typed(name, body) => GoalText::Typed { name: name.clone(), body: body.clone() },
-            Asked::Term(term) => GoalText::Term { term: term.clone() },
-        };
-        let caller = self.name.visitor.clone().map(caller_of);
-        let context = frame::GoalContext { caller, at_least: 0, is_read_only: true };
-        frame::Member { id: 0, goal, kind: GoalKind::Live, chunk: MAX_CHUNK, context }
-    }
-
-    /// Solves the goal with others that wait. Returns `None` if it has to be solved alone.
-    async fn solve_together(&self, context: &Arc<Context>, reads: &Reads) -> Option<Solution> {
-        let agent = self.agent(context)?;
-        agent
-            .space
-            .check_reads(synod_space::Reading::Own)
-            .and(agent.space.check_confirmed())
-            .ok()?;
-        let (solved, index) =
-            together::solve(&agent, context, self.to_solve(), self.rights()).await?;
-        let frame::MemberResult::Ended {
-            answers,
-            end: frame::End::Done | frame::End::False,
-            reads: read,
-            has_asked_node,
-            ..
-        } = solved
-        else {
-            return None;
-        };
-        agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
-        reads.has_asked_others.store(has_asked_node, Ordering::Relaxed);
-        let answers = answers.into_iter().map(found).collect();
-        let readings = read.iter().map(reading).collect();
-        Some(Solution { answers: Ok(answers), readings: Some(readings), index })
-    }
-
     async fn solve(
         &self,
         context: &Arc<Context>,
@@ -192,16 +138,17 @@ impl LiveGoal {
                 format!("the agent {} does not run", self.name.agent),
             ));
         };
-        let frame::Member { goal: text, context: frame::GoalContext { caller, .. }, .. } =
-            self.to_solve();
+        let text = match &self.name.goal {
+            Asked::Text(text) => GoalText::Text { text: text.clone() },
+            Asked::Typed(name, body) => GoalText::Typed { name: name.clone(), body: body.clone() },
+            Asked::Term(term) => GoalText::Term { term: term.clone() },
+        };
+        let asked = GoalContext { is_read_only: true, ..context_of(self.name.visitor.clone()) };
         let goal = Goal {
             kind: GoalKind::Live,
             text,
             reads: Some(Arc::clone(reads)),
-            is_read_only: true,
-            caller,
-            rights: self.rights(),
-            ..Goal::call(Vec::new(), MAX_CHUNK, 0)
+            ..Goal::call(Vec::new(), MAX_CHUNK, asked)
         };
         let readings = || Some(reads.facts.get()?.iter().map(reading).collect());
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);

@@ -6,7 +6,6 @@
 
 mod cut_off;
 mod goal;
-mod together;
 mod watches;
 
 use crate::context::{AgentHandle, Context};

@@ -3,7 +3,7 @@
 
 use super::process::{EngineFailure, Process, plain_start};
 use super::{Answer, encoded, no_module};
-use crate::goal::frames::{answer_of, halted, past_error, problems, reply};
+use crate::goal::frames::{answer_of, past_error, problems, reply};
 use crate::load::subjects::sealed_facts;
 use crate::program::choice::installation;
 use crate::program::marks::is_mark_of_work;
@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::{fs, io};
+use synod_agent_core::goals::halted;
 use synod_api::hex::hex;
 use synod_api::{Code, EngineKind, ErrorBody, GoalEvent, error};
 use synod_core::apply::State;

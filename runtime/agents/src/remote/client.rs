@@ -2,7 +2,7 @@
 
 use super::with_timeout;
 use crate::context::Context;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, GoalContext, SideEvent};
 use crate::peers::lookup::{self, Location};
 use crate::peers::stream::{CallStream, Control, IdleStreams};
 use crate::peers::wire;
@@ -54,7 +54,7 @@ pub(crate) fn solve(
             // It may have moved since it was found.
             known.forget(&remote.agent);
             let (agent, space) = (&remote.agent, remote.space.as_deref());
-            let now = lookup::find(&net, agent, space, &remote.goal.rights).await;
+            let now = lookup::find(&net, agent, space, &remote.goal.context.rights).await;
             if !now.is_empty() && now != locations {
                 solved = call.solve_at_first(&now).await;
             }
@@ -208,8 +208,8 @@ impl Call<'_> {
         space: Option<[u8; 32]>,
         stream: &CallStream,
     ) -> Result<Vec<u8>, Failed> {
-        let Goal { kind, text, chunk, limit, at_least, as_of, once, depth, rights, caller, .. } =
-            &self.remote.goal;
+        let Goal { kind, text, chunk, limit, as_of, once, context, .. } = &self.remote.goal;
+        let GoalContext { at_least, depth, rights, caller, .. } = context;
         let is_visitor = caller.as_ref().is_some_and(Caller::is_visitor);
         let caller = caller.as_ref().filter(|_| stream.is_lasting);
         let mut goal = text.clone();

@@ -2,7 +2,7 @@
 
 use crate::context::{AgentHandle, Context};
 use crate::goal::rebuild_calls::CallingRebuild;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::{Goal, GoalContext, SideEvent};
 use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
 use crate::peers::wire::{self, CallRequest, MAX_BYTES, Remark};
 use crate::remote::with_timeout;
@@ -172,19 +172,21 @@ fn goal_of(
     if depth > crate::goal::MAX_CALL_DEPTH {
         return Err(error(Code::Refused, "too many nested calls between agents"));
     }
+    let context = GoalContext {
+        at_least: if is_local { at_least } else { 0 },
+        is_read_only: request.is_for_rebuild,
+        depth,
+        ..GoalContext::of(Some(caller), rights)
+    };
     Ok(Goal {
         kind,
         text: goal,
         limit,
-        at_least: if is_local { at_least } else { 0 },
         as_of,
         once,
-        caller: Some(caller),
-        rights,
         step: Some(Arc::default()),
-        is_read_only: request.is_for_rebuild,
         for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
-        ..Goal::call(Vec::new(), chunk, depth)
+        ..Goal::call(Vec::new(), chunk, context)
     })
 }
 

@@ -18,10 +18,10 @@ pub(super) struct Senders {
 }
 
 impl Senders {
-    pub(super) fn of(goal: &Goal) -> Self {
+    pub(super) fn of(goals: &[&Goal]) -> Self {
         Self {
-            numbers: goal.transaction_number().into_iter().collect(),
-            receipts: vec![goal.receipt.clone()],
+            numbers: goals.iter().filter_map(|goal| goal.transaction_number()).collect(),
+            receipts: goals.iter().map(|goal| goal.receipt.clone()).collect(),
         }
     }
 

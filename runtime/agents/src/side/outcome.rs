@@ -1,64 +1,51 @@
-//! What the client of a transaction is told, also if it has sent it before.
+//! How transactions have ended that were sent before.
 
 use super::kept;
-use crate::goal::{Goal, SideEvent};
+use crate::goal::SideEvent;
 use bytes::Bytes;
 use synod_api::Once;
 use synod_core::apply::{Outcome, State};
-use synod_prolog::frame::Answer;
 use synod_space::Space;
 
-/// Returns the label of a transaction's session, and the outcome if it was sent before under the same number. Its goal is
-/// not run again then, since it would read what it has written itself.
-pub(super) async fn earlier_outcome(
+/// Returns the label of a number's session, and what its client is told if the transaction has ended.
+pub(super) async fn label_and_outcome(
     space: &Space,
-    goal: &Goal,
+    once: Once,
 ) -> (Option<String>, Option<SideEvent>) {
-    let Some(Once { session, seq, .. }) = goal.transaction_number() else { return (None, None) };
     let look = space.read_state(move |state| {
-        let label = state.session(session).map(|session| session.label.clone());
-        (label, Earlier::find(state, session, seq))
+        let label = state.session(once.session).map(|session| session.label.clone());
+        (label, Earlier::find(state, once))
     });
     let (label, outcome) = look.await.unwrap_or_default();
     (label, outcome.map(|earlier| earlier.told(space)))
 }
 
-/// Returns what a client is told in place of the last event of a run that has committed nothing. A copy of its transaction
-/// may have been committed meanwhile, and then this one has failed, or found nothing to do, because of that.
-pub(super) async fn confirmed(space: &Space, goal: &Goal, event: SideEvent) -> SideEvent {
-    match event {
-        SideEvent::End { .. } | SideEvent::Threw { .. } => {
-            earlier_outcome(space, goal).await.1.unwrap_or(event)
-        }
-        event => event,
-    }
+/// Returns what the clients of those transactions are told that have ended.
+pub(super) async fn outcomes(space: &Space, numbers: Vec<Option<Once>>) -> Vec<Option<SideEvent>> {
+    let look = space.read_state(move |state| {
+        numbers.into_iter().map(|once| Earlier::find(state, once?)).collect::<Vec<_>>()
+    });
+    look.await.into_iter().flatten().map(|earlier| Some(earlier?.told(space))).collect()
 }
 
-/// How a transaction has ended before.
-pub(super) struct Earlier {
+struct Earlier {
     outcome: Outcome,
     answer: Option<Bytes>,
 }
 
 impl Earlier {
-    pub(super) fn find(state: &State, session: u64, seq: u64) -> Option<Self> {
+    fn find(state: &State, Once { session, seq, .. }: Once) -> Option<Self> {
         let outcome = state.outcome(session, seq)?.clone();
         Some(Self { outcome, answer: state.answer(session, seq).cloned() })
     }
 
-    /// What its client is told.
-    pub(super) fn told(self, space: &Space) -> SideEvent {
+    fn told(self, space: &Space) -> SideEvent {
         match self.outcome {
-            Outcome::Committed(index) => {
-                committed_before(index, self.answer.and_then(|it| kept::answer(space, &it)))
-            }
+            Outcome::Committed(index) => SideEvent::committed_before(
+                index,
+                self.answer.and_then(|it| kept::answer(space, &it)),
+            ),
             Outcome::Refused(_, why) => SideEvent::Failed(synod_space::refusal_error(&why)),
         }
     }
-}
-
-/// What the client of a transaction is told that was committed before.
-pub(super) fn committed_before(index: u64, answer: Option<Answer>) -> SideEvent {
-    let answers = answer.into_iter().collect();
-    SideEvent::End { answers, succeeded: true, more: false, index, stale_ms: None }
 }

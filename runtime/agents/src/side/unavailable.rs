@@ -2,10 +2,11 @@
 //! then, which tells it whether to try again.
 
 use crate::context::Context;
+use crate::context::goals::Client;
 use crate::errors::is_of_space;
-use crate::goal::Goal;
-use synod_api::{Code, ErrorBody};
-use synod_prolog::frame::GoalKind;
+use crate::goal::{Goal, SideEvent, rebuild_calls};
+use synod_api::{Code, ErrorBody, Reason, error};
+use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::{NotProposed, Space, proposal_error};
 
 /// Returns why this node takes no writes for a space, if it knows that without asking others.
@@ -19,24 +20,41 @@ pub(super) fn unread(context: &Context, space: &Space) -> ErrorBody {
     known(context, space).unwrap_or_else(|| proposal_error(&NotProposed::NoQuorum))
 }
 
-/// Returns the error for a transaction that has thrown what the node threw at it, as in `once_outside/2`.
-pub(super) fn thrown(
-    context: &Context,
-    space: &Space,
-    goal: &Goal,
-    ball: &[u8],
-) -> Option<ErrorBody> {
-    match goal.kind {
-        GoalKind::Transact if is_of_space(ball, "quorum") => Some(unread(context, space)),
-        GoalKind::Transact if is_of_space(ball, "space") => known(context, space),
+/// Returns an event as its client is told it, with what the node knows of an error.
+pub(super) fn explained(context: &Context, client: &Client, event: SideEvent) -> SideEvent {
+    let (space, goal) = (&client.agent.space, &client.goal);
+    let is_transaction = matches!(goal.kind, GoalKind::Transact);
+    let better = match (&event, &goal.for_rebuild) {
+        (SideEvent::Threw { term: Some(ball), .. }, _) if is_transaction => {
+            thrown(context, space, ball)
+        }
+        // Engines do not start on a full disk, and end with their node.
+        (SideEvent::Failed(why), _) if is_transaction && why.code == Code::Engine => {
+            known(context, space)
+        }
+        (SideEvent::Failed(why), _) if why.code == Code::Program && is_outsider(goal) => {
+            Some(error(Code::Program, "the agent's program cannot be loaded at present"))
+        }
+        (SideEvent::Failed(why), Some(rebuild)) if why.reason == Some(Reason::WouldWrite) => {
+            rebuild.note_refusal(&client.agent.definition.name);
+            Some(ErrorBody { message: rebuild_calls::WHY.to_owned(), ..why.clone() })
+        }
         _ => None,
-    }
+    };
+    better.map_or(event, SideEvent::Failed)
 }
 
-/// Returns the error for a goal that was not solved. Engines do not start on a full disk, and end with their node.
-pub(super) fn failed(context: &Context, space: &Space, goal: &Goal, why: ErrorBody) -> ErrorBody {
-    match goal.kind {
-        GoalKind::Transact if why.code == Code::Engine => known(context, space).unwrap_or(why),
-        _ => why,
+/// Returns the error for a transaction that has thrown what the node threw at it, as in `once_outside/2`.
+fn thrown(context: &Context, space: &Space, ball: &[u8]) -> Option<ErrorBody> {
+    if is_of_space(ball, "quorum") {
+        return Some(unread(context, space));
     }
+    is_of_space(ball, "space").then(|| known(context, space)).flatten()
+}
+
+/// Whether the paths and the text of a program are kept from a goal's client: a user, or a visitor whose token is for one space
+/// or agent.
+fn is_outsider(Goal { context, .. }: &Goal) -> bool {
+    context.rights.scope().is_some()
+        || context.caller.as_ref().is_some_and(|it| it.role == Caller::USER)
 }

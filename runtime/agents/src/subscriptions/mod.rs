@@ -3,4 +3,3 @@
 pub(crate) mod answers;
 pub(crate) mod goal;
 pub(crate) mod readers;
-mod turns;

@@ -2,11 +2,9 @@
 
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
-use super::turns::Turns;
 use crate::program::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::thread::available_parallelism;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::Reading;
@@ -24,7 +22,6 @@ pub(crate) struct Live(Mutex<BTreeMap<[u8; 32], Weak<SpaceGoals>>>);
 /// The live goals of a space.
 pub(crate) struct SpaceGoals {
     pub(crate) space: Space,
-    pub(crate) turns: Turns,
     goals: Mutex<Goals>,
 }
 
@@ -75,13 +72,8 @@ impl Live {
         if let Some(known) = all.get(&space.id()).and_then(Weak::upgrade) {
             return known;
         }
-        let processors = available_parallelism().map_or(2, usize::from);
         let goals = Goals { at: space.feed().applied(), ..Goals::default() };
-        let goals = Arc::new(SpaceGoals {
-            space: space.clone(),
-            turns: Turns::new(processors),
-            goals: Mutex::new(goals),
-        });
+        let goals = Arc::new(SpaceGoals { space: space.clone(), goals: Mutex::new(goals) });
         all.retain(|_, goals| goals.strong_count() > 0);
         all.insert(space.id(), Arc::downgrade(&goals));
         tokio::spawn(follow(Arc::downgrade(&goals)));

@@ -46,8 +46,8 @@ impl Agents {
         request: GoalRequest,
     ) -> Result<Explanation, ErrorBody> {
         let is_visitor = request.visitor.is_some();
-        let goal =
-            Goal { kind, is_read_only: true, ..self.goals.prepare(SolveKind::Query, request)? };
+        let mut goal = self.goals.prepare(SolveKind::Query, request)?;
+        (goal.kind, goal.context.is_read_only) = (kind, true);
         let (read, is_behind) =
             (agent.space.begin_local_read().await, Arc::clone(&goal.agent_behind));
         let mut events = agent.solve(&self.context, goal)?;
