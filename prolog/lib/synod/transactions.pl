@@ -55,11 +55,17 @@ runs(Level, Fresh, Around, Goal) :-
     host_do(begin(Fresh)),
     repeat,
     ( Level =:= 0 -> fresh_tables ; true ),
-    (   call(Around, synod:committed(Level, Goal)) -> true
+    (   committed(Around, Level, Goal) -> true
     ;   Level =:= 0, host(has_conflicted, true) -> fail
     ;   !,
         undo_from(Level),
         fail
+    ).
+
+% Scryer would expand the goal of `call(call, Goal)` each time, which takes as long as the rest of a transaction.
+committed(Around, Level, Goal) :-
+    (   Around == call -> committed(Level, Goal)
+    ;   call(Around, synod:committed(Level, Goal))
     ).
 
 committed(Level, Goal) :-

@@ -60,7 +60,8 @@ impl Adapter {
 
     /// Carries out a request and publishes the reply.
     pub(super) fn call(&mut self, request: &[u8]) {
-        match std::str::from_utf8(request).map(text::read) {
+        let request = std::str::from_utf8(request);
+        match request.map(text::read) {
             Ok(Ok(Term::Atom(name))) if &*name == "@resume" => {
                 self.reply = self.deferred.take().unwrap_or_default();
                 if self.reply == "k" {
@@ -73,7 +74,9 @@ impl Adapter {
                         .into_iter()
                         .next()
                         .map_or(Ok(Reply::Done), |request| self.request(request)),
-                    Ok(Ok(_)) if may_be_cyclic(request) => Ok(Reply::Term(Term::atom("@cyclic"))),
+                    Ok(Ok(_)) if request.is_ok_and(may_be_cyclic) => {
+                        Ok(Reply::Term(Term::atom("@cyclic")))
+                    }
                     Ok(Ok(request)) => self.request(request),
                     Ok(Err(error)) => Err(unreadable(&error)),
                     Err(_) => Err(errors::system("a request is not UTF-8")),

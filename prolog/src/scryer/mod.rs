@@ -2,6 +2,7 @@
 //! host calls `adapter` takes.
 
 mod adapter;
+mod cells;
 mod copies;
 mod evaluator;
 mod files;

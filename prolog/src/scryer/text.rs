@@ -1,5 +1,6 @@
 //! Terms as the text that the host and the machine exchange.
 
+use super::cells::with_strings;
 use crate::engine::facts::Page;
 use crate::frame::Trigger;
 use crate::terms::errors::{self, Ball};
@@ -9,7 +10,7 @@ use synod_term::text::{self, Dialect, WriteOptions};
 
 /// Reads what the machine wrote. Canonical text preserves every term but a cyclic one, which the host call detects.
 pub(super) fn read(text: &str) -> Result<Term, text::SyntaxError> {
-    text::read_with_terms(text, Dialect::Scryer)
+    text::read_with_terms(&with_strings(text), Dialect::Scryer)
 }
 
 /// Appends a term in a form that the machine reads as the same term.
@@ -81,10 +82,11 @@ pub(super) fn write_page(page: &Page, out: &mut String) -> Option<()> {
 
 /// Returns whether a request contains `...` outside of quotes. The machine writes this where a cyclic term repeats
 /// itself, but it is also an atom.
-pub(super) fn may_be_cyclic(request: &[u8]) -> bool {
-    if !request.windows(3).any(|part| part == b"...") {
+pub(super) fn may_be_cyclic(request: &str) -> bool {
+    if !request.contains("...") {
         return false;
     }
+    let request = request.as_bytes();
     let mut at = 0;
     while at < request.len() {
         match request[at] {

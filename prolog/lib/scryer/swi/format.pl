@@ -48,8 +48,13 @@ formatted(Format, Arguments, Column, Chars) :-
 % and `plus(Columns)`; Left are arguments that were not used.
 directives([], As, [], As).
 directives([C|Fs], As, Items, Left) :-
-    (   C == (~) ->
-        argument(Fs, As, N, Fs1, As1),
+    (   C \== (~) ->
+        Items = [C|Items1],
+        directives(Fs, As, Items1, Left)
+    ;   Fs = [D|Fs1], As = [A|As1], frequent(D, A, Cs) ->
+        append(Cs, Items1, Items),
+        directives(Fs1, As1, Items1, Left)
+    ;   argument(Fs, As, N, Fs1, As1),
         (   Fs1 = [D|Fs2] -> true
         ;   throw(error(existence_error(format_character, '\x0\'), _))
         ),
@@ -62,9 +67,12 @@ directives([C|Fs], As, Items, Left) :-
         ;   throw(error(existence_error(format_character, D), _))
         ),
         directives(Fs2, As2, Items1, Left)
-    ;   Items = [C|Items1],
-        directives(Fs, As, Items1, Left)
     ).
+
+% frequent(+Letter, @Argument, -Chars) is semidet: a shortcut for the directives that most formats consist of.
+frequent(w, A, Cs) :- ( integer(A) -> number_chars(A, Cs) ; written(A, false, Cs) ).
+frequent(d, A, Cs) :- integer(A), number_chars(A, Cs).
+frequent(a, A, Cs) :- atom(A), text_(A, Cs).
 
 % argument(+Format, +Arguments, -N, -Format1, -Arguments1): the number before a directive, or
 % `default`.
@@ -77,8 +85,7 @@ argument([C|Fs], As, N, Fs1, As1) :-
         ;   throw(error(format('no or negative integer for `*\' argument'), _))
         )
     ;   '$char_type'(C, decimal_digit) ->
-        digits([C|Fs], Ds, Fs1),
-        number_chars(N, Ds),
+        digits([C|Fs], 0, N, Fs1),
         As1 = As
     ;   N = default,
         Fs1 = [C|Fs],
@@ -86,14 +93,15 @@ argument([C|Fs], As, N, Fs1, As1) :-
     ).
 argument([], As, default, [], As).
 
-digits([C|Cs], Ds, Rest) :-
+digits([C|Cs], N0, N, Rest) :-
     (   '$char_type'(C, decimal_digit) ->
-        Ds = [C|Ds1],
-        digits(Cs, Ds1, Rest)
-    ;   Ds = [],
+        char_code(C, Code),
+        N1 is N0*10+Code-0'0,
+        digits(Cs, N1, N, Rest)
+    ;   N = N0,
         Rest = [C|Cs]
     ).
-digits([], [], []).
+digits([], N, N, []).
 
 count(default, N, N) :- !.
 count(N, _, N).
@@ -104,8 +112,8 @@ plain(t, N0, [fill(C)|Is], Is) :- count(N0, 0' , N), synod_guards:code_of(C, N).
 plain('|', N, [stop(N)|Is], Is).
 plain(+, N0, [plus(N)|Is], Is) :- count(N0, 8, N).
 
-takes_argument(D) :- memberchk(D, "wpqascik@").
 takes_argument(D) :- synod_numerals:directive(D, _, _).
+takes_argument(D) :- memberchk(D, "wpqascik@").
 
 with_argument(D, N, A, Is0, Is) :-
     (   synod_numerals:directive(D, _, _) -> numeral(D, N, A, Is0, Is)

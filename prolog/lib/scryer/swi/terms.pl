@@ -188,7 +188,8 @@ reset_gensym(Base) :-
 
 %% must_be(+Type, @X) is det.
 must_be(Type, X) :-
-    (   var(Type) -> throw(error(instantiation_error, _))
+    (   atom(Type), has_type(Type, X) -> true
+    ;   var(Type) -> throw(error(instantiation_error, _))
     ;   Type = list(Type1) -> list(X), maplist(must_be(Type1), X)
     ;   \+ ( copy_term_nat(Type, Type1), clause_of_type(Type1) ) ->
         throw(error(existence_error(type, Type), _))

@@ -84,7 +84,13 @@ must_be_sink(Sink) :-
 
 is_sink(Sink) :-
     nonvar(Sink),
-    \+ \+ memberchk(Sink, [atom(_),string(_),codes(_),codes(_,_),chars(_)]).
+    sink_form(Sink).
+
+sink_form(atom(_)).
+sink_form(string(_)).
+sink_form(codes(_)).
+sink_form(codes(_, _)).
+sink_form(chars(_)).
 
 sink(atom(Atom), Chars) :- atom_chars(Atom, Chars).
 sink(string(String), Chars) :- string(Chars, String).
