@@ -2,10 +2,10 @@
 
 use super::node::{AGENT, BenchNode, Folder};
 use super::report::Report;
+use super::rivals::swipl;
 use clap::Args;
 use serde_json::json;
 use std::path::Path;
-use std::process::Command;
 use synod_api::{Answers, EngineKind};
 use synod_cli::Failure;
 
@@ -43,10 +43,7 @@ impl Compute {
 }
 
 fn in_swipl(program: &Path, goal: &str) -> Result<f64, Failure> {
-    // The one whose library the node has loaded.
-    let swipl = std::env::var_os("SYNOD_SWIPL").filter(|it| !it.is_empty());
-    let mut command = Command::new(swipl.unwrap_or_else(|| "swipl".into()));
-    let output = command.args(["-q", "-f", "none", "-g", goal, "-t", "halt"]).arg(program).output();
+    let output = swipl(goal, program).output();
     let output = output.map_err(|e| Failure::error(format!("swipl: {e}")))?;
     let printed = if output.status.success() { output.stdout } else { output.stderr };
     seconds(&String::from_utf8_lossy(&printed))

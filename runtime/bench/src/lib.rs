@@ -82,6 +82,8 @@ pub static BENCH: Verb = Verb {
         ("bench partitions", &["synod bench partitions"]),
         ("bench schedules", &["synod bench schedules"]),
         ("bench web", &["synod bench web", "synod bench web --only transfers --time 3s"]),
+        ("bench rpc", &["synod bench rpc", "synod bench rpc --engine scryer --time 2s"]),
+        ("bench rules", &["synod bench rules", "synod bench rules --rounds 2"]),
         #[cfg(feature = "tunnels")]
         ("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"]),
         #[cfg(feature = "mesh")]
@@ -124,6 +126,8 @@ enum Bench {
     Partitions(partitions::Partitions),
     Schedules(schedules::Schedules),
     Web(web::Web),
+    Rpc(web::rpc::Rpc),
+    Rules(web::rules::Rules),
     #[cfg(feature = "tunnels")]
     Tunnel(capabilities::tunnels::Tunnel),
     #[cfg(feature = "mesh")]
@@ -160,6 +164,8 @@ impl Bench {
             Self::Partitions(bench) => bench.run(folder, report).await,
             Self::Schedules(schedules) => schedules.run(folder, report).await,
             Self::Web(web) => web.run(folder, report).await,
+            Self::Rpc(rpc) => rpc.run(folder, report).await,
+            Self::Rules(rules) => rules.run(folder, report).await,
             #[cfg(feature = "tunnels")]
             Self::Tunnel(bench) => bench.run(folder, report).await,
             #[cfg(feature = "mesh")]

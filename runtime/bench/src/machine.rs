@@ -10,7 +10,6 @@ use synod_cli::Failure;
 /// Describes the processors, memory, kernel, the folder's file system and the load.
 pub(crate) fn describe(folder: &Path) -> String {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    let memory = read("/proc/meminfo").and_then(|text| field(&text, "MemTotal:")).unwrap_or(0);
     let model = read("/proc/cpuinfo").and_then(|text| {
         let line = text.lines().find(|line| line.starts_with("model name"))?;
         Some(line.split_once(':')?.1.trim().to_owned())
@@ -21,11 +20,16 @@ pub(crate) fn describe(folder: &Path) -> String {
     format!(
         "{cores} cores ({}), {} GiB, {} {}, {}; load before: {load}",
         model.as_deref().unwrap_or("unknown"),
-        memory >> 20,
+        memory() >> 30,
         kernel.sysname().to_string_lossy(),
         kernel.release().to_string_lossy(),
         file_system(folder).as_deref().unwrap_or("unknown file system"),
     )
+}
+
+/// Returns the bytes of the machine's memory.
+pub(crate) fn memory() -> u64 {
+    read("/proc/meminfo").and_then(|text| field(&text, "MemTotal:")).unwrap_or(0) << 10
 }
 
 /// Returns the type of the file system that a folder is on: that of the longest mount point in its path.
@@ -66,10 +70,36 @@ pub(crate) fn with_children(of: &[u32]) -> Vec<u32> {
 
 /// Returns the user and system time of a process (proc(5)).
 pub fn processor_time(pid: u32) -> Option<Duration> {
+    user_and_system_time(pid, 11)
+}
+
+/// Returns the processor time of these processes and all their descendants, also of those that have ended.
+pub(crate) fn family_time(of: &[u32]) -> Duration {
+    // A node's engines are copied from a template, and may be copied again for a goal.
+    let family = with_children(&with_children(&with_children(of)));
+    let of_ended = |pid| user_and_system_time(pid, 13);
+    family.into_iter().flat_map(|pid| [exact_time(pid), of_ended(pid)]).flatten().sum()
+}
+
+/// As [`processor_time`], which is rounded to hundredths of a second.
+fn exact_time(pid: u32) -> Option<Duration> {
+    let (pid, mut clock) = (pid.try_into().ok()?, 0);
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: both functions only write to the variable that they are given.
+    let is_read = unsafe {
+        libc::clock_getcpuclockid(pid, &raw mut clock) == 0
+            && libc::clock_gettime(clock, &raw mut time) == 0
+    };
+    is_read.then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
+}
+
+/// Returns the sum of two times in `/proc/PID/stat`, the first of which is so many fields behind the state.
+fn user_and_system_time(pid: u32, field: usize) -> Option<Duration> {
     let stat = read(&format!("/proc/{pid}/stat"))?;
     // The name in parentheses may contain any character.
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let ticks: u64 = fields.get(11)?.parse::<u64>().ok()? + fields.get(12)?.parse::<u64>().ok()?;
+    let ticks = |field: usize| fields.get(field)?.parse::<u64>().ok();
+    let ticks = ticks(field)? + ticks(field + 1)?;
     Some(Duration::from_secs_f64(ticks as f64 / clock_ticks_per_second() as f64))
 }
 

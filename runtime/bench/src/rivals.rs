@@ -2,8 +2,10 @@
 
 use std::io::{self, BufRead, BufReader};
 use std::net::TcpListener;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use synod_cli::{Failure, say};
+use synod_api::EngineKind;
+use synod_cli::{EngineArg, Failure, say};
 
 /// A process that is killed when this is dropped.
 #[derive(Debug)]
@@ -52,4 +54,25 @@ pub(crate) fn without(rival: &str, why: &str) {
 pub fn is_installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
+}
+
+/// Returns the engine that was asked for, or else all that are installed.
+pub(crate) fn engines(engine: EngineArg) -> Vec<EngineKind> {
+    let has_swi = || is_installed("swipl") || std::env::var_os("SYNOD_SWIPL").is_some();
+    match engine.asked {
+        Some(engine) => vec![engine],
+        None if has_swi() => EngineKind::ALL.to_vec(),
+        None => {
+            without("the engine swi", "swipl is not installed");
+            vec![EngineKind::Scryer]
+        }
+    }
+}
+
+/// Returns the command that solves a goal of a program in the `swipl` whose library nodes load.
+pub(crate) fn swipl(goal: &str, program: &Path) -> Command {
+    let swipl = std::env::var_os("SYNOD_SWIPL").filter(|it| !it.is_empty());
+    let mut command = Command::new(swipl.unwrap_or_else(|| "swipl".into()));
+    command.args(["-q", "-f", "none", "-g", goal, "-t", "halt"]).arg(program);
+    command
 }

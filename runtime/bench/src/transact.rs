@@ -4,9 +4,8 @@ use super::floor::Appends;
 use super::load;
 use super::node::{BenchNode, Folder};
 use super::report::Report;
-use super::rivals::{is_installed, without};
+use super::rivals::engines;
 use clap::Args;
-use synod_api::EngineKind;
 use synod_cli::{EngineArg, Failure, units};
 use synod_term::Term;
 
@@ -59,14 +58,7 @@ impl Transact {
         }
         let mut floor = Appends::create(folder.path())?.run(APPENDS)?;
         report.latencies("floor: append 256 bytes, fdatasync", &mut floor)?;
-        let mut engines = self.engine.asked.map_or(EngineKind::ALL.to_vec(), |engine| vec![engine]);
-        if self.engine.asked.is_none()
-            && !is_installed("swipl")
-            && std::env::var_os("SYNOD_SWIPL").is_none()
-        {
-            without("the engine swi", "swipl is not installed");
-            engines = vec![EngineKind::Scryer];
-        }
+        let engines = engines(self.engine);
         let cases = engines.iter().flat_map(|engine| HANDLERS.iter().map(move |it| (*engine, it)));
         for (n, (engine, handler)) in cases.enumerate() {
             let mut node = BenchNode::start_with(folder, n, &[])?;

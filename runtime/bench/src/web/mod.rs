@@ -4,6 +4,8 @@ mod change;
 mod goals;
 mod node;
 mod pages;
+pub(crate) mod rpc;
+pub(crate) mod rules;
 mod socket;
 mod transfers;
 

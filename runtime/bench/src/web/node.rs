@@ -1,8 +1,32 @@
 //! A node that serves the API over the network, and its clients.
 
 use crate::node::{BenchNode, Folder};
+use crate::rivals::engines;
+use clap::Args;
 use serde_json::{Value, json};
-use synod_cli::{Client, Failure};
+use std::path::PathBuf;
+use std::process::Command;
+use synod_api::EngineKind;
+use synod_cli::{Client, EngineArg, Failure};
+
+/// The arguments by which a node serves the API on loopback.
+const WEB: [&str; 2] = ["--web", "127.0.0.1:0"];
+
+/// What a bench measures: which build of Synod, on which engines.
+#[derive(Debug, Args)]
+pub(super) struct Subject {
+    /// Measure the nodes of another synod executable, such as an earlier release
+    #[arg(long, env = "SYNOD_EXECUTABLE", value_name = "FILE", hide_env = true)]
+    executable: Option<PathBuf>,
+    #[command(flatten)]
+    engine: EngineArg,
+}
+
+impl Subject {
+    pub(super) fn engines(&self) -> Vec<EngineKind> {
+        engines(self.engine)
+    }
+}
 
 /// A node, and a token for it.
 #[derive(Debug)]
@@ -15,7 +39,30 @@ pub(super) struct WebNode {
 impl WebNode {
     /// Starts node number `n` with an agent.
     pub(super) async fn start(folder: &Folder, n: usize, program: &str) -> Result<Self, Failure> {
-        let node = BenchNode::start_with(folder, n, &["--web", "127.0.0.1:0"])?;
+        Self::serve(BenchNode::start_with(folder, n, &WEB)?, program).await
+    }
+
+    /// The same for a subject on one of its engines, with further arguments.
+    pub(super) async fn start_of(
+        subject: &Subject,
+        engine: EngineKind,
+        folder: &Folder,
+        n: usize,
+        program: &str,
+        more: &[&str],
+    ) -> Result<Self, Failure> {
+        let arguments = [&WEB[..], more].concat();
+        let mut node = match &subject.executable {
+            Some(executable) => {
+                BenchNode::start_by(Command::new(executable), folder, n, &arguments)
+            }
+            None => BenchNode::start_with(folder, n, &arguments),
+        }?;
+        node.engine = engine;
+        Self::serve(node, program).await
+    }
+
+    async fn serve(node: BenchNode, program: &str) -> Result<Self, Failure> {
         node.run(program).await?;
         let web: Value = node.client.get("/v1/web").await?;
         let made: Value = node.client.post("/v1/web/tokens", &json!({ "role": "admin" })).await?;

@@ -25,13 +25,18 @@ pub(super) struct Reply {
 
 impl Socket {
     pub(super) async fn open(node: &WebNode) -> Result<Self, Failure> {
+        Self::open_as(node, &node.token).await
+    }
+
+    /// Opens a socket with another token than the node's.
+    pub(super) async fn open_as(node: &WebNode, token: &str) -> Result<Self, Failure> {
         let at = node.url.trim_start_matches("http://");
         let stream = TcpStream::connect(at).await.map_err(|e| failed(&e))?;
         stream.set_nodelay(true).map_err(|e| failed(&e))?;
         let url = format!("ws://{at}/v1/live").parse().map_err(|e| failed(&e))?;
         let request = ClientRequestBuilder::new(url)
             .with_sub_protocol("synod")
-            .with_sub_protocol(format!("synod-token.{}", node.token));
+            .with_sub_protocol(format!("synod-token.{token}"));
         let (socket, _) = client_async(request, stream).await.map_err(|e| failed(&e))?;
         Ok(Self(socket))
     }
