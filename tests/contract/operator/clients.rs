@@ -58,6 +58,11 @@ impl<'a> Clients<'a> {
         token.clone_into(&mut self.token.lock().unwrap());
     }
 
+    /// Returns the header with the token.
+    pub(super) fn authorization(&self) -> String {
+        format!("Authorization: Bearer {}\r\n", self.token.lock().unwrap())
+    }
+
     pub(super) fn sent(&self) -> MutexGuard<'_, BTreeMap<u64, Sent>> {
         self.sent.lock().unwrap()
     }
@@ -69,7 +74,7 @@ impl<'a> Clients<'a> {
 
     /// Calls an export on one replica. Returns the status and the body.
     pub(super) fn call(&self, n: usize, export: &str, inputs: &Value) -> (u16, String) {
-        let mut headers = format!("Authorization: Bearer {}\r\n", self.token.lock().unwrap());
+        let mut headers = self.authorization();
         if let Some(id) = inputs["id"].as_u64() {
             headers += &format!("Idempotency-Key: {export}-{id}\r\n");
         }

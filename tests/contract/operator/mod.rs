@@ -15,6 +15,7 @@
 mod backups;
 mod books;
 mod clients;
+mod derived;
 mod operations;
 mod oracle;
 #[allow(dead_code, reason = "another test binary uses the rest of it")]

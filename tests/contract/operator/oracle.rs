@@ -2,6 +2,7 @@
 
 use super::books::Books;
 use super::clients::{Effect, Request, Sent};
+use super::derived;
 use super::provider::Call;
 use super::round::Round;
 use super::shop::{Card, SHOP, USUAL_ITEM, Version, charged_order};
@@ -54,6 +55,10 @@ pub(super) fn check_excusing(round: &mut Round<'_>, excused: &[usize]) -> Checke
         round.promised.closed.insert(id);
     }
     let owed = round.clients.sent().clone();
+    for n in ready.iter().filter(|n| !excused.contains(n)) {
+        derived::follow(round, *n);
+        derived::check_tables(round, *n)?;
+    }
     for n in ready {
         let books = eventually(|| match excused.contains(&n) && !round.replicas.is_ready(n) {
             true => Ok(None),
@@ -133,6 +138,8 @@ fn audit(round: &Round<'_>, n: usize, owed: &BTreeMap<u64, Sent>) -> Checked<Boo
         }
     }
     is_as_promised(round, n, &books)?;
+    derived::follow(round, n);
+    derived::check_live(round, n, &books, |id| owed.contains_key(&id))?;
     Ok(books)
 }
 

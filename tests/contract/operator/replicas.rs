@@ -181,17 +181,28 @@ impl Replicas {
         shop.ok_or_else(|| Rule::ReadyServes.violated(format!("the {list} of r{n} lack {SHOP}")))
     }
 
+    /// Sends a request to the web API. Returns the connection, on which the answer comes.
+    pub(super) fn request(
+        &self,
+        n: usize,
+        request: &str,
+        headers: &str,
+        body: &str,
+    ) -> std::io::Result<TcpStream> {
+        let address = self.web_address(n);
+        let mut stream = TcpStream::connect(&address)?;
+        stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+        let length = body.len();
+        let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
+        stream.write_all(format!("{head}\r\n{headers}\r\n{body}").as_bytes())?;
+        Ok(stream)
+    }
+
     /// Sends a request to the web API. Returns the status and the body, or 0 and the error of the connection.
     pub(super) fn web(&self, n: usize, request: &str, headers: &str, body: &str) -> (u16, String) {
         let exchange = || {
-            let address = self.web_address(n);
-            let mut stream = TcpStream::connect(&address)?;
-            stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
-            let length = body.len();
-            let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
-            stream.write_all(format!("{head}\r\n{headers}\r\n{body}").as_bytes())?;
             let mut answer = String::new();
-            stream.read_to_string(&mut answer).map(|_| answer)
+            self.request(n, request, headers, body)?.read_to_string(&mut answer).map(|_| answer)
         };
         let answer = exchange().unwrap_or_else(|error| format!("\r\n\r\n{error}"));
         let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();

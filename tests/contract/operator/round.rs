@@ -2,15 +2,17 @@
 
 use super::backups::Backup;
 use super::clients::Clients;
+use super::derived::Follower;
 use super::operations::Operation;
 use super::oracle::{self, Promised};
 use super::provider::Provider;
-use super::replicas::{LISTED, Replicas, name};
+use super::replicas::{LISTED, MAX_REPLICAS, Replicas, name};
 use super::shop::{self, SHOP, Version};
 use super::versions;
 use super::violation::{Checked, Rule, eventually};
 use crate::support::setting;
 use crate::world::{RunOutput, SetOnDrop};
+use std::cell::RefCell;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use synod_sim::rng::Rng;
@@ -40,6 +42,7 @@ pub(super) struct Report {
 pub(super) struct Round<'a> {
     pub(super) replicas: &'a Replicas,
     pub(super) clients: &'a Clients<'a>,
+    pub(super) followers: RefCell<[Follower; MAX_REPLICAS]>,
     pub(super) provider: Provider,
     pub(super) engine: String,
     pub(super) rng: Rng,
@@ -61,6 +64,7 @@ pub(super) fn run(plan: &Plan) -> Report {
     let mut round = Round {
         replicas: &replicas,
         clients: &Clients::new(&replicas),
+        followers: RefCell::default(),
         provider: Provider::new(shop::answer),
         engine: setting("OPERATOR_ENGINE", "scryer".to_owned()),
         rng: Rng::new(plan.seed),

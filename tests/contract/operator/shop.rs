@@ -116,11 +116,27 @@ impl Version {
 :- exported(register(+id:integer), [writes]).
 :- exported(break_invariant(+id:integer), [writes]).
 :- exported(edition(-edition:integer)).
+:- exported(entries(-kind:atom, -id:integer, -value:integer)).
+:- exported(stale(-kind:atom)).
+:- table entry/3.
 
 edition({edition}).
 order(Id, Item, Seconds) :- broadcast(ordered(Id, Item, Seconds, {currency})).
 register(Id) :- broadcast(registered(Id, "Erika")).
 break_invariant(Id) :- assertz(order{migrations}(Id, -1, {edition})).
+
+% Each kind has its own table, so that the load does not renew all of them before the oracle looks.
+entry(Kind, Id, Value) :- booked(Kind, Id, Value).
+booked(edition, 0, {edition}).
+booked(order, Id, By) :- order{migrations}(Id, _, By).
+booked(paid, Id, 0) :- outcome(Id, paid), order{migrations}(Id, _, _).
+booked(customer, Id, 0) :- customer(Id, _).
+kind(Kind) :- member(Kind, [edition, order, paid, customer]).
+entries(Kind, Id, Value) :- kind(Kind), entry(Kind, Id, Value).
+stale(Kind) :-
+    kind(Kind),
+    findall(Id-Value, entry(Kind, Id, Value), Tabled), sort(Tabled, Sorted),
+    findall(Id-Value, booked(Kind, Id, Value), Booked), \+ sort(Booked, Sorted).
 
 sells(Item) :- ( memberchk(Item, {exceptions:?}) -> Item >= {FIRST_UNSOLD_ITEM} ; Item < {FIRST_UNSOLD_ITEM} ).
 

@@ -14,6 +14,7 @@ pub(super) enum Rule {
     NothingStranded,
     HonestCommands,
     ReadyServes,
+    Derived,
 }
 
 impl Rule {
@@ -40,6 +41,7 @@ impl Rule {
             Self::ReadyServes => {
                 "all ready nodes are in one space, run the deployed version, and serve"
             }
+            Self::Derived => "the answers of tabled rules and live goals follow from the facts",
         }
     }
 }
