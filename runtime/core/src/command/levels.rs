@@ -5,6 +5,7 @@ use super::membership::SETTINGS_REGISTRY;
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
 use crate::agenda::needs_third_level;
+use crate::invariant::{DECLARES, has_dialect, is_in_dialect};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
@@ -18,8 +19,21 @@ impl Command {
     pub fn level(&self) -> Level {
         let is_setting = |note: &[u8]| predicate(note) == Some((SETTINGS_REGISTRY, 3));
         let is_third = |op: &Op| matches!(op, Op::Note { note } if needs_third_level(note) || is_setting(note));
+        // Only a transaction with this note can write an invariant, so the facts of others are not looked at.
+        let is_declaration =
+            |op: &Op| matches!(op, Op::Note { note } if predicate(note) == Some((DECLARES, 1)));
+        let declares = |ops: &[Op]| {
+            ops.iter().any(|op| matches!(op, Op::Assert { fact, .. } if has_dialect(fact)))
+        };
         match self {
+            Self::Exchange(it) if it.checked.as_ref().is_some_and(|it| declares(&it.ops)) => {
+                Level::THIRD
+            }
+            Self::Claim(it) if is_in_dialect(&it.layout.rule) => Level::THIRD,
             Self::Transact(it) if it.ops.iter().any(is_third) => Level::THIRD,
+            Self::Transact(it) if it.ops.iter().any(is_declaration) && declares(&it.ops) => {
+                Level::THIRD
+            }
             Self::Reserve(_) | Self::Unreserve { .. } => Level::SECOND,
             Self::Transact(it) if it.on_commit != OnCommit::NONE => Level::SECOND,
             Self::Transact(it) if it.ops.iter().any(|op| matches!(op, Op::Note { .. })) => {

@@ -1,5 +1,6 @@
 use super::*;
 use crate::command::{Layout, Letter};
+use crate::invariant::{DIALECT, Definition, declares};
 use crate::level::Level;
 
 impl Space {
@@ -75,4 +76,21 @@ fn no_letter_of_a_partition_displaces_another() {
         (space.state.agents()["a"].letters.len(), space.state.agents()["a#1"].cursor),
         (MAX_LETTERS, before)
     );
+}
+
+#[test]
+fn a_key_rule_or_an_invariant_with_a_dialect_needs_the_third_level() {
+    let plain = Term::atom("goal");
+    let tagged = Term::structure(DIALECT, [(); 4].map(|()| plain.clone()));
+    for (goal, level) in [(plain.clone(), Level::SECOND), (tagged, Level::THIRD)] {
+        let layout = Layout { count: 1, rule: goal.encode().unwrap().into(), ..Layout::default() };
+        assert_eq!(Command::Claim(Claim { layout, ..claim("a", 0) }).level(), level);
+        let (name, rules, predicates) = (plain.clone(), Vec::new(), Default::default());
+        let fact = Definition { name, goal, rules, predicates }.fact("a").unwrap();
+        let ops = vec![assert(fact), declares("a")];
+        assert_eq!(
+            Command::level_of(&by_session(1, 1, 0, Draft { ops, ..nothing(0) }).encode()),
+            level
+        );
+    }
 }
