@@ -120,6 +120,44 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     ("synod_test", text!(".": "synod_test"; "scryer": "synod_test")),
 ];
 
+/// A library of Scryer's evaluator.
+pub(crate) struct Evaluated {
+    pub(crate) name: &'static str,
+    /// Clauses that the machine runs, too.
+    pub(crate) shared: &'static str,
+    /// Those of the predicates that the evaluator has in another way.
+    pub(crate) own: &'static str,
+}
+
+/// The libraries that the evaluator always has. All see the first.
+pub(crate) const EVALUATED: &[Evaluated] = &[
+    Evaluated { name: "system", shared: "", own: text!("scryer/evaluator": "system") },
+    Evaluated {
+        name: "synod",
+        shared: text!(
+            "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "timers" "schedules" "dates"
+                "activities" "json" "places"
+        ),
+        own: "",
+    },
+    Evaluated {
+        name: "synod_terms",
+        shared: text!("scryer/workarounds": "synod_terms"),
+        own: text!("scryer/evaluator": "synod_terms"),
+    },
+];
+
+/// Those that it has for a program with `library(swi)`.
+pub(crate) const EVALUATED_SWI: &[Evaluated] = &[
+    Evaluated {
+        name: "swi",
+        shared: text!("scryer/swi": "lists" "apply" "text" "chars" "format" "write" "terms" "expand"),
+        own: text!("scryer/evaluator": "swi"),
+    },
+    Evaluated { name: "swi_goals", shared: "", own: text!("scryer/evaluator": "swi_goals") },
+    Evaluated { name: "synod_numerals", shared: text!("scryer": "synod_numerals"), own: "" },
+];
+
 /// The libraries of the engine and their exports.
 pub(crate) const EXPORTS: &str = include_str!("../lib/scryer/libraries.txt");
 

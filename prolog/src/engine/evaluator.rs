@@ -21,4 +21,10 @@ pub(crate) trait Evaluator: Send {
     fn end(&mut self, world: &mut dyn World);
     /// Returns how many goals and handlers have run without the machine.
     fn count(&self) -> u64;
+    /// Returns what the goal has printed since the last call.
+    fn take_output(&mut self) -> String;
+    /// Returns the ball if the goal has not given up, but thrown.
+    fn thrown(&self) -> Option<&Term>;
+    /// Returns the call at which it has given up, as `name/arity`.
+    fn culprit(&self) -> Option<String>;
 }

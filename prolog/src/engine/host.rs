@@ -12,6 +12,7 @@ mod evaluated;
 mod exchange;
 mod explaining;
 mod exported;
+mod fallback;
 mod forked;
 mod goals;
 mod group;
@@ -79,6 +80,8 @@ pub(crate) struct Host {
     pub(crate) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
     pub(crate) evaluator: Option<Box<dyn Evaluator>>,
+    /// Why Scryer runs the handler or goal, if the evaluator has given up, or else why there is no evaluator.
+    fallback: Option<fallback::Fallback>,
     pub(crate) notation: Box<dyn Notation>,
     /// Whether the machine tells spellings apart.
     pub(crate) has_spellings: bool,
@@ -151,6 +154,7 @@ impl Host {
             goals: Goals::default(),
             renewal: RenewalPolicy::default(),
             evaluator: None,
+            fallback: None,
             notation,
             warned_patterns: BTreeSet::new(),
             next_call: 0,

@@ -64,6 +64,11 @@ impl Link {
         self.put(frame, is_late);
     }
 
+    /// Sends a frame with the next one.
+    pub(super) fn send_later(&mut self, frame: &FromEngine) {
+        self.put(frame, false);
+    }
+
     /// Keeps an answer for the next frame about its goal. Only while the watchdog watches, which sends it if the goal
     /// takes its time to find another one.
     pub(super) fn gather(&self, id: u64, at: u64, answer: Answer) {

@@ -1,6 +1,9 @@
 //! The solver as Scryer's evaluator: it runs plain clauses many times as fast, and leaves all others to the machine.
 
+mod libraries;
+
 use crate::engine::evaluator::{Beyond, Evaluator, Handled, World};
+pub(super) use libraries::{Program, compile};
 use synod_solver::Solver;
 use synod_term::Term;
 
@@ -36,16 +39,16 @@ impl Evaluator for Solver {
     fn count(&self) -> u64 {
         self.count()
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use synod_solver::LIBRARY;
+    fn take_output(&mut self) -> String {
+        self.take_output()
+    }
 
-    #[test]
-    fn the_clauses_that_call_the_host_are_those_of_the_library() {
-        let own = &LIBRARY[LIBRARY.find("event_time(").unwrap()..];
-        own.split_inclusive(".\n")
-            .for_each(|it| assert!(crate::library::SYNOD.contains(it), "{it}"));
+    fn thrown(&self) -> Option<&Term> {
+        self.thrown()
+    }
+
+    fn culprit(&self) -> Option<String> {
+        self.culprit()
     }
 }

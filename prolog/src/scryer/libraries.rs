@@ -97,6 +97,18 @@ pub(super) fn exports(library: &Term) -> Term {
     found.map_or(Term::EMPTY, |(_, text)| export_list(text))
 }
 
+/// Returns the predicates that a library of ours or of Scryer's exports.
+pub(super) fn exports_of(name: &str) -> Vec<(String, u32)> {
+    let listed = LIBRARIES.iter().find(|library| library.name == name);
+    listed.map_or_else(|| indicators(&exports(&Term::atom(name))), |it| it.exports.clone())
+}
+
+/// Returns the predicates that a program gets from Scryer's libraries without an import.
+pub(super) fn automatic() -> Vec<(String, u32)> {
+    let libraries = LIBRARIES.iter().filter(|it| it.is_automatic && it.name != "swi");
+    libraries.flat_map(|library| library.exports.clone()).collect()
+}
+
 /// Returns `import(Library, PIs)` for each library from which some of these predicates are to be imported. `used` are
 /// the libraries that the program imports as a whole.
 pub(super) fn imports(predicates: &Term, used: &Term) -> Term {

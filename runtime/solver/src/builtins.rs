@@ -1,33 +1,33 @@
-//! Predicates that have at most one solution. Where the machine throws an error, it is left to it.
+//! Predicates that have at most one solution. They throw the errors that programs catch, and leave the others to the machine.
 
+use crate::dialect::Dialect;
 use crate::program::Builtin;
-use crate::stop::Beyond;
-use crate::store::{Cell, EMPTY, Store};
+use crate::stop::{Beyond, Stop};
+use crate::store::{Cell, EMPTY, Kind, Reason, Sorting, Store};
 use std::cmp::Ordering;
-use synod_term::MAX_ARITY;
+use std::collections::HashSet;
+use synod_term::{MAX_ARITY, Term};
 
 /// Items of a list that is sorted or measured here.
 const MAX_ITEMS: usize = 1 << 20;
 
 impl Store {
     /// Whether a predicate holds for arguments at an address, which it may bind.
-    pub(crate) fn test(&mut self, builtin: Builtin, arguments: u32) -> Result<bool, Beyond> {
+    pub(crate) fn test(&mut self, builtin: Builtin, arguments: u32) -> Result<bool, Stop> {
         let raw = |store: &Self, n: u32| store.at(arguments + n);
         let a = self.value(raw(self, 0));
         Ok(match builtin {
             Builtin::Var => matches!(a, Cell::Variable(_)),
             Builtin::Nonvar => !matches!(a, Cell::Variable(_)),
             Builtin::Atom => matches!(a, Cell::Atom(_)),
-            Builtin::Integer => match a {
-                Cell::Number(_) => return Err(Beyond),
-                a => matches!(a, Cell::Integer(_)),
-            },
+            Builtin::Integer => self.kind(a) == Kind::Integer,
+            Builtin::Float => self.kind(a) == Kind::Float,
             Builtin::Number => matches!(a, Cell::Integer(_) | Cell::Float(_) | Cell::Number(_)),
             Builtin::Atomic => is_atomic(a),
             Builtin::Compound => is_compound(a),
             Builtin::Callable => matches!(a, Cell::Atom(_)) || is_compound(a),
-            Builtin::Identical => self.is_identical(a, raw(self, 1))?,
-            Builtin::NotIdentical => !self.is_identical(a, raw(self, 1))?,
+            Builtin::Identical => self.are_identical(a, raw(self, 1))?,
+            Builtin::NotIdentical => !self.are_identical(a, raw(self, 1))?,
             Builtin::Before => self.compare(a, raw(self, 1))? == Ordering::Less,
             Builtin::NotAfter => self.compare(a, raw(self, 1))? != Ordering::Greater,
             Builtin::After => self.compare(a, raw(self, 1))? == Ordering::Greater,
@@ -39,8 +39,10 @@ impl Store {
                 !is_unifiable
             }
             Builtin::Compare => {
-                if !matches!(a, Cell::Variable(_)) {
-                    return Err(Beyond);
+                let is_order =
+                    matches!(a, Cell::Atom(name) if matches!(self.name(name), "<" | "=" | ">"));
+                if !is_order && !matches!(a, Cell::Variable(_)) {
+                    return Err(Stop::Beyond);
                 }
                 let order = match self.compare(raw(self, 1), raw(self, 2))? {
                     Ordering::Less => "<",
@@ -53,12 +55,12 @@ impl Store {
             Builtin::Functor => self.functor(a, raw(self, 1), raw(self, 2))?,
             Builtin::Arg => {
                 let (Cell::Integer(n), compound) = (a, self.value(raw(self, 1))) else {
-                    return Err(Beyond);
+                    return Err(Stop::Beyond);
                 };
-                let Some((_, args)) = self.functor_of(compound) else { return Err(Beyond) };
+                let Some((_, args)) = self.functor_of(compound) else { return Err(Stop::Beyond) };
                 match usize::try_from(n).ok().and_then(|n| args.get(n.checked_sub(1)?)) {
                     Some(arg) => self.unify(*arg, raw(self, 2))?,
-                    None if n < 0 => return Err(Beyond),
+                    None if n < 0 => return Err(Stop::Beyond),
                     None => false,
                 }
             }
@@ -67,125 +69,142 @@ impl Store {
                 true
             }
             Builtin::Univ => self.univ(a, raw(self, 1))?,
-            Builtin::CopyTerm => {
-                let copy = self.export(a)?;
-                let copy = self.import(&copy, &mut Vec::new())?;
-                self.unify(copy, raw(self, 1))?
-            }
-            Builtin::Length => {
-                let items = self.items(a)?;
-                let len = Cell::Integer(items.len() as i64);
-                match self.value(raw(self, 1)) {
-                    known @ (Cell::Variable(_) | Cell::Integer(0..)) => self.unify(known, len)?,
-                    _ => return Err(Beyond),
+            Builtin::Length => match (self.skip_list(a)?, self.value(raw(self, 1))) {
+                ((len, EMPTY), known @ (Cell::Variable(_) | Cell::Integer(0..))) => {
+                    self.unify(known, Cell::Integer(len as i64))?
                 }
-            }
+                ((len, tail @ Cell::Variable(_)), Cell::Integer(wanted))
+                    if (len..MAX_ITEMS).contains(&(wanted as usize)) =>
+                {
+                    let count = (wanted as usize - len) as u32;
+                    self.spend(count as usize)?;
+                    let first = self.variables(count)?;
+                    let items: Vec<_> = (first..first + count).map(Cell::Variable).collect();
+                    let rest = self.list_of(&items, EMPTY)?;
+                    self.unify(tail, rest)?
+                }
+                _ => return Err(Stop::Beyond),
+            },
             Builtin::AtomLength => {
-                let Cell::Atom(name) = a else { return Err(Beyond) };
+                let Cell::Atom(name) = a else { return Err(self.no_atom(a, "atom_length")) };
                 let len = Cell::Integer(self.name(name).chars().count() as i64);
                 match self.value(raw(self, 1)) {
                     known @ (Cell::Variable(_) | Cell::Integer(0..)) => self.unify(known, len)?,
-                    _ => return Err(Beyond),
+                    _ => return Err(Stop::Beyond),
                 }
             }
-            Builtin::AtomChars => match a {
-                Cell::Atom(name) => {
-                    self.may_be_list(raw(self, 1))?;
-                    let name = self.name(name).to_owned();
-                    let text = self.text(&name);
-                    let is_same = self.unify(text, raw(self, 1))?;
+            Builtin::AtomChars => match (a, self.value(raw(self, 1))) {
+                (Cell::Atom(name), chars) => {
+                    self.may_be_list(chars)?;
                     // An item that is no character is an error.
-                    if !is_same && !self.may_be_text(raw(self, 1)) {
-                        return Err(Beyond);
+                    if !self.may_be_text(chars) {
+                        return Err(Stop::Beyond);
                     }
-                    is_same
+                    let name = self.name(name).to_owned();
+                    self.unify_text(chars, &name)?
                 }
-                Cell::Variable(_) => match self.value(raw(self, 1)) {
-                    Cell::Text(text, from) => {
-                        let name = self.rest(text, from).to_owned();
-                        let atom = Cell::Atom(self.symbol(&name));
-                        self.unify(a, atom)?
-                    }
-                    _ => return Err(Beyond),
-                },
-                _ => return Err(Beyond),
+                (_, Cell::Variable(_)) => return Err(self.no_atom(a, "atom_chars")),
+                (Cell::Variable(_), chars) => {
+                    let name = self.chars(chars).ok_or(Beyond)?;
+                    self.unify_atom(a, &name)?
+                }
+                _ => return Err(Stop::Beyond),
             },
-            Builtin::Sort => {
+            Builtin::Sort | Builtin::KeySort => {
                 self.may_be_list(raw(self, 1))?;
-                let mut items = self.items(a)?;
-                // A comparison that cannot be made here ends the sort.
-                let mut is_beyond = false;
-                items.sort_by(|a, b| {
-                    self.compare(*a, *b).unwrap_or_else(|Beyond| {
-                        is_beyond = true;
-                        Ordering::Equal
-                    })
-                });
-                if is_beyond {
-                    return Err(Beyond);
+                let (items, is_by_key) = (self.items(a)?, builtin == Builtin::KeySort);
+                let pair = Cell::Functor(self.symbol("-"), 2);
+                let is_pair = |item: &Cell| matches!(self.value(*item), Cell::Compound(at) if self.at(at) == pair);
+                if is_by_key && !items.iter().all(is_pair) {
+                    return Err(Stop::Beyond);
                 }
-                let mut sorted: Vec<Cell> = Vec::with_capacity(items.len());
-                for item in items {
-                    let is_new = match sorted.last() {
-                        Some(last) => self.compare(*last, item)? != Ordering::Equal,
-                        None => true,
-                    };
-                    if is_new {
-                        sorted.push(item);
-                    }
-                }
+                let sorted =
+                    self.sorted(items, if is_by_key { Sorting::BY_KEY } else { Sorting::SET })?;
                 let sorted = self.list_of(&sorted, EMPTY)?;
-                self.unify(sorted, raw(self, 1))?
+                let is_same = self.unify(sorted, raw(self, 1))?;
+                // In the result, too, an item that is no pair may be an error.
+                if is_by_key && !is_same {
+                    return Err(Stop::Beyond);
+                }
+                is_same
             }
         })
     }
 
-    /// Whether two terms are the same, variables included.
-    fn is_identical(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
-        match (self.value(a), self.value(b)) {
-            (a, b) if a == b => Ok(true),
-            (a @ (Cell::Variable(_) | Cell::Float(_)), b)
-            | (b, a @ (Cell::Variable(_) | Cell::Float(_))) => Ok(a == b),
-            (a, b) if is_atomic(a) != is_atomic(b) => Ok(false),
-            // Without bindings, terms that can be unified are the same.
-            (a, b) => {
-                let level = self.level();
-                let is_same = self.unify(a, b)? && self.is_unbound_since(level);
-                self.return_to(level);
-                Ok(is_same)
+    /// Returns the error of a predicate whose first of two arguments has to be an atom.
+    fn no_atom(&self, term: Cell, predicate: &str) -> Stop {
+        let formal = match (term, self.export(term)) {
+            (Cell::Variable(_), _) => Term::atom("instantiation_error"),
+            // Other dialects take any text.
+            (Cell::Integer(_) | Cell::Float(_) | Cell::Text(..), Ok(culprit))
+                if self.dialect == Dialect::Scryer =>
+            {
+                Term::structure("type_error", [Term::atom("atom"), culprit])
+            }
+            _ => return Stop::Beyond,
+        };
+        Stop::error(formal, predicate, 2)
+    }
+
+    /// Returns the length of a list, and what it ends with.
+    pub(crate) fn skip_list(&mut self, list: Cell) -> Result<(usize, Cell), Beyond> {
+        let mut rest = self.value(list);
+        for len in 0..MAX_ITEMS {
+            let end = match rest {
+                Cell::List(at) => {
+                    rest = self.value(self.at(at + 1));
+                    continue;
+                }
+                Cell::Text(text, from) => (len + self.rest(text, from).chars().count(), EMPTY),
+                _ => (len, rest),
+            };
+            return self.spend(end.0).map(|()| end);
+        }
+        Err(self.give_up(Reason::Memory))
+    }
+
+    /// Returns the variables of a term in the order of their first occurrence.
+    pub(crate) fn variables_of(&mut self, term: Cell) -> Result<Vec<Cell>, Beyond> {
+        let (mut found, mut seen, mut parts) = (Vec::new(), HashSet::new(), vec![term]);
+        for steps in 0..MAX_ITEMS {
+            match parts.pop().map(|part| self.value(part)) {
+                None => return self.spend(steps).map(|()| found),
+                Some(variable @ Cell::Variable(at)) if seen.insert(at) => found.push(variable),
+                Some(Cell::List(at)) => parts.extend([self.at(at + 1), self.at(at)]),
+                Some(Cell::Compound(at)) if parts.len() < MAX_ITEMS => {
+                    parts.extend((1..=self.functor_at(at).1).rev().map(|n| self.at(at + n)));
+                }
+                Some(Cell::Compound(_)) => break,
+                Some(_) => {}
             }
         }
+        Err(self.give_up(Reason::Depth))
     }
 
     /// Returns an error if a term is neither a list nor can become one.
-    fn may_be_list(&mut self, term: Cell) -> Result<(), Beyond> {
-        let mut rest = self.value(term);
-        for _ in 0..MAX_ITEMS {
-            match self.parts(rest) {
-                Some((_, tail)) => rest = self.value(tail),
-                None if rest == EMPTY || matches!(rest, Cell::Variable(_)) => return Ok(()),
-                None => return Err(Beyond),
-            }
+    pub(crate) fn may_be_list(&mut self, term: Cell) -> Result<(), Beyond> {
+        match self.skip_list(term)?.1 {
+            EMPTY | Cell::Variable(_) => Ok(()),
+            _ => Err(Beyond),
         }
-        Err(Beyond)
     }
 
     /// Whether the items of a finite list are characters or variables.
-    fn may_be_text(&mut self, list: Cell) -> bool {
+    fn may_be_text(&self, list: Cell) -> bool {
         let mut rest = self.value(list);
-        while let Some((head, tail)) = self.parts(rest) {
-            match self.value(head) {
+        while let Cell::List(at) = rest {
+            match self.value(self.at(at)) {
                 Cell::Variable(_) => {}
                 Cell::Atom(name) if self.name(name).chars().count() == 1 => {}
                 _ => return false,
             }
-            rest = self.value(tail);
+            rest = self.value(self.at(at + 1));
         }
         true
     }
 
     /// Returns the items of a proper list.
-    fn items(&mut self, list: Cell) -> Result<Vec<Cell>, Beyond> {
+    pub(crate) fn items(&mut self, list: Cell) -> Result<Vec<Cell>, Beyond> {
         let (mut items, mut rest) = (Vec::new(), self.value(list));
         while let Some((head, tail)) = self.parts(rest) {
             if items.len() >= MAX_ITEMS {
@@ -194,10 +213,11 @@ impl Store {
             items.push(head);
             rest = self.value(tail);
         }
+        self.spend(items.len())?;
         if rest == EMPTY { Ok(items) } else { Err(Beyond) }
     }
 
-    fn list_of(&mut self, items: &[Cell], mut tail: Cell) -> Result<Cell, Beyond> {
+    pub(crate) fn list_of(&mut self, items: &[Cell], mut tail: Cell) -> Result<Cell, Beyond> {
         for item in items.iter().rev() {
             tail = self.list(*item, tail)?;
         }
@@ -205,7 +225,7 @@ impl Store {
     }
 
     /// Returns the name and the arguments of a compound that is no list.
-    fn functor_of(&self, compound: Cell) -> Option<(u32, Vec<Cell>)> {
+    pub(crate) fn functor_of(&self, compound: Cell) -> Option<(u32, Vec<Cell>)> {
         let Cell::Compound(at) = compound else { return None };
         let Cell::Functor(name, arity) = self.at(at) else { return None };
         Some((name, (1..=arity).map(|n| self.at(at + n)).collect()))
@@ -233,7 +253,7 @@ impl Store {
                 };
                 return self.unify(term, built);
             }
-            Cell::Atom(_) | Cell::Integer(_) | Cell::Float(_) => (term, 0),
+            term if is_atomic(term) => (term, 0),
             term => {
                 let (name, args) = self.functor_of(term).ok_or(Beyond)?;
                 (Cell::Atom(name), args.len() as i64)
@@ -265,7 +285,7 @@ impl Store {
                 };
                 return self.unify(term, built);
             }
-            Cell::Atom(_) | Cell::Integer(_) | Cell::Float(_) => vec![term],
+            term if is_atomic(term) => vec![term],
             term => {
                 let (name, args) = self.functor_of(term).ok_or(Beyond)?;
                 std::iter::once(Cell::Atom(name)).chain(args).collect()
@@ -277,7 +297,10 @@ impl Store {
 }
 
 fn is_atomic(cell: Cell) -> bool {
-    matches!(cell, Cell::Integer(_) | Cell::Float(_) | Cell::Atom(_) | Cell::Number(_))
+    matches!(
+        cell,
+        Cell::Integer(_) | Cell::Float(_) | Cell::Atom(_) | Cell::Number(_) | Cell::String(_)
+    )
 }
 
 fn is_compound(cell: Cell) -> bool {

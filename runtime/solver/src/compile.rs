@@ -1,9 +1,11 @@
 //! Clauses to instructions. What has no instruction is left to the machine when it is reached.
 
-use crate::program::{Builtin, Clause, Comparison, Instruction, Program, Shape};
+mod goals;
+mod names;
+
+use crate::program::{Builtin, Clause, Instruction, Program, Shape};
 use crate::stop::Beyond;
-use crate::store::{Cell, EMPTY, Store};
-use crate::world::End;
+use crate::store::{EMPTY, Store};
 use synod_term::Term;
 
 /// Levels of a clause's terms. Shapes are read recursively.
@@ -15,8 +17,8 @@ const MAX_VARIABLES: usize = 1000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     Program,
-    /// Scryer's libraries, whose clauses see each other first.
-    Library,
+    /// A library, by its number.
+    Library(usize),
 }
 
 /// Returns the name and the arity of the predicate that a clause is for; `None` for a directive.
@@ -63,18 +65,8 @@ pub(crate) fn clause(
     let mut variables = Vec::new();
     collect(head, 0, &mut variables)?;
     body.map_or(Ok(()), |body| collect(body, 0, &mut variables))?;
-    let slots = variables.len() as u32;
-    let mut compiler = Compiler { program, store, scope, variables, slots, cut: None };
-    let head = match head {
-        Term::Compound(_, args) => compiler.shapes(args)?,
-        _ => Box::default(),
-    };
-    let first = compiler.here();
-    if let Some(body) = body {
-        compiler.goal(body, 0)?;
-    }
-    compiler.add(Instruction::Proceed);
-    Ok(Clause { head, variables: compiler.slots, body: first })
+    let single: Vec<u32> = variables.iter().filter(|it| it.1 == 1).map(|it| it.0).collect();
+    Compiler::new(program, store, scope, &variables, &single).clause(head, body, 0)
 }
 
 struct Compiler<'a> {
@@ -83,13 +75,40 @@ struct Compiler<'a> {
     scope: Scope,
     /// The numbers that the clause's variables have in its term.
     variables: Vec<u32>,
+    /// Those that occur once, so that their values are never used.
+    single: &'a [u32],
     /// The number of the next slot, behind the variables.
     slots: u32,
     /// The mark to which a cut goes, in a goal to which it is local.
     cut: Option<u32>,
 }
 
-impl Compiler<'_> {
+impl<'a> Compiler<'a> {
+    fn new(
+        program: &'a mut Program,
+        store: &'a mut Store,
+        scope: Scope,
+        variables: &[(u32, u32)],
+        single: &'a [u32],
+    ) -> Self {
+        let (slots, variables) =
+            (variables.len() as u32, variables.iter().map(|it| it.0).collect());
+        Self { program, store, scope, variables, single, slots, cut: None }
+    }
+
+    fn clause(mut self, head: &Term, body: Option<&Term>, level: usize) -> Result<Clause, Beyond> {
+        let head = match head {
+            Term::Compound(_, args) => self.shapes(args)?,
+            _ => Box::default(),
+        };
+        let first = self.here();
+        if let Some(body) = body {
+            self.goal(body, level)?;
+        }
+        self.add(Instruction::Proceed);
+        Ok(Clause { head, variables: self.slots, body: first })
+    }
+
     fn add(&mut self, instruction: Instruction) -> usize {
         self.program.code.push(instruction);
         self.program.code.len() - 1
@@ -129,9 +148,6 @@ impl Compiler<'_> {
             }
             Term::Compound(name, args) => {
                 let args = shapes(args)?;
-                if args.len() == 2 && &**name == "rdiv" {
-                    return Err(Beyond);
-                }
                 Shape::Compound(self.store.symbol(name), args)
             }
             constant => Shape::Constant(self.store.import(constant, &mut Vec::new())?),
@@ -143,11 +159,16 @@ impl Compiler<'_> {
         let predicate = (self.store.symbol(name), arity);
         let program = &self.program;
         let is_own = program.own.contains_key(&predicate) || program.facts.contains(&predicate);
-        program.has_library && !is_own
+        matches!(self.scope, Scope::Library(_)) || program.has_library && !is_own
     }
 
     /// Compiles a goal in which a cut is local.
     fn closed(&mut self, goal: &Term, level: usize) -> Result<(), Beyond> {
+        // The machine throws an error before it runs any part of such a goal.
+        if !is_goal(goal, level) {
+            self.add(Instruction::Beyond);
+            return Ok(());
+        }
         let outer = self.cut;
         if has_cut(goal) {
             let mark = self.slot();
@@ -167,13 +188,13 @@ impl Compiler<'_> {
         match goal {
             Term::Var(_) => {
                 let goal = self.shapes(std::slice::from_ref(goal))?;
-                self.add(Instruction::Closure(goal));
+                self.add_call(Instruction::Closure(goal), "call", 1);
             }
             Term::Atom(name) => match &**name {
                 "true" => {}
                 "fail" | "false" => drop(self.add(Instruction::Fail)),
                 "!" => drop(self.add(self.cut.map_or(Instruction::Cut, Instruction::CutTo))),
-                name => self.call(name, &[])?,
+                name => self.call(name, &[], level)?,
             },
             Term::Compound(name, args) => match (&**name, args.as_slice()) {
                 (",", [first, second]) => {
@@ -185,7 +206,7 @@ impl Compiler<'_> {
                         self.choose(&args[0], Some(&args[1]), Some(otherwise), level)?;
                     }
                     Term::Compound(name, args) if &**name == "*->" && args.len() == 2 => {
-                        self.add(Instruction::Beyond);
+                        self.add_call(Instruction::Beyond, "*->", 2);
                     }
                     first => {
                         let choice = self.add(Instruction::Fail);
@@ -207,7 +228,7 @@ impl Compiler<'_> {
                 }
                 ("findall", [template, goal, all]) => {
                     let list = self.shapes(std::slice::from_ref(all))?;
-                    self.add(Instruction::Test(Builtin::MayBeList, list));
+                    self.add_call(Instruction::Test(Builtin::MayBeList, list), "findall", 3);
                     let collect = self.add(Instruction::Fail);
                     self.closed(goal, level)?;
                     let template = self.shape(template, 0)?;
@@ -217,7 +238,16 @@ impl Compiler<'_> {
                     self.add(Instruction::Collected(all));
                 }
                 ("call", [goal]) => self.closed(goal, level)?,
-                (name, args) => self.call(name, args)?,
+                ("catch", [goal, catcher, recovery]) => {
+                    self.catch(goal, catcher, recovery, level)?
+                }
+                (":", [Term::Atom(library), goal]) if self.scope != Scope::Program => {
+                    let inner = Scope::Library(self.program.library(library));
+                    let outer = std::mem::replace(&mut self.scope, inner);
+                    self.goal(goal, level)?;
+                    self.scope = outer;
+                }
+                (name, args) => self.call(name, args, level)?,
             },
             _ => drop(self.add(Instruction::Beyond)),
         }
@@ -261,101 +291,40 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn call(&mut self, name: &str, args: &[Term]) -> Result<(), Beyond> {
-        let args = self.shapes(args)?;
-        let symbol = self.store.symbol(name);
-        let predicate = (symbol, args.len() as u32);
-        let program = &self.program;
-        let own = program.own.get(&predicate).filter(|_| self.scope == Scope::Program);
-        let instruction = if let Some(own) = own {
-            Instruction::Call(*own, args)
-        } else if self.scope == Scope::Program && program.facts.contains(&predicate) {
-            Instruction::Fact(match args.len() {
-                0 => Shape::Constant(Cell::Atom(symbol)),
-                _ => Shape::Compound(symbol, args),
-            })
-        } else if let Some(library) = program.library.get(&predicate) {
-            Instruction::Call(*library, args)
-        } else if let (Scope::Library, "host" | "host_do", [request, answer @ ..]) =
-            (self.scope, name, &*args)
-        {
-            Instruction::Host(request.clone(), answer.first().cloned())
-        } else {
-            special(name, args, program.has_library)
-        };
-        self.add(instruction);
+    fn catch(
+        &mut self,
+        goal: &Term,
+        catcher: &Term,
+        recovery: &Term,
+        level: usize,
+    ) -> Result<(), Beyond> {
+        let slot = self.slot();
+        let begin = self.add(Instruction::Fail);
+        self.closed(goal, level)?;
+        self.add(Instruction::EndCatch(slot));
+        let end = self.add(Instruction::Fail);
+        self.program.code[begin] = Instruction::Catch(slot, self.here());
+        let mut named = Vec::new();
+        collect(catcher, 0, &mut named)?;
+        let is_used = |n: &u32| named.iter().any(|it| it.0 == *n) && !self.single.contains(n);
+        let used = (0..).zip(&self.variables).filter(|(_, n)| is_used(n)).map(|(slot, _)| slot);
+        let used = used.collect();
+        let catcher = self.shape(catcher, 0)?;
+        self.add_call(Instruction::Caught(catcher, used), "catch", 3);
+        self.closed(recovery, level)?;
+        self.program.code[end] = Instruction::Jump(self.here());
         Ok(())
     }
 }
 
-/// Returns the instruction for a predicate that is built in, or that a library of Scryer's has.
-fn special(name: &str, args: Box<[Shape]>, has_library: bool) -> Instruction {
-    if let Some(builtin) = builtin(name, args.len(), has_library) {
-        return Instruction::Test(builtin, args);
-    }
-    match (name, args.len()) {
-        ("call", 1..) => return Instruction::Closure(args),
-        ("between", 3) if has_library => return Instruction::Between(args),
-        ("::", 2) => return Instruction::Remote(args),
-        ("broadcast", 1) => return Instruction::Effect("emit", args),
-        ("publish", 2) => return Instruction::Effect("publish", args),
-        ("send", 2) => return Instruction::Effect("send", args),
-        _ => {}
-    }
-    match <[Shape; 2]>::try_from(args.into_vec()) {
-        Ok([a, b]) => {
-            let compare = |how| Instruction::Compare(how, a.clone(), b.clone());
-            match name {
-                "=" => Instruction::Unify(a, b),
-                "is" => Instruction::Evaluate(a, b),
-                "=:=" => compare(Comparison::Equal),
-                "=\\=" => compare(Comparison::Unequal),
-                "<" => compare(Comparison::Less),
-                "=<" => compare(Comparison::AtMost),
-                ">" => compare(Comparison::Greater),
-                ">=" => compare(Comparison::AtLeast),
-                _ => Instruction::Beyond,
-            }
+/// Whether all parts of a control construct can be called.
+fn is_goal(goal: &Term, level: usize) -> bool {
+    match goal {
+        Term::Compound(name, args) if args.len() == 2 && matches!(&**name, "," | ";" | "->") => {
+            level <= MAX_LEVELS && args.iter().all(|part| is_goal(part, level + 1))
         }
-        Err(args) => match (name, <[Shape; 1]>::try_from(args)) {
-            ("assertz", Ok([fact])) => Instruction::Assert(End::Last, fact),
-            ("asserta", Ok([fact])) => Instruction::Assert(End::First, fact),
-            ("retract", Ok([fact])) => Instruction::Retract(fact),
-            ("retractall", Ok([fact])) => Instruction::RetractAll(fact),
-            _ => Instruction::Beyond,
-        },
+        goal => matches!(goal, Term::Var(_) | Term::Atom(_) | Term::Compound(..)),
     }
-}
-
-/// Returns the predicate with at most one solution that has a name and an arity.
-pub(crate) fn builtin(name: &str, arity: usize, has_library: bool) -> Option<Builtin> {
-    Some(match (name, arity) {
-        ("\\=", 2) => Builtin::NotUnifiable,
-        ("==", 2) => Builtin::Identical,
-        ("\\==", 2) => Builtin::NotIdentical,
-        ("@<", 2) => Builtin::Before,
-        ("@=<", 2) => Builtin::NotAfter,
-        ("@>", 2) => Builtin::After,
-        ("@>=", 2) => Builtin::NotBefore,
-        ("compare", 3) => Builtin::Compare,
-        ("var", 1) => Builtin::Var,
-        ("nonvar", 1) => Builtin::Nonvar,
-        ("atom", 1) => Builtin::Atom,
-        ("number", 1) => Builtin::Number,
-        ("integer", 1) => Builtin::Integer,
-        ("atomic", 1) => Builtin::Atomic,
-        ("compound", 1) => Builtin::Compound,
-        ("callable", 1) => Builtin::Callable,
-        ("functor", 3) => Builtin::Functor,
-        ("arg", 3) => Builtin::Arg,
-        ("=..", 2) => Builtin::Univ,
-        ("copy_term", 2) => Builtin::CopyTerm,
-        ("atom_length", 2) => Builtin::AtomLength,
-        ("atom_chars", 2) => Builtin::AtomChars,
-        ("sort", 2) => Builtin::Sort,
-        ("length", 2) if has_library => Builtin::Length,
-        _ => return None,
-    })
 }
 
 /// Whether a goal has a cut of its own.
@@ -372,13 +341,16 @@ fn has_cut(goal: &Term) -> bool {
     }
 }
 
-/// Collects the numbers of a term's variables in the order of their first occurrence.
-fn collect(term: &Term, level: usize, found: &mut Vec<u32>) -> Result<(), Beyond> {
+/// Collects the numbers of a term's variables in the order of their first occurrence, and how often each occurs.
+fn collect(term: &Term, level: usize, found: &mut Vec<(u32, u32)>) -> Result<(), Beyond> {
     if level > MAX_LEVELS || found.len() > MAX_VARIABLES {
         return Err(Beyond);
     }
     match term {
-        Term::Var(n) if !found.contains(n) => found.push(*n),
+        Term::Var(n) => match found.iter_mut().find(|it| it.0 == *n) {
+            Some(known) => known.1 += 1,
+            None => found.push((*n, 1)),
+        },
         Term::List(items) | Term::Compound(_, items) => {
             items.iter().try_for_each(|item| collect(item, level + 1, found))?;
         }

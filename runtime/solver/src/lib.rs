@@ -17,14 +17,18 @@ mod number;
 mod program;
 mod run;
 mod solver;
+mod source;
 mod stop;
 mod store;
 #[cfg(test)]
 mod tests;
+mod text;
 mod world;
+mod write;
 
 pub use arithmetic::is_function;
 pub use dialect::Dialect;
-pub use solver::{Handled, LIBRARY, Solver};
+pub use solver::{Handled, Library, Printing, Setting, Solver};
+pub use source::read_clauses;
 pub use stop::{Beyond, Stop};
 pub use world::{Answers, End, Facts, World};

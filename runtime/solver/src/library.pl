@@ -1,5 +1,5 @@
 % Predicates of Scryer's library(lists), with the same solutions in the same order. What they do in other cases, such as
-% errors, is left to the machine by '$beyond'. At the end are those of library(synod) that only call the host.
+% errors, is left to the machine by '$beyond', which is not defined. At the end is the interpreter of goals that are built at run time.
 
 append([], Ys, Ys).
 append([X|Xs], Ys, [X|Zs]) :- append(Xs, Ys, Zs).
@@ -28,15 +28,17 @@ reverse(Xs, Ys) :-
 same_length([], []).
 same_length([_|Xs], [_|Ys]) :- same_length(Xs, Ys).
 
-nth0(N, Xs, X) :-
-    (   integer(N), N >= 0 -> '$nth'(Xs, N, X)
+nth0(N, Xs, X) :- '$nth_from'(0, N, Xs, X).
+nth1(N, Xs, X) :- '$nth_from'(1, N, Xs, X).
+
+'$nth_from'(First, N, Xs, X) :-
+    (   integer(N), N >= First -> Skipped is N-First, '$nth'(Xs, Skipped, X)
+    ;   var(N), '$skip_max_list'(_, _, Xs, Tail), Tail == [] -> Xs = [Y|Ys], '$nth_any'(Ys, Y, X, First, N)
     ;   '$beyond'
     ).
 
-nth1(N, Xs, X) :-
-    (   integer(N), N >= 1 -> N0 is N-1, '$nth'(Xs, N0, X)
-    ;   '$beyond'
-    ).
+'$nth_any'(_, X, X, N, N).
+'$nth_any'([Y|Ys], _, X, N0, N) :- N1 is N0+1, '$nth_any'(Ys, Y, X, N1, N).
 
 '$nth'(Xs, N, X) :-
     (   var(Xs) -> '$beyond'
@@ -73,25 +75,36 @@ maplist(G, [A|As], [B|Bs], [C|Cs]) :- call(G, A, B, C), maplist(G, As, Bs, Cs).
 foldl(_, [], S, S).
 foldl(G, [A|As], S0, S) :- call(G, A, S0, S1), foldl(G, As, S1, S).
 
-event_time(Time) :- host(event_time, Time).
-schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
-cancel_event(Term) :- host_do(cancel_event(Term)).
-start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
-cancel_activity(Key) :- host_do(cancel_activity(Key)).
-reply(T) :- host_do(reply(T)).
-json_text(Json, Text) :-
-    host(json_text(Json, Text), Json-Text).
-json_get(Json, Path, Value) :-
-    host(json_get(Json, Path), found(Value)).
-date_parse(Text, Format, Zone, Time) :-
-    host(date_parse(Text, Format, Zone), Time).
-date_format(Time, Format, Zone, Text) :-
-    host(date_format(Time, Format, Zone), Text).
-date_add(Time, Amount, Zone, Sum) :-
-    host(date_add(Time, Amount, Zone), Sum).
-date_parts(Time, Zone, Parts) :-
-    host(date_parts(Time, Zone, Parts), Time-Parts).
-caller(Who) :- host(caller, found(Who)).
-caller_claim(Path, Value) :-
-    host(caller_claims, found(Claims)),
-    json_get(Claims, Path, Value).
+% The clause for a goal is found by its name and arity: there must be none for any goal.
+'$called'(true).
+'$called'(fail) :- fail.
+'$called'(false) :- fail.
+'$called'((A, B)) :- '$body'((A, B)), call(A), call(B).
+'$called'((A ; B)) :-
+    '$body'((A ; B)),
+    (   A = (If -> Then) -> ( call(If) -> call(Then) ; call(B) )
+    ;   ( call(A) ; call(B) )
+    ).
+'$called'((If -> Then)) :- '$body'((If -> Then)), ( call(If) -> call(Then) ).
+'$called'(\+ Goal) :- \+ Goal.
+'$called'(once(Goal)) :- once(Goal).
+'$called'(call(Goal)) :- call(Goal).
+'$called'(call(Goal, A)) :- call(Goal, A).
+'$called'(call(Goal, A, B)) :- call(Goal, A, B).
+'$called'(call(Goal, A, B, C)) :- call(Goal, A, B, C).
+'$called'(forall(Condition, Action)) :- '$body'((Condition, Action)), forall(Condition, Action).
+'$called'(findall(Template, Goal, All)) :- findall(Template, Goal, All).
+'$called'(catch(Goal, Catcher, Recovery)) :- catch(Goal, Catcher, Recovery).
+'$called'(between(First, Last, N)) :- between(First, Last, N).
+'$called'(assertz(Fact)) :- assertz(Fact).
+'$called'(asserta(Fact)) :- asserta(Fact).
+'$called'(retract(Fact)) :- retract(Fact).
+'$called'(retractall(Fact)) :- retractall(Fact).
+'$called'(A = B) :- '$no_terminal'(B), A = B.
+'$called'(X is E) :- '$expression'(E), X is E.
+'$called'(A =:= B) :- '$expression'(A), '$expression'(B), A =:= B.
+'$called'(A =\= B) :- '$expression'(A), '$expression'(B), A =\= B.
+'$called'(A < B) :- '$expression'(A), '$expression'(B), A < B.
+'$called'(A =< B) :- '$expression'(A), '$expression'(B), A =< B.
+'$called'(A > B) :- '$expression'(A), '$expression'(B), A > B.
+'$called'(A >= B) :- '$expression'(A), '$expression'(B), A >= B.

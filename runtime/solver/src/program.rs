@@ -1,5 +1,8 @@
 //! The clauses of a program, as instructions.
 
+use crate::dialect::Dialect;
+use crate::run::Primitive;
+use crate::solver::Printing;
 use crate::stop::Beyond;
 use crate::store::{Cell, Store, Symbol};
 use crate::world::End;
@@ -37,6 +40,8 @@ pub(crate) enum Instruction {
     Try(usize),
     Jump(usize),
     Call(usize, Box<[Shape]>),
+    /// The same from the program to a library. The call stays known until it returns, as a reason for giving up.
+    Library(usize, Box<[Shape]>),
     /// Calls a replicated predicate.
     Fact(Shape),
     /// Has another agent solve a goal.
@@ -44,18 +49,21 @@ pub(crate) enum Instruction {
     /// `call/N`.
     Closure(Box<[Shape]>),
     Unify(Shape, Shape),
-    Evaluate(Shape, Shape),
+    Evaluate(Dialect, Shape, Shape),
     /// Compares numbers.
-    Compare(Comparison, Shape, Shape),
+    Compare(Dialect, Comparison, Shape, Shape),
     Test(Builtin, Box<[Shape]>),
+    Primitive(Primitive, Box<[Shape]>),
     Between(Box<[Shape]>),
     Assert(End, Shape),
     Retract(Shape),
     RetractAll(Shape),
-    /// An effect of `library(synod)` by the name of its host call.
-    Effect(&'static str, Box<[Shape]>),
-    /// A host call of the library: its request, and its answer if it has one and no effect.
-    Host(Shape, Option<Shape>),
+    /// Begins the goal of `catch/3`, and notes its alternative in a slot. A ball leads to an instruction.
+    Catch(u32, usize),
+    /// That goal has a solution.
+    EndCatch(u32),
+    /// Unifies the ball with a catcher, or throws it on. The slots are those variables of the catcher that have another use.
+    Caught(Shape, Box<[u32]>),
     /// Begins to collect solutions. What follows them is at an instruction.
     Collect(usize),
     /// Adds a solution, and fails.
@@ -92,35 +100,77 @@ pub(crate) enum Builtin {
     Atom,
     Number,
     Integer,
+    Float,
     Atomic,
     Compound,
     Callable,
     Functor,
     Arg,
     Univ,
-    CopyTerm,
     Length,
     AtomLength,
     AtomChars,
     Sort,
+    KeySort,
     /// What `findall/3` requires of its last argument.
     MayBeList,
 }
 
+/// A name and an arity.
+pub(crate) type Indicator = (Symbol, u32);
+
+/// The name of a closure that was compiled with its clause. Its first argument is the number of its predicate.
+pub(crate) const COMPILED: &str = "\0compiled";
+
 #[derive(Debug, Default)]
 pub(crate) struct Program {
+    pub(crate) dialect: Dialect,
     pub(crate) code: Vec<Instruction>,
-    /// The instructions that stay. Those of a goal follow.
-    pub(crate) len: usize,
+    /// The instructions and the predicates that stay. Those of a goal follow.
+    pub(crate) len: (usize, usize),
     pub(crate) predicates: Vec<Predicate>,
     /// The program's own predicates.
-    pub(crate) own: HashMap<(Symbol, u32), usize>,
-    /// Those of Scryer's libraries that the program may call.
-    pub(crate) library: HashMap<(Symbol, u32), usize>,
+    pub(crate) own: HashMap<Indicator, usize>,
+    /// Those of libraries that the program may call.
+    pub(crate) imported: HashMap<Indicator, usize>,
+    /// The names and the predicates of the libraries. The first is `library.pl`.
+    pub(crate) libraries: Vec<(Box<str>, HashMap<Indicator, usize>)>,
     /// Whether predicates of Scryer's libraries have their names.
     pub(crate) has_library: bool,
     /// The replicated predicates.
-    pub(crate) facts: HashSet<(Symbol, u32)>,
+    pub(crate) facts: HashSet<Indicator>,
+    /// What each call in the program's clauses calls, in the order of their instructions.
+    pub(crate) calls: Vec<(usize, Indicator)>,
+    /// The name [`COMPILED`], and the predicate that runs goals which are built at run time.
+    pub(crate) compiled: Symbol,
+    pub(crate) interpreter: Option<usize>,
+    pub(crate) printing: Printing,
+}
+
+impl Program {
+    /// Returns the predicate that a library means by a name: its own, one of the embedder's first, or one of `library.pl`.
+    pub(crate) fn in_library(&self, library: usize, name: Indicator) -> Option<usize> {
+        let seen = [library, library.min(1), 0];
+        seen.iter().find_map(|n| self.libraries.get(*n)?.1.get(&name).copied())
+    }
+
+    /// Returns the number of a library. Any other module stands for the embedder's first library.
+    pub(crate) fn library(&self, name: &str) -> usize {
+        self.libraries.iter().position(|(known, _)| **known == *name).unwrap_or(1)
+    }
+
+    /// Drops the instructions of the last goal.
+    pub(crate) fn forget_goal(&mut self) {
+        self.code.truncate(self.len.0);
+        self.predicates.truncate(self.len.1);
+        self.calls.truncate(self.calls.partition_point(|(at, _)| *at < self.len.0));
+    }
+
+    /// Returns what the program calls just before an instruction.
+    pub(crate) fn called_before(&self, instruction: usize) -> Option<Indicator> {
+        let at = self.calls.binary_search_by_key(&instruction, |(at, _)| at + 1).ok()?;
+        Some(self.calls[at].1)
+    }
 }
 
 #[derive(Debug, Default)]

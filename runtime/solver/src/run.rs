@@ -1,16 +1,20 @@
 //! Runs instructions: calls, alternatives, and the facts of the space.
 
 mod clauses;
+mod closures;
+mod exceptions;
 mod lookups;
 mod outside;
+mod primitives;
 
 use crate::arithmetic;
-use crate::program::{Clause, Instruction, Key, Program, Shape};
-use crate::stop::Beyond;
-use crate::store::{Cell, EMPTY, Level, Store};
+use crate::program::{Clause, Indicator, Instruction, Key, Program, Shape};
+use crate::stop::{Beyond, Stop};
+use crate::store::{Cell, EMPTY, Level, Reason, Saved, Store};
 use crate::world::{Answers, Facts, World};
+use exceptions::Ball;
 use lookups::Lookups;
-use synod_term::Term;
+pub(crate) use primitives::Primitive;
 
 /// The most calls that wait for others, and the most alternatives.
 const MAX_FRAMES: usize = 1 << 21;
@@ -74,6 +78,11 @@ enum Alternative {
     },
     /// There is no further solution to collect.
     Collected(usize),
+    /// The goal of `catch/3` has begun. The variable is bound while that goal has a solution, and catches nothing.
+    Catch {
+        recovery: usize,
+        exited: Cell,
+    },
 }
 
 /// A goal that runs.
@@ -97,10 +106,18 @@ pub(crate) struct Run {
     next: u32,
     frames: Vec<Frame>,
     choices: Vec<Choice>,
-    collections: Vec<Vec<Term>>,
+    collections: Vec<Saved>,
     /// The list that was collected last.
     collected: Option<Cell>,
     lookups: Lookups,
+    /// What is being thrown, or has ended the goal.
+    ball: Option<Ball>,
+    /// The closure that could not be called.
+    unknown: Option<Indicator>,
+    /// What the goal has printed.
+    pub(crate) output: String,
+    /// Whether the machine may have as a list of characters what is a string here. `library(swi)` tells them apart.
+    pub(crate) mixes_text: bool,
 }
 
 impl Run {
@@ -111,6 +128,8 @@ impl Run {
         self.choices.clear();
         self.collections.clear();
         self.lookups.clear();
+        self.output.clear();
+        (self.ball, self.unknown, self.mixes_text, self.instruction) = (None, None, false, END);
         (self.next, self.barrier, self.steps) = (NONE, 0, 0);
     }
 
@@ -123,7 +142,8 @@ impl Run {
     ) -> Result<bool, Beyond> {
         self.instruction = END;
         let arguments = self.store.push(goal)?;
-        Ok(self.call_closure(program, world, arguments, 1)? && self.solve(program, world)?)
+        let called = self.call_closure(program, world, arguments, 1);
+        Ok(called.or_else(|stop| self.stopped(stop, world))? && self.solve(program, world)?)
     }
 
     /// Runs the body of a clause, and returns whether it has a solution.
@@ -184,12 +204,23 @@ impl Run {
                     self.proceed();
                     true
                 }
-                instruction => self.step(program, world, instruction)?,
+                instruction => match self.step(program, world, instruction) {
+                    Ok(goes_on) => goes_on,
+                    Err(stop) => self.stopped(stop, world)?,
+                },
             };
             if !goes_on && !self.fail(program, world)? {
                 return Ok(false);
             }
         }
+    }
+
+    /// Returns the call in the program's clauses within which the goal has given up.
+    pub(crate) fn culprit(&self, program: &Program) -> Option<Indicator> {
+        let caller = |next: u32| self.frames.get(next as usize);
+        let callers = std::iter::successors(caller(self.next), |frame| caller(frame.next));
+        let mut places = [self.instruction].into_iter().chain(callers.map(|it| it.instruction));
+        self.unknown.or_else(|| places.find_map(|place| program.called_before(place)))
     }
 
     /// Returns to the caller, whose frame is freed if no alternative needs it.
@@ -210,7 +241,7 @@ impl Run {
         program: &Program,
         world: &mut dyn World,
         instruction: &Instruction,
-    ) -> Result<bool, Beyond> {
+    ) -> Result<bool, Stop> {
         match instruction {
             Instruction::Proceed => {}
             Instruction::Fail => return Ok(false),
@@ -221,21 +252,26 @@ impl Run {
             }
             Instruction::CutTo(slot) => match self.store.at(self.variables + slot) {
                 Cell::Integer(choices) => self.cut(choices as usize, world),
-                _ => return Err(Beyond),
+                _ => return Err(Stop::Beyond),
             },
             Instruction::Try(to) => self.push(Alternative::Instruction(*to))?,
             Instruction::Jump(to) => self.instruction = *to,
             Instruction::Call(predicate, args) => {
                 let arguments = self.arguments(args)?;
-                return self.call(program, *predicate, arguments);
+                return Ok(self.call(program, *predicate, arguments)?);
+            }
+            Instruction::Library(predicate, args) => {
+                let arguments = self.arguments(args)?;
+                self.push_frame()?;
+                return Ok(self.enter(program, *predicate, arguments)?);
             }
             Instruction::Fact(goal) => {
                 let goal = self.build(goal)?;
-                return self.call_fact(world, goal);
+                return Ok(self.call_fact(world, goal)?);
             }
             Instruction::Remote(args) => {
                 let arguments = self.arguments(args)?;
-                return self.call_agent(world, arguments);
+                return Ok(self.call_agent(world, arguments)?);
             }
             Instruction::Closure(args) => {
                 let arguments = self.arguments(args)?;
@@ -243,34 +279,29 @@ impl Run {
             }
             Instruction::Unify(a, b) => {
                 let (a, b) = (self.build(a)?, self.build(b)?);
-                return self.store.unify(a, b);
+                return Ok(self.store.unify(a, b)?);
             }
-            Instruction::Evaluate(result, expression) => {
-                let value = arithmetic::evaluate_shape(
-                    self.store.dialect,
-                    expression,
-                    self.variables,
-                    &mut self.store,
-                )?;
+            Instruction::Evaluate(dialect, result, expression) => {
+                let Self { store, variables, .. } = self;
+                let value = arithmetic::evaluate_shape(*dialect, expression, *variables, store)?;
                 let result = self.build(result)?;
-                return self.store.unify(result, value);
+                return Ok(self.store.unify(result, value)?);
             }
-            Instruction::Compare(how, a, b) => {
-                return Ok(arithmetic::compare_shapes(
-                    self.store.dialect,
-                    *how,
-                    [a, b],
-                    self.variables,
-                    &mut self.store,
-                )?);
+            Instruction::Compare(dialect, how, a, b) => {
+                let Self { store, variables, .. } = self;
+                return arithmetic::compare_shapes(*dialect, *how, [a, b], *variables, store);
             }
             Instruction::Test(builtin, args) => {
                 let arguments = self.arguments(args)?;
                 return self.store.test(*builtin, arguments);
             }
+            Instruction::Primitive(primitive, args) => {
+                let arguments = self.arguments(args)?;
+                return self.primitive(program, world, *primitive, arguments);
+            }
             Instruction::Between(args) => {
                 let arguments = self.arguments(args)?;
-                return self.between(arguments);
+                return Ok(self.between(arguments)?);
             }
             Instruction::Assert(end, fact) => {
                 let fact = self.fact(program, fact)?;
@@ -280,40 +311,30 @@ impl Run {
                 let goal = self.build(fact)?;
                 let term = self.fact_of(program, goal)?;
                 let Some(found) = world.retract(term)? else { return Ok(false) };
-                return self.retracted(goal, found);
+                return Ok(self.retracted(goal, found)?);
             }
             Instruction::RetractAll(fact) => {
                 let fact = self.fact(program, fact)?;
                 world.retract_all(fact)?;
             }
-            Instruction::Effect(name, args) => {
-                let arguments = self.arguments(args)?;
-                self.perform(world, name, arguments, args.len() as u32)?;
-            }
-            Instruction::Host(request, answer) => {
-                let request = self.build(request)?;
-                let request = self.store.export(request)?;
-                let Some(answer) = answer else { return world.perform(request).map(|()| true) };
-                let found = self.store.import(&world.answer(request)?, &mut Vec::new())?;
-                let answer = self.build(answer)?;
-                return self.store.unify(answer, found);
-            }
+            Instruction::Catch(slot, recovery) => self.begin_catch(*slot, *recovery)?,
+            Instruction::EndCatch(slot) => self.end_catch(*slot)?,
+            Instruction::Caught(catcher, used) => return Ok(self.caught(catcher, used, world)?),
             Instruction::Collect(end) => {
                 self.push(Alternative::Collected(*end))?;
-                self.collections.push(Vec::new());
+                self.collections.push(Saved::default());
             }
             Instruction::Gather(template) => {
                 let solution = self.build(template)?;
-                let solution = self.store.export(solution)?;
-                self.collections.last_mut().ok_or(Beyond)?.push(solution);
+                self.store.save(solution, self.collections.last_mut().ok_or(Beyond)?)?;
                 return Ok(false);
             }
             Instruction::Collected(all) => {
                 let collected = self.collected.take().ok_or(Beyond)?;
                 let all = self.build(all)?;
-                return self.store.unify(all, collected);
+                return Ok(self.store.unify(all, collected)?);
             }
-            Instruction::Beyond => return Err(Beyond),
+            Instruction::Beyond => return Err(Stop::Beyond),
         }
         Ok(true)
     }
@@ -321,13 +342,7 @@ impl Run {
     /// Returns to the last alternative. Returns false if there is none.
     fn fail(&mut self, program: &Program, world: &mut dyn World) -> Result<bool, Beyond> {
         while let Some(choice) = self.choices.pop() {
-            self.store.return_to(choice.level);
-            self.frames.truncate(choice.frames);
-            // The solutions of a goal that has ended are still to be taken.
-            let is_collected = matches!(choice.alternative, Alternative::Collected(_));
-            self.collections.truncate(choice.collections + usize::from(is_collected));
-            (self.variables, self.barrier, self.next) = (choice.variables, choice.cut, choice.next);
-            self.instruction = choice.instruction;
+            self.restore(&choice);
             let goes_on = match choice.alternative {
                 Alternative::Instruction(to) => {
                     self.instruction = to;
@@ -345,9 +360,11 @@ impl Run {
                 Alternative::Between { value, next, last } => {
                     self.next_between(value, next, last)?
                 }
+                Alternative::Catch { .. } => false,
                 Alternative::Collected(end) => {
                     let solutions = self.collections.pop().ok_or(Beyond)?;
-                    self.collected = Some(self.collect(solutions)?);
+                    let solutions = self.store.load(&solutions)?;
+                    self.collected = Some(self.store.list_of(&solutions, EMPTY)?);
                     self.instruction = end;
                     true
                 }
@@ -357,6 +374,17 @@ impl Run {
             }
         }
         Ok(false)
+    }
+
+    /// Undoes all that was done since an alternative was noted.
+    fn restore(&mut self, choice: &Choice) {
+        self.store.return_to(choice.level);
+        self.frames.truncate(choice.frames);
+        // The solutions of a goal that has ended are still to be taken.
+        let is_collected = matches!(choice.alternative, Alternative::Collected(_));
+        self.collections.truncate(choice.collections + usize::from(is_collected));
+        (self.variables, self.barrier, self.next) = (choice.variables, choice.cut, choice.next);
+        self.instruction = choice.instruction;
     }
 
     /// Drops all alternatives but the first ones.
@@ -376,7 +404,7 @@ impl Run {
 
     fn push(&mut self, alternative: Alternative) -> Result<(), Beyond> {
         if self.choices.len() >= MAX_FRAMES {
-            return Err(Beyond);
+            return Err(self.store.give_up(Reason::Memory));
         }
         self.choices.push(Choice {
             alternative,
@@ -400,18 +428,23 @@ impl Run {
     ) -> Result<bool, Beyond> {
         // The last call of a clause returns to the clause's own caller.
         if !matches!(program.code[self.instruction], Instruction::Proceed) {
-            if self.frames.len() >= MAX_FRAMES {
-                return Err(Beyond);
-            }
-            self.frames.push(Frame {
-                instruction: self.instruction,
-                variables: self.variables,
-                cut: self.barrier,
-                next: self.next,
-            });
-            self.next = self.frames.len() as u32 - 1;
+            self.push_frame()?;
         }
         self.enter(program, predicate, arguments)
+    }
+
+    fn push_frame(&mut self) -> Result<(), Beyond> {
+        if self.frames.len() >= MAX_FRAMES {
+            return Err(self.store.give_up(Reason::Memory));
+        }
+        self.frames.push(Frame {
+            instruction: self.instruction,
+            variables: self.variables,
+            cut: self.barrier,
+            next: self.next,
+        });
+        self.next = self.frames.len() as u32 - 1;
+        Ok(())
     }
 
     /// Builds arguments one behind the other, and returns the address of the first.
@@ -426,46 +459,6 @@ impl Run {
 
     fn build(&mut self, shape: &Shape) -> Result<Cell, Beyond> {
         self.store.build(shape, self.variables)
-    }
-
-    fn call_closure(
-        &mut self,
-        program: &Program,
-        world: &mut dyn World,
-        arguments: u32,
-        count: u32,
-    ) -> Result<bool, Beyond> {
-        let (name, own) = match self.store.value(self.store.at(arguments)) {
-            Cell::Atom(name) => (name, Vec::new()),
-            Cell::Compound(at) => match self.store.at(at) {
-                Cell::Functor(name, arity) => {
-                    (name, (1..=arity).map(|n| self.store.at(at + n)).collect())
-                }
-                _ => return Err(Beyond),
-            },
-            _ => return Err(Beyond),
-        };
-        let others = (1..count).map(|n| self.store.at(arguments + n));
-        let all: Vec<Cell> = own.into_iter().chain(others).collect();
-        let predicate = (name, all.len() as u32);
-        let first = self.store.next()?;
-        if program.facts.contains(&predicate) && !program.own.contains_key(&predicate) {
-            let goal = match all.is_empty() {
-                true => Cell::Atom(name),
-                false => self.store.compound(name, &all)?,
-            };
-            return self.call_fact(world, goal);
-        }
-        for cell in &all {
-            self.store.push(*cell)?;
-        }
-        let known = program.own.get(&predicate).or_else(|| program.library.get(&predicate));
-        if let Some(predicate) = known {
-            return self.call(program, *predicate, first);
-        }
-        let builtin =
-            crate::compile::builtin(self.store.name(name), all.len(), program.has_library);
-        self.store.test(builtin.ok_or(Beyond)?, first)
     }
 
     fn between(&mut self, arguments: u32) -> Result<bool, Beyond> {
@@ -489,14 +482,5 @@ impl Run {
             self.push(Alternative::Between { value, next: next + 1, last })?;
         }
         self.store.unify(value, Cell::Integer(next))
-    }
-
-    fn collect(&mut self, solutions: Vec<Term>) -> Result<Cell, Beyond> {
-        let mut all = EMPTY;
-        for solution in solutions.iter().rev() {
-            let solution = self.store.import(solution, &mut Vec::new())?;
-            all = self.store.list(solution, all)?;
-        }
-        Ok(all)
     }
 }

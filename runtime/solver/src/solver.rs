@@ -2,20 +2,62 @@
 
 use crate::compile::{self, Scope};
 use crate::dialect::Dialect;
-use crate::program::{Instruction, Predicate, Program};
+use crate::program::{COMPILED, Indicator, Instruction, Predicate, Program};
 use crate::run::Run;
+use crate::source::read_clauses;
 use crate::stop::Beyond;
-use crate::store::{Cell, Store, Symbol};
+use crate::store::{Cell, Store};
 use crate::world::World;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, LazyLock};
 use synod_term::Term;
-use synod_term::text::{self, read};
 
 /// Instructions that are few enough to be run again by the machine. What needs the machine later is not tried again.
 const FEW_STEPS: u64 = 2000;
 
-/// The clauses of Scryer's libraries.
-pub const LIBRARY: &str = include_str!("library.pl");
+/// The clauses that mean the same in every dialect.
+static LIBRARY: LazyLock<Vec<Term>> = LazyLock::new(|| read_clauses(include_str!("library.pl")).0);
+
+/// Clauses that see each other first, then those of the first library of a [`Setting`], then the solver's own, which are the
+/// library `lists`. `Name:Goal` calls another library.
+#[derive(Clone, Copy, Debug)]
+pub struct Library<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its clauses.
+    pub clauses: &'a [Term],
+}
+
+/// What the solver has to know to write terms as the machine does.
+#[derive(Clone, Debug, Default)]
+pub struct Printing {
+    /// The names of the operators. None if the program declares its own, so that no compound can be written.
+    pub operators: Option<Arc<BTreeSet<String>>>,
+    /// Whether nothing in the machine depends on where the output goes, or on what was printed.
+    pub prints: bool,
+    /// Whether the program has lists such as `[a,b]`, which `library(swi)` tells from strings.
+    pub has_char_lists: bool,
+}
+
+/// What the names in a program's clauses mean.
+#[derive(Clone, Debug, Default)]
+pub struct Setting<'a> {
+    /// The Prolog to agree with.
+    pub dialect: Dialect,
+    /// The replicated predicates.
+    pub facts: Vec<(&'a str, u32)>,
+    /// The predicates that only the machine has.
+    pub opaque: Vec<(&'a str, u32)>,
+    /// Libraries beside the solver's own.
+    pub libraries: Vec<Library<'a>>,
+    /// The name, the arity and the library of what the program may call. They hide built-in predicates, and the later ones
+    /// hide the earlier.
+    pub imports: Vec<(&'a str, u32, &'a str)>,
+    /// Whether the program may also call the library `lists`, `between/3`, `forall/2` and `length/2`.
+    pub has_library: bool,
+    /// How terms are written.
+    pub printing: Printing,
+}
 
 /// How a handler ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +66,10 @@ pub enum Handled {
     Succeeded,
     /// No clause of `on/1` is about the trigger.
     Skipped,
+    /// It has failed.
+    Failed,
+    /// It has thrown an error.
+    Threw,
 }
 
 /// Solves the goals of one program, one at a time.
@@ -36,9 +82,15 @@ pub struct Solver {
     /// How many goals have ended without the machine.
     count: u64,
     /// What is called, or happens, in the running goal.
-    subject: (Symbol, u32),
-    /// What has needed the machine after many instructions.
-    left: HashSet<(Symbol, u32)>,
+    subject: Indicator,
+    /// What has needed the machine after many instructions, and why.
+    left: HashMap<Indicator, Option<Indicator>>,
+    /// The call at which the last goal has given up.
+    culprit: Option<Indicator>,
+    /// What the last goal has thrown, if that is known exactly.
+    thrown: Option<Term>,
+    /// The number of the first name that is not in the program's text.
+    first_new_name: u32,
 }
 
 impl Solver {
@@ -51,83 +103,104 @@ impl Solver {
         dynamic: &[(String, u32)],
         has_library: bool,
     ) -> Self {
-        let mut solver = Self::default();
-        let Self { program, run, .. } = &mut solver;
-        run.store = Store::new(dialect);
-        // A whole goal returns to this one.
-        program.code.push(Instruction::Proceed);
-        program.has_library = has_library;
-        program.facts = facts.map(|(name, arity)| (run.store.symbol(name), arity)).collect();
-        let opaque = dynamic.iter().map(|(name, arity)| (run.store.symbol(name), *arity));
-        for name in opaque.filter(|name| !program.facts.contains(name)) {
-            let mut predicate = Predicate::default();
-            predicate.is_opaque = true;
-            program.own.insert(name, program.predicates.len());
-            program.predicates.push(predicate);
-        }
-        if has_library {
-            solver.add(&library(), Scope::Library);
-        }
-        solver.add(clauses, Scope::Program);
-        let Self { program, run, .. } = &mut solver;
-        program.predicates.iter_mut().for_each(|predicate| predicate.index(&run.store));
-        run.store.end_program();
-        program.len = program.code.len();
-        solver
+        let opaque = dynamic.iter().map(|(name, arity)| (&**name, *arity)).collect();
+        let facts = facts.collect();
+        Self::with(clauses, &Setting { dialect, facts, opaque, has_library, ..Setting::default() })
     }
 
-    fn add(&mut self, clauses: &[Term], scope: Scope) {
-        let Self { program, run, .. } = self;
-        let mut names: HashMap<(Symbol, u32), usize> = match scope {
-            Scope::Program => std::mem::take(&mut program.own),
-            Scope::Library => HashMap::new(),
-        };
-        let mut predicates = Vec::new();
-        for clause in clauses {
-            let Some((name, arity)) = compile::predicate(clause) else { continue };
-            let count = program.predicates.len();
-            let number = *names.entry((run.store.symbol(name), arity)).or_insert(count);
-            if number == count {
-                program.predicates.push(Predicate::default());
+    /// Compiles a program and its libraries.
+    pub fn with(clauses: &[Term], setting: &Setting<'_>) -> Self {
+        let mut solver = Self::default();
+        let Self { program, run, first_new_name, .. } = &mut solver;
+        run.store = Store::new(setting.dialect);
+        let store = &mut run.store;
+        // A whole goal returns to this one.
+        program.code.push(Instruction::Proceed);
+        (program.dialect, program.has_library) = (setting.dialect, setting.has_library);
+        (program.compiled, program.printing) = (store.symbol(COMPILED), setting.printing.clone());
+        program.facts = setting.facts.iter().map(|(name, n)| (store.symbol(name), *n)).collect();
+        let own = Library { name: "lists", clauses: &LIBRARY };
+        let libraries: Vec<_> =
+            [own].into_iter().chain(setting.libraries.iter().copied()).collect();
+        for library in &libraries {
+            let names = declare(program, store, library.clauses);
+            program.libraries.push((library.name.into(), names));
+        }
+        program.interpreter = program.in_library(0, (store.symbol("$called"), 1));
+        if setting.has_library {
+            let all = program.libraries[0].1.clone().into_iter();
+            program
+                .imported
+                .extend(all.filter(|((name, _), _)| !store.name(*name).starts_with('$')));
+        }
+        for (name, arity, library) in &setting.imports {
+            let name = (store.symbol(name), *arity);
+            match program.in_library(program.library(library), name) {
+                Some(predicate) => program.imported.insert(name, predicate),
+                None => program.imported.remove(&name),
+            };
+        }
+        program.own = declare(program, store, clauses);
+        for (name, arity) in &setting.opaque {
+            let name = (store.symbol(name), *arity);
+            if !program.facts.contains(&name) {
+                let number = number_of(&mut program.predicates, &mut program.own, name);
+                program.predicates[number].is_opaque = true;
             }
-            predicates.push((number, clause));
         }
-        match scope {
-            Scope::Program => program.own = names,
-            Scope::Library => program.library = names,
+        for (n, library) in libraries.iter().enumerate() {
+            define(program, store, library.clauses, Scope::Library(n));
         }
-        for (number, clause) in predicates {
-            let compiled = compile::parts(clause).ok_or(Beyond).and_then(|(head, body)| {
-                compile::clause(program, &mut run.store, scope, head, body)
-            });
-            let predicate = &mut program.predicates[number];
-            match compiled {
-                Ok(clause) => predicate.clauses.push(clause),
-                Err(Beyond) => predicate.is_opaque = true,
-            }
-        }
+        define(program, store, clauses, Scope::Program);
+        program.predicates.iter_mut().for_each(|predicate| predicate.index(store));
+        *first_new_name = store.symbol("\0end");
+        store.end_program();
+        program.len = (program.code.len(), program.predicates.len());
+        solver
     }
 
     /// Begins with a goal or an event, unless it is known to need the machine.
     fn begin(&mut self, subject: &Term) -> Result<(), Beyond> {
         self.run.clear();
+        self.run.mixes_text = self.program.printing.has_char_lists;
+        self.program.forget_goal();
         let (name, arity) = subject.predicate().unwrap_or_default();
         self.subject = (self.run.store.symbol(name), arity as u32);
-        match self.left.contains(&self.subject) {
-            true => Err(Beyond),
-            false => Ok(()),
-        }
+        let left = self.left.get(&self.subject);
+        (self.culprit, self.thrown) = (left.copied().flatten(), None);
+        left.map_or(Ok(()), |_| Err(Beyond))
     }
 
     fn note<T>(&mut self, result: Result<T, Beyond>) -> Result<T, Beyond> {
-        if result.is_err() {
-            if self.run.steps > FEW_STEPS && !self.run.is_spent() {
-                self.left.insert(self.subject);
-            }
-            // The machine needs the memory.
-            self.run.clear();
+        if result.is_ok() {
+            return result;
         }
+        self.culprit = self.run.culprit(&self.program);
+        self.thrown = self.run.thrown().and_then(|(ball, is_exact)| is_exact.then_some(ball));
+        if self.run.steps > FEW_STEPS && !self.run.is_spent() && !self.run.has_thrown() {
+            self.left.insert(self.subject, self.culprit);
+        }
+        // The machine needs the memory.
+        let output = self.take_output();
+        self.run.clear();
+        self.run.output = output;
         result
+    }
+
+    /// Returns the call at which the last goal has given up, as `name/arity`. Names from data are left out.
+    pub fn culprit(&self) -> Option<String> {
+        let (name, arity) = self.culprit.filter(|(name, _)| *name < self.first_new_name)?;
+        Some(format!("{}/{arity}", self.run.store.name(name)))
+    }
+
+    /// Returns the ball if the last goal has not given up, but thrown.
+    pub fn thrown(&self) -> Option<&Term> {
+        self.thrown.as_ref()
+    }
+
+    /// Returns what the goal has printed since the last call.
+    pub fn take_output(&mut self) -> String {
+        std::mem::take(&mut self.run.output)
     }
 
     fn handler(&mut self, trigger: &Term, world: &mut dyn World) -> Result<Handled, Beyond> {
@@ -136,15 +209,14 @@ impl Solver {
         let handler = *program.own.get(&(on, 1)).ok_or(Beyond)?;
         let trigger = run.store.import(trigger, &mut Vec::new())?;
         let goal = run.store.compound(on, &[trigger])?;
-        let handled = if run.first(program, world, goal)? {
-            Handled::Succeeded
-        } else if run.has_clause(program, handler, trigger)? {
-            // The machine reports a handler that has failed.
-            return Err(Beyond);
-        } else {
-            Handled::Skipped
+        let handled = match run.first(program, world, goal) {
+            Ok(true) => Handled::Succeeded,
+            Ok(false) if run.has_clause(program, handler, trigger)? => Handled::Failed,
+            Ok(false) => Handled::Skipped,
+            Err(Beyond) if run.has_thrown() => Handled::Threw,
+            Err(Beyond) => return Err(Beyond),
         };
-        self.count += 1;
+        self.count += u64::from(matches!(handled, Handled::Succeeded | Handled::Skipped));
         Ok(handled)
     }
 
@@ -178,11 +250,14 @@ impl Solver {
         }
         self.begin(first)?;
         let Self { program, run, .. } = self;
-        program.code.truncate(program.len);
         let clause = compile::clause(program, &mut run.store, Scope::Program, values, Some(goal))?;
-        if program.code[program.len..].iter().any(|step| matches!(step, Instruction::Beyond)) {
+        let is_beyond = |at: &usize| matches!(program.code[*at], Instruction::Beyond);
+        if let Some(at) = (program.len.0..program.code.len()).find(is_beyond) {
+            self.culprit = program.called_before(at + 1);
             return Err(Beyond);
         }
+        run.mixes_text |=
+            program.dialect == Dialect::ScryerSwi && world.is_goal_typed() && has_string(goal);
         let found = run.start(program, &clause, world);
         self.values = (0..clause.head.len() as u32).map(|n| run.variable(n)).collect();
         self.note(found)
@@ -225,7 +300,56 @@ impl Solver {
     }
 }
 
-fn library() -> Vec<Term> {
-    let clauses = LIBRARY.split_inclusive(".\n").filter(|text| text.trim().ends_with('.'));
-    clauses.filter_map(|text| read(text, text::Dialect::Scryer).ok()).collect()
+/// Gives the predicates of clauses their numbers.
+fn declare(
+    program: &mut Program,
+    store: &mut Store,
+    clauses: &[Term],
+) -> HashMap<Indicator, usize> {
+    let mut names = HashMap::new();
+    for (name, arity) in clauses.iter().filter_map(compile::predicate) {
+        number_of(&mut program.predicates, &mut names, (store.symbol(name), arity));
+    }
+    names
+}
+
+fn number_of(
+    predicates: &mut Vec<Predicate>,
+    names: &mut HashMap<Indicator, usize>,
+    name: Indicator,
+) -> usize {
+    *names.entry(name).or_insert_with(|| {
+        predicates.push(Predicate::default());
+        predicates.len() - 1
+    })
+}
+
+/// Compiles clauses whose predicates have numbers.
+fn define(program: &mut Program, store: &mut Store, clauses: &[Term], scope: Scope) {
+    for clause in clauses {
+        let Some((name, arity)) = compile::predicate(clause) else { continue };
+        let name = (store.symbol(name), arity);
+        let number = match scope {
+            Scope::Program => program.own[&name],
+            Scope::Library(n) => program.libraries[n].1[&name],
+        };
+        let compiled = compile::parts(clause)
+            .ok_or(Beyond)
+            .and_then(|(head, body)| compile::clause(program, store, scope, head, body));
+        let predicate = &mut program.predicates[number];
+        match compiled {
+            Ok(clause) => predicate.clauses.push(clause),
+            Err(Beyond) => predicate.is_opaque = true,
+        }
+    }
+}
+
+/// The term has been compiled, so it is not deep.
+fn has_string(term: &Term) -> bool {
+    match term {
+        Term::String(_) => true,
+        Term::List(items) | Term::Compound(_, items) => items.iter().any(has_string),
+        Term::Partial(items, tail) => items.iter().any(has_string) || has_string(tail),
+        _ => false,
+    }
 }

@@ -84,15 +84,6 @@ impl World for Listed {
     fn call_close(&mut self, call: u64) {
         self.done.push(format!("close {call}"));
     }
-
-    fn answer(&mut self, request: Term) -> Result<Term, Beyond> {
-        Ok(request)
-    }
-
-    fn perform(&mut self, request: Term) -> Result<(), Beyond> {
-        self.done.push(request.to_string());
-        Ok(())
-    }
 }
 
 fn program(text: &str) -> Solver {
@@ -178,9 +169,48 @@ fn control_constructs_are_those_of_the_standard() {
         ("unknown(X)", "beyond"),
         ("p(X), X >= 2, write(X)", "beyond"),
         ("p(X), ( X < 3 ; write(X) )", "1 beyond"),
-        ("catch(p(X), _, true)", "beyond"),
+        ("G = ( p(X), \\+ X = 2 ; X = 4 ), G", "1 3 4"),
+        ("G = ( p(Y), Y > 1 -> X is Y * 2 ; X = no ), G", "4"),
+        ("G = ( p(X), ! ), G", "beyond"),
+        ("call(( fail, 1 ))", "beyond"),
     ] {
         assert_eq!(answers(text, goal), wanted, "{goal}");
+    }
+}
+
+#[test]
+fn a_ball_goes_to_the_innermost_catch_whose_goal_runs() {
+    for (goal, wanted) in [
+        ("catch(member(X, [1,2]), _, true)", "1 2"),
+        ("catch(( X = 1, throw(a) ), a, true)", "_"),
+        ("catch(catch(throw(f(1)), g(_), X = inner), f(X), true)", "1"),
+        ("catch(catch(throw(a), a, throw(b)), X, true)", "b"),
+        ("catch(( catch(member(_, [1,2]), _, X = inner), throw(a) ), _, X = outer)", "outer"),
+        ("catch(( member(Y, [1,2]), ( Y = 2 -> throw(a) ; X = Y ) ), X, true)", "1 a"),
+        ("findall(Y, catch(findall(_, throw(a), Y), a, Y = b), X)", "\"b\""),
+        ("( catch(( member(X, [1,2]), ! ), _, true) ; X = 3 )", "1 3"),
+        ("catch(throw(_), error(X, _), true)", "instantiation_error"),
+        ("catch(_ is 1 // 0, error(X, _), true)", "evaluation_error(zero_divisor)"),
+        ("catch(unknown, _, X = 1)", "beyond"),
+        ("catch(throw(a), b, true)", "beyond"),
+    ] {
+        assert_eq!(answers("", goal), wanted, "{goal}");
+    }
+}
+
+#[test]
+fn a_goal_that_gives_up_names_the_call_in_the_program() {
+    let text = "p :- nth0(a, [], _).\nq :- maplist(r, [1]).\nr(_) :- changing(_).\ns :- maplist(t, [1]).\n";
+    let mut evaluator = program(text);
+    for (goal, wanted) in [
+        ("p", Some("nth0/3")),
+        ("q", Some("changing/1")),
+        ("s", Some("t/1")),
+        ("p, from_outside", None),
+    ] {
+        let goal = read(goal, Dialect::Scryer).unwrap();
+        assert_eq!(evaluator.call(&goal, &Term::atom("v"), &mut Listed::default()), Err(Beyond));
+        assert_eq!(evaluator.culprit().as_deref(), wanted, "{goal}");
     }
 }
 
@@ -208,9 +238,9 @@ fn terms_and_numbers_are_as_in_the_machine() {
         ("length(_, X)", "beyond"),
         ("reverse([1,2,3], X)", "[3,2,1]"),
         ("nth0(1, [a,b], X)", "b"),
-        ("nth1(X, [a,b], b)", "beyond"),
+        ("nth1(X, [a,b], b)", "2"),
         ("foldl([A,B,C]^true, [], 1, X)", "1"),
-        ("maplist(is, [Y], [1+1]), X = Y", "beyond"),
+        ("maplist(is, [Y], [1+1]), X = Y", "2"),
         ("sum_list([1,2,3], X)", "6"),
         ("f(a, B) =.. X, B = 1", "[f,a,1]"),
         ("X =.. [f,1]", "f(1)"),
@@ -258,10 +288,6 @@ fn facts_are_read_and_written_as_by_the_machine() {
         let facts: Vec<_> = world.facts.iter().map(Term::to_string).collect();
         assert_eq!(facts.join(" "), left, "{goal}");
     }
-    let mut world = Listed::default();
-    let goal = "broadcast(f(1)), publish(prices, 2), send(bert, X), X = 1";
-    assert_eq!(answers_with(&mut world, "", goal), "beyond");
-    assert_eq!(world.done, ["emit(f(1))", "publish(prices,2)"]);
 }
 
 #[test]
@@ -301,7 +327,7 @@ fn a_goal_may_be_any_that_a_clause_can_call() {
 }
 
 #[test]
-fn a_trigger_without_a_clause_is_skipped_and_a_handler_that_fails_is_left_to_the_machine() {
+fn a_trigger_without_a_clause_is_skipped_and_told_from_a_handler_that_fails_or_throws() {
     let mut evaluator =
         program("on(event(_, _, add(X))) :- X > 0, assertz(f(X)).\non(timer(_)).\n");
     let mut world = Listed::default();
@@ -309,8 +335,8 @@ fn a_trigger_without_a_clause_is_skipped_and_a_handler_that_fails_is_left_to_the
         |text: &str| evaluator.handle(&read(text, Dialect::Scryer).unwrap(), &mut world);
     assert_eq!(handle("event(1-0, a, add(1))"), Ok(Handled::Succeeded));
     assert_eq!(handle("event(1-0, a, other)"), Ok(Handled::Skipped));
-    assert_eq!(handle("event(1-0, a, add(-1))"), Err(Beyond));
-    assert_eq!(handle("event(1-0, a, add(b))"), Err(Beyond));
+    assert_eq!(handle("event(1-0, a, add(-1))"), Ok(Handled::Failed));
+    assert_eq!(handle("event(1-0, a, add(b))"), Ok(Handled::Threw));
     assert_eq!(handle("timer(x)"), Ok(Handled::Succeeded));
     assert_eq!(world.facts.len(), 1);
 }

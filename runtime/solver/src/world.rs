@@ -1,6 +1,6 @@
 //! What a goal reaches outside of its clauses.
 
-use crate::stop::Beyond;
+use crate::stop::{Beyond, Stop};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use synod_term::Term;
@@ -64,9 +64,13 @@ pub trait World {
     }
     /// Ends a call that has more answers.
     fn call_close(&mut self, _call: u64) {}
-    /// Returns the answer of a host call.
-    fn answer(&mut self, _request: Term) -> Result<Term, Beyond> {
-        Err(Beyond)
+    /// Returns the answer of a host call, or the error that a program may catch.
+    fn answer(&mut self, _request: Term) -> Result<Term, Stop> {
+        Err(Stop::Beyond)
+    }
+    /// Whether the goal was typed by somebody, who may have written a string as a list of characters.
+    fn is_goal_typed(&self) -> bool {
+        true
     }
     /// Performs an effect, by its host call.
     fn perform(&mut self, _request: Term) -> Result<(), Beyond> {

@@ -1,12 +1,13 @@
 /** The clauses that the host can run without the machine.
 
-The check pass sends the program's clauses to the host, which compiles them (`engine/evaluator`). It is told to do so only
-if each of them means in the machine what it says: no expansions, no tables, no predicates with arguments that the machine
-qualifies, and no library that changes what is built in.
+The check pass sends the program's clauses to the host, which compiles them for its evaluator. It is told to do so only
+if each of them means in the machine what it says: no expansions, and no predicates with arguments that the machine
+qualifies.
 */
 
 :- module(synod_clauses, [end_clauses/0, send_clause/2]).
 
+:- use_module(library(iso_ext), [bb_get/2]).
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_operators)).
@@ -33,16 +34,47 @@ send_clause(Term, Kind) :-
 %
 % To be called when the program has been loaded.
 end_clauses :-
-    (   lost(program) -> true
-    ;   synod_calls:expanded(_, _) -> true
-    ;   '$module_exists'(swi) -> true
-    ;   \+ synod_imports:imported(_, library(synod), all) -> true
-    ;   synod_program:directive(_, _, _, Directive), changes_meaning(Directive) -> true
-    ;   has_libraries(Has),
-        has_standard_operators(Standard),
+    (   obstacle(Why) -> host_do(no_clauses(Why))
+    ;   send_stubs,
+        findall(Trait, has_trait(Trait), Traits),
         findall(Name/Arity, is_opaque(Name, Arity), PIs),
-        host_do(clauses(Has, Standard, PIs))
+        findall(Import, library_import(Import), Imports),
+        host_do(clauses(Traits, PIs, Imports))
     ).
+
+% Why the machine runs the whole program. The agent's status shows it.
+obstacle('the size of the program') :- lost(program).
+obstacle('term or goal expansion') :- synod_calls:expanded(_, _).
+obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi).
+obstacle('no import of all of library(synod)') :- \+ synod_imports:imported(_, library(synod), all).
+obstacle(Why) :-
+    synod_program:directive(_, _, _, Directive),
+    changes_meaning(Directive),
+    (   var(Directive) -> Why = 'a directive'
+    ;   functor(Directive, Name, _), atom_concat(':- ', Name, Why)
+    ).
+
+% The clauses that the loader has made for the predicates of other agents.
+send_stubs :-
+    (   program_import(remote(Agent), PIs),
+        member(Name/Arity, PIs),
+        functor(Head, Name, Arity),
+        send_clause((Head :- '::'(Agent, Head)), program),
+        fail
+    ;   true
+    ).
+
+program_import(What, PIs) :-
+    once(synod_program:checked(Program)),
+    synod_imports:imported(Program, What, PIs).
+
+% The last import of a name counts. Those that the program does not state precede its text.
+library_import(swi-all) :-
+    has_trait(swi),
+    \+ program_import(library(swi), all).
+library_import(Library-PIs) :-
+    program_import(library(Library), PIs),
+    atom(Library).
 
 % Its clauses change, or the host has none and would take it for the library's.
 is_opaque(Name, Arity) :-
@@ -51,7 +83,12 @@ is_opaque(Name, Arity) :-
     synod_program:program_module(Module),
     once(synod_program:checked(Program)),
     synod_program:own(Name, Arity, Module),
-    \+ synod_program:seen(Program, Name/Arity).
+    \+ synod_program:seen(Program, Name/Arity),
+    \+ ( program_import(remote(_), PIs), member(Name/Arity, PIs) ).
+% Goal expansion passes the program's own predicate by.
+is_opaque(Name, Arity) :-
+    member(Name/Arity, [assert/1, format/2, format/3]),
+    synod_program:seen(_, Name/Arity).
 
 changes_meaning(Directive) :-
     var(Directive).
@@ -62,19 +99,38 @@ changes_meaning(attribute(_)).
 changes_meaning(set_prolog_flag(Flag, _)) :-
     Flag \== double_quotes.
 
-% Whether the names of library predicates mean these. A file may export others.
-has_libraries(Has) :-
-    (   synod_imports:no_imports -> Has = false
-    ;   synod_imports:imported(_, What, _), \+ What = library(_) -> Has = false
-    ;   Has = true
-    ).
+% The names of library predicates mean these. A file may export others.
+has_trait(libraries) :-
+    \+ synod_imports:no_imports,
+    \+ ( synod_imports:imported(_, What, _), What \= library(_), What \= remote(_) ).
+% The expansions of library(swi) apply to all clauses, and to all goals that are built at run time.
+has_trait(swi) :-
+    synod_terms:has_swi,
+    synod_program:program_module(user),
+    '$predicate_defined'(user, '$swi', 0),
+    has_trait(libraries).
+has_trait(char_lists) :-
+    has_trait(swi),
+    % Its name before a colon here would make the machine believe that the module is there.
+    Module = swi,
+    ( \+ bb_get(swi_lists, []) -> true ; \+ \+ call(Module:clause_list(_, _, _)) ).
+% The host can read goals, too.
+has_trait(standard_operators) :-
+    \+ ( new_operator(Op), Op \== op(650, xfy, ::) ).
+% It can write terms.
+has_trait(fixed_operators) :-
+    \+ is_called(op/3),
+    \+ ( new_operator(op(_, _, Name)), member(Name, [(-), (=), (:), (/), (+), (*)]) ).
+has_trait(fixed_output) :-
+    \+ ( member(PI, [close/1, close/2, set_output/1, tell/1]), is_called(PI) ).
 
-% Whether the host can read goals, too.
-has_standard_operators(Standard) :-
+new_operator(Op) :-
     synod_program:program_ends(Before, End),
-    (   new_operators(End, Before, New), member(Op, New), Op \== op(650, xfy, ::) -> Standard = false
-    ;   Standard = true
-    ).
+    new_operators(End, Before, New),
+    member(Op, New).
+
+is_called(Name/Arity) :-
+    synod_calls:called(_, _, _, _, Name, Arity, _).
 
 % The host takes the rules that an invariant needs from the clauses that it was sent.
 send_invariant(Name, Goal) :-

@@ -9,6 +9,8 @@
 //! next list. If it passes the limit even then, it has failed. A handler that calls is a list by itself ([`super::callers`]).
 
 use super::callers::{Callers, Turn};
+use super::calls::print;
+use super::fallback::Fallback;
 use super::{Host, Reply};
 use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::evaluator::Handled;
@@ -64,6 +66,10 @@ pub(super) struct Batch {
     len: usize,
     /// How many handlers of the list have ended.
     ended: usize,
+    /// How many the machine has got, how many it gets at once, and whether the list goes on behind these.
+    in_machine: usize,
+    turn_len: usize,
+    has_rest: bool,
     failed: Vec<Failed>,
     skipped: Vec<u32>,
     /// The state before the running handler.
@@ -107,30 +113,52 @@ impl Host {
     /// Commits the last list, and replies with the triggers of the next one that need the machine.
     pub(super) fn next_events(&mut self) -> Result<Reply, Ball> {
         loop {
-            if self.batch.len > 0 {
-                self.commit_list();
-            }
-            if self.batch.lacks_descriptors {
-                exit::fail(exit::FILES, "too few files can be opened: a new engine continues");
-            }
-            while self.batch.first >= self.batch.items.len() {
-                if let ControlFlow::Break(reply) = self.fetch_batch() {
-                    return Ok(reply);
+            if !std::mem::take(&mut self.batch.has_rest) || self.batch.ended == self.batch.len {
+                if self.batch.len > 0 {
+                    self.commit_list();
                 }
+                if self.batch.lacks_descriptors {
+                    exit::fail(exit::FILES, "too few files can be opened: a new engine continues");
+                }
+                while self.batch.first >= self.batch.items.len() {
+                    if let ControlFlow::Break(reply) = self.fetch_batch() {
+                        return Ok(reply);
+                    }
+                }
+                // What handlers read would be old. Each commit of a rebuild would take it for new.
+                self.pull_if_behind();
+                self.start_list();
             }
-            // What handlers read would be old. Each commit of a rebuild would take it for new.
-            self.pull_if_behind();
-            self.start_list();
+            let before = self.batch.ended;
             self.evaluate_list();
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
             if self.batch.ended < self.batch.len || self.facts.copies.has_updates() {
-                let batch = &mut self.batch;
-                if self.start.swi.is_none() && !batch.is_fixed && !batch.was_commit_slow {
-                    batch.len = batch.len.min(batch.ended + MAX_MACHINES);
-                }
-                return Ok(Reply::Triggers(batch.first + batch.ended..batch.first + batch.len));
+                return Ok(Reply::Triggers(self.machine_turn(self.batch.ended > before)));
             }
         }
+    }
+
+    /// Returns the next triggers for the machine. It gets one, and twice as many each time that the evaluator takes none between.
+    fn machine_turn(&mut self, has_evaluated: bool) -> Range<usize> {
+        let batch = &mut self.batch;
+        batch.turn_len = match (&self.evaluator, has_evaluated) {
+            (None, _) => MAX_LIST,
+            (_, true) => 1,
+            (_, false) => (batch.turn_len * 2).clamp(1, MAX_MACHINES),
+        };
+        let is_bounded = self.start.swi.is_none() && !batch.is_fixed && !batch.was_commit_slow;
+        let left = MAX_MACHINES.saturating_sub(batch.in_machine);
+        if is_bounded && batch.turn_len >= left {
+            batch.len = batch.len.min(batch.ended + left);
+        }
+        let count = batch.turn_len.min(batch.len - batch.ended);
+        batch.in_machine += count;
+        batch.has_rest = batch.ended + count < batch.len;
+        let turn = batch.first + batch.ended..batch.first + batch.ended + count;
+        let counted =
+            batch.items[turn.clone()].iter().filter(|it| !it.properties().is_alone).count();
+        self.report_fallback(counted);
+        turn
     }
 
     /// Returns an error if the running handler has to begin a list before it calls. It is undone then, whatever it does next.
@@ -349,7 +377,7 @@ impl Host {
         if let Some(at) = list.iter().position(is_alone) {
             batch.len = at.max(1);
         }
-        batch.ended = 0;
+        (batch.ended, batch.in_machine) = (0, 0);
         batch.failed.clear();
         batch.has_called = false;
         self.facts.begin();
@@ -377,25 +405,43 @@ impl Host {
         let Some(mut evaluator) = self.evaluator.take() else { return };
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
-            let term = trigger.properties().is_frequent.then(|| trigger.value().decode());
+            let term = (!trigger.properties().is_alone).then(|| trigger.value().decode());
             let Some(trigger) = term.flatten().map(|it| self.native(it)) else { break };
             self.asked.begin(true);
             let handled = evaluator.handle(&trigger, self);
             self.asked.is_noted = false;
             let turn = self.batch.callers.turn();
             if turn == Turn::Next {
+                self.run.refusal = None;
                 self.undo_handler();
                 self.cut_list();
                 break;
             }
-            // The machine reports a violation, as it does any error.
-            let is_missed = handled == Ok(Handled::Skipped) && self.why_unhandled().is_some();
-            if handled.is_err() || is_missed || self.violation().is_some() {
+            let has_refused = handled.is_ok() && self.run.refusal.is_some();
+            // The machine reports an error, and finds its place.
+            let fallback = match handled {
+                Err(_) => Some(Fallback::Call(evaluator.culprit())),
+                Ok(_) if has_refused => None,
+                Ok(Handled::Threw) => Some(Fallback::Error),
+                Ok(Handled::Failed) => Some(Fallback::Failure),
+                Ok(Handled::Skipped) => self.why_unhandled().map(|_| Fallback::Failure),
+                Ok(Handled::Succeeded) => self.violation().map(|_| Fallback::Error),
+            };
+            if fallback.is_some() {
+                (self.fallback, self.run.refusal) = (fallback, None);
                 self.undo_handler();
                 let asked = std::mem::take(&mut self.asked);
                 self.start_handler();
                 self.asked = asked;
                 break;
+            }
+            let output = evaluator.take_output();
+            if has_refused || !output.is_empty() {
+                print(output.as_bytes());
+                match self.handler_ended(None) {
+                    Ok(Reply::Done) => continue,
+                    _ => break,
+                }
             }
             let hides_change = self.batch.ended > 0 && self.facts.watched.hides_change();
             if hides_change {

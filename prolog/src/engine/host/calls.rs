@@ -278,8 +278,8 @@ fn answers_of(
     Ok(terms)
 }
 
-/// Prints what a goal has printed elsewhere, as if it had run here.
-fn print(output: &[u8]) {
+/// Prints what a goal has printed elsewhere, as if it had run in the machine.
+pub(super) fn print(output: &[u8]) {
     if !output.is_empty() {
         let mut stdout = std::io::stdout();
         // Standard output is a file in memory.

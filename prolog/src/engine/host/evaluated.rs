@@ -1,6 +1,7 @@
 //! What runs without the machine: handlers, and goals whose answers are sent from here.
 
-use super::calls::{Question, SomeAnswers};
+use super::calls::{Question, SomeAnswers, print};
+use super::fallback::Fallback;
 use super::{Host, Reply};
 use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
 use crate::engine::facts::Page;
@@ -8,7 +9,32 @@ use crate::engine::run::Phase;
 use crate::terms::arguments::{arguments, encoded, parts};
 use bytes::Bytes;
 use synod_core::kb::End;
+use synod_solver::Stop;
 use synod_term::Term;
+
+/// The host calls that the machine can make again if the evaluator gives up.
+const QUESTIONS: &[&str] = &[
+    "caller",
+    "caller_claims",
+    "count",
+    "event_time",
+    "more",
+    "nesting",
+    "node",
+    "range",
+    "self",
+    "time",
+];
+/// Such calls whose errors depend only on their arguments, so that a program may catch them without the machine.
+const CONVERSIONS: &[&str] =
+    &["date_add", "date_format", "date_parse", "date_parts", "json_get", "json_text"];
+/// The host calls that a rollback takes back.
+#[rustfmt::skip]
+const EFFECTS: &[&str] = &[
+    "begin", "keep", "rollback", "take_range", "emit", "log", "publish", "send", "subscribe", "unsubscribe", "after", "every",
+    "cancel", "watch", "unwatch", "watch_goal", "unwatch_goal", "schedule_event", "cancel_event", "start_activity",
+    "cancel_activity",
+];
 
 impl From<Page> for Facts {
     fn from(page: Page) -> Self {
@@ -34,33 +60,52 @@ impl Host {
     fn answer_here(&mut self, evaluator: &mut dyn Evaluator, goal: &Term, values: &Term) -> bool {
         let mut sent = 0;
         let mut next = evaluator.call(goal, values, self);
-        while next == Ok(true) {
+        let why = loop {
+            let output = evaluator.take_output();
+            match (next, evaluator.thrown()) {
+                (Ok(true), _) => {}
+                (Err(Beyond), None) => break Fallback::Call(evaluator.culprit()),
+                (_, ball) => {
+                    // The machine adds hints to errors.
+                    let plain = ball.filter(|it| it.predicate() != Some(("error", 2)));
+                    match (ball, plain.and_then(|it| self.notation.write(it))) {
+                        (Some(_), None) => break Fallback::Error,
+                        (Some(_), Some(text)) => self.goal_threw(text, ball),
+                        (None, _) => {}
+                    }
+                    print(output.as_bytes());
+                    self.end_goal();
+                    return true;
+                }
+            }
             let is_open = evaluator.is_open();
-            let answered = evaluator.answer().and_then(|values| {
-                self.answered_values(is_open, arguments(&values)).map_err(Beyond::from)
+            // If the machine took the goal over after this answer, it would print the same again.
+            if is_open && !output.is_empty() && !self.group.is_transactional {
+                break Fallback::Output;
+            }
+            print(output.as_bytes());
+            let answer = evaluator.answer().map_err(|Beyond| Fallback::Answer);
+            let reply = answer.and_then(|values| {
+                self.answered_values(is_open, arguments(&values)).map_err(|_| Fallback::Error)
             });
-            match answered {
-                Ok(Reply::Done) => sent += 1,
-                // The machine has to write the answer.
-                Ok(Reply::Term(Term::Atom(word))) if &*word == "text" => next = Err(Beyond),
+            let why = match reply {
+                Ok(Reply::Done) => {
+                    (sent, next) = (sent + 1, evaluator.again(self));
+                    continue;
+                }
+                Ok(Reply::Term(Term::Atom(word))) if &*word == "text" => Fallback::Answer,
                 Ok(_) => return true,
-                Err(Beyond) => next = Err(Beyond),
+                Err(why) => why,
+            };
+            if !output.is_empty() {
+                self.output.drain();
             }
-            if next.is_ok() {
-                next = evaluator.again(self);
-            }
-        }
-        match next {
-            Ok(_) => {
-                self.end_goal();
-                true
-            }
-            Err(Beyond) => {
-                self.goals.repeated = sent;
-                self.restart_goal();
-                false
-            }
-        }
+            break why;
+        };
+        self.fallback = Some(why);
+        self.goals.repeated = sent;
+        self.restart_goal();
+        false
     }
 
     /// Returns what a goal can take without the machine. It is not told what the machine asks for again.
@@ -144,19 +189,37 @@ impl World for Host {
         self.close_call(call);
     }
 
-    fn answer(&mut self, request: Term) -> Result<Term, Beyond> {
-        let (name, mut arguments) = parts(request)?;
-        match self.request(&name, &mut arguments)? {
-            Reply::Term(answer) => Ok(self.native(answer)),
-            Reply::Done => Ok(Term::EMPTY),
-            _ => Err(Beyond),
+    fn answer(&mut self, request: Term) -> Result<Term, Stop> {
+        let (name, mut arguments) = parts(request).map_err(Beyond::from)?;
+        let is_conversion = CONVERSIONS.contains(&&*name);
+        if !is_conversion && !QUESTIONS.contains(&&*name) {
+            return Err(Stop::Beyond);
+        }
+        match self.request(&name, &mut arguments) {
+            Ok(Reply::Term(answer)) => Ok(self.native(answer)),
+            Ok(Reply::Facts(page)) => {
+                let facts = page.facts.iter().map(|found| Term::decode(&found.fact));
+                let facts = facts.collect::<Result<Vec<_>, _>>().map_err(|_| Beyond)?;
+                Ok(Term::partial(facts, page.more.map_or(Term::EMPTY, Term::integer)))
+            }
+            Err(ball) if is_conversion => Err(Stop::Throw(Box::new(self.native(ball)))),
+            _ => Err(Stop::Beyond),
         }
     }
 
     fn perform(&mut self, request: Term) -> Result<(), Beyond> {
-        self.may_write()?;
         let (name, mut arguments) = parts(request)?;
+        match &*name {
+            // In a query, these only check their argument.
+            "refuse" | "reply" => {}
+            name if EFFECTS.contains(&name) => self.may_write()?,
+            _ => return Err(Beyond),
+        }
         self.request(&name, &mut arguments)?;
         Ok(())
+    }
+
+    fn is_goal_typed(&self) -> bool {
+        self.goals.signature.is_none()
     }
 }

@@ -1,6 +1,7 @@
 //! The main loop of a side engine, on the host's side: goals and their answers.
 
 use super::attempt::Attempt;
+use super::fallback::Fallback;
 use super::{Host, Reply};
 use crate::activity::attempt_in;
 use crate::engine::descriptors::Descriptors;
@@ -104,6 +105,7 @@ impl Host {
         loop {
             let member = self.next_member();
             self.begin_member(&member);
+            self.note_fallback(Fallback::Goal);
             let Member { id, goal, kind, chunk, context } = member;
             self.goals = Goals {
                 id,
@@ -140,6 +142,7 @@ impl Host {
             };
             self.goals.descriptors.begin();
             self.group.has_used_machine = true;
+            self.report_fallback(usize::from(self.goals.to_explain.is_none()));
             return Ok(Reply::Term(term));
         }
     }

@@ -5,15 +5,16 @@ use crate::engine::host::{Host, Reply};
 use crate::frame::Role;
 use crate::invariant::Source;
 use crate::scryer::copies::{Copies, most_general};
+use crate::scryer::evaluator::{self, Program};
 use crate::scryer::notation::Notation;
 use crate::scryer::source::char_lists::{char_lists, clause_lists};
 use crate::scryer::source::source_text::converted_file;
 use crate::scryer::{files, libraries};
-use crate::terms::arguments::{chars, index, indicators, is_true, number, parts, predicate, take};
+use crate::terms::arguments::{chars, index, indicators, items, number, parts, predicate, take};
 use crate::terms::errors::Ball;
 use std::sync::Arc;
 use synod_core::kb::Indicator;
-use synod_solver::Solver;
+use synod_solver::Printing;
 use synod_term::Term;
 
 /// The most clauses of a program that are kept here. One with more runs in the machine alone.
@@ -90,12 +91,14 @@ impl Adapter {
             }
             ("operators", [_]) => {}
             ("clauses_outdated", []) => {
-                (self.host.evaluator, self.host.start.evaluates) = (None, false)
+                self.host.start.evaluates = false;
+                self.host.drop_evaluator("a redefined library predicate");
             }
-            ("clauses", [has_library, has_standard_operators, dynamic]) => {
-                self.change(|it| it.has_standard_operators = is_true(has_standard_operators));
-                self.compile_clauses(is_true(has_library), &indicators(dynamic));
+            ("no_clauses", [why]) => {
+                self.clauses = Vec::new();
+                self.host.drop_evaluator(&chars(why));
             }
+            ("clauses", [traits, opaque, imports]) => self.compile_clauses(traits, opaque, imports),
             (_, args) => return self.host.request(name, args),
         }
         Ok(Reply::Done)
@@ -154,18 +157,32 @@ impl Adapter {
         (&mut self.host, Source { facts, clauses, opaque, foreign })
     }
 
-    /// Compiles the clauses, none of which means something else in the machine.
-    fn compile_clauses(&mut self, has_library: bool, dynamic: &[(String, u32)]) {
-        let clauses = std::mem::take(&mut self.clauses);
-        // What is typed at a toplevel changes the program. An inference is counted in the machine only.
-        let is_lasting =
-            matches!(self.host.start.role, Role::Check | Role::Side { lasting: true, .. });
-        if !self.host.start.evaluates || is_lasting || self.host.start.limits.inferences > 0 {
+    /// Compiles the clauses, none of which means something else in the machine. `traits` are those of `has_trait/1`.
+    fn compile_clauses(&mut self, traits: &Term, opaque: &Term, imports: &Term) {
+        let has = |name: &str| items(traits).contains(&Term::atom(name));
+        self.change(|it| it.has_standard_operators = has("standard_operators"));
+        let (clauses, start) = (std::mem::take(&mut self.clauses), &self.host.start);
+        // What is typed at a toplevel changes the program.
+        if !start.evaluates || matches!(start.role, Role::Check | Role::Side { lasting: true, .. })
+        {
             return;
         }
-        let facts = self.host.facts.replica.predicates().map(|of| (&*of.name, of.arity));
-        let solver =
-            Solver::new(synod_solver::Dialect::Scryer, &clauses, facts, dynamic, has_library);
-        self.host.evaluator = Some(Box::new(solver));
+        // An inference is counted in the machine only.
+        if start.limits.inferences > 0 {
+            return self.host.drop_evaluator("--max-inferences");
+        }
+        let program = Program {
+            facts: self.host.facts.replica.predicates().map(|it| (&*it.name, it.arity)).collect(),
+            opaque: &indicators(opaque),
+            has_library: has("libraries"),
+            has_swi: has("swi"),
+            imports,
+            printing: Printing {
+                operators: has("fixed_operators").then(|| self.notation.operators.clone()),
+                prints: has("fixed_output"),
+                has_char_lists: has("char_lists"),
+            },
+        };
+        self.host.evaluator = Some(Box::new(evaluator::compile(&clauses, program)));
     }
 }

@@ -34,8 +34,6 @@ pub struct Properties<'a> {
     pub is_alone: bool,
     /// The encoded term by whose name and arity handlers are told apart.
     pub about: Option<&'a [u8]>,
-    /// Whether it pays to try its handler without the machine.
-    pub is_frequent: bool,
 }
 
 /// When a trigger becomes a letter.
@@ -109,7 +107,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is event(place(position), atom(from), Encoded(term))
-      from Log, letter: AtError, about: Some(term), is_frequent: true;
+      from Log, letter: AtError, about: Some(term);
     /// `changed(What)`, of a watched predicate.
     3 => Changed {
         /// The position of the change.
@@ -119,7 +117,7 @@ triggers! {
         /// The encoded fact.
         fact: Vec<u8>,
     } is changed(tagged(what.name(), fact))
-      from Log, letter: AtError, about: Some(fact), is_frequent: true;
+      from Log, letter: AtError, about: Some(fact);
     /// `activity(Key, Result)`: an activity of the agent has ended.
     15 => Activity {
         /// The position of its result.
@@ -129,7 +127,7 @@ triggers! {
         /// `ok(Value)` or `error(Why)`, encoded.
         result: Vec<u8>,
     } is activity(Encoded(key), Encoded(result))
-      from Log, letter: AtError, about: Some(key), is_frequent: true;
+      from Log, letter: AtError, about: Some(key);
     /// `live(Goal, added(Answer))` or `live(Goal, removed(Answer))`.
     13 => Live {
         /// The encoded goal.
@@ -145,7 +143,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is timer(Encoded(term))
-      from Asked, letter: AtError, about: Some(term), is_frequent: true;
+      from Asked, letter: AtError, about: Some(term);
     /// `message(Topic, From, Term)`.
     4 => Message {
         /// The topic.
@@ -155,7 +153,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is message(atom(topic), atom(from), Encoded(term))
-      from Everyone, about: Some(term), is_frequent: true;
+      from Everyone, about: Some(term);
     /// `sent(From, Term)`.
     5 => Sent {
         /// The agent that sent it.
@@ -163,7 +161,7 @@ triggers! {
         /// The encoded term.
         term: Vec<u8>,
     } is sent(atom(from), Encoded(term))
-      from Direct, about: Some(term), is_frequent: true;
+      from Direct, about: Some(term);
     /// `udp(Scope, From, Term)`: SWI-Prolog's udp_broadcast.
     8 => Udp {
         /// The scope.

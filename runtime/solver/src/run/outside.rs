@@ -2,7 +2,7 @@
 
 use super::{Alternative, Run};
 use crate::program::{Program, Shape};
-use crate::stop::Beyond;
+use crate::stop::{Beyond, Stop};
 use crate::store::{Cell, Symbol};
 use crate::world::{Answers, Facts, World};
 use synod_term::Term;
@@ -118,8 +118,7 @@ impl Run {
     }
 
     pub(super) fn unify_fact(&mut self, goal: Cell, fact: &[u8]) -> Result<bool, Beyond> {
-        let fact = Term::decode(fact).map_err(|_| Beyond)?;
-        let fact = self.store.import(&fact, &mut Vec::new())?;
+        let fact = self.store.import_fact(fact)?;
         self.store.unify(goal, fact)
     }
 
@@ -140,26 +139,26 @@ impl Run {
         }
     }
 
-    /// Performs an effect whose first arguments are atoms and whose last one is any bound term.
-    pub(super) fn perform(
+    /// Makes a host call that has an answer.
+    pub(super) fn ask(
         &mut self,
         world: &mut dyn World,
-        name: &str,
-        arguments: u32,
-        count: u32,
-    ) -> Result<(), Beyond> {
-        let mut terms = Vec::new();
-        for n in 0..count {
-            let value = self.store.value(self.store.at(arguments + n));
-            let is_last = n + 1 == count;
-            match value {
-                Cell::Variable(_) => return Err(Beyond),
-                Cell::Atom(_) => {}
-                _ if !is_last => return Err(Beyond),
-                _ => {}
+        request: Cell,
+        answer: Cell,
+    ) -> Result<bool, Stop> {
+        match world.answer(self.store.export(request)?) {
+            Ok(found) => {
+                let found = self.store.import(&found, &mut Vec::new())?;
+                Ok(self.store.unify(answer, found)?)
             }
-            terms.push(self.store.export(value)?);
+            Err(Stop::Throw(ball)) => Ok(self.throw_term(&ball, true, world)?),
+            Err(stop) => Err(stop),
         }
-        world.perform(Term::compound(name, terms).map_err(|_| Beyond)?)
+    }
+
+    /// Makes a host call that changes something. That may be facts, as by a rollback.
+    pub(super) fn perform(&mut self, world: &mut dyn World, request: Cell) -> Result<(), Beyond> {
+        self.lookups.clear();
+        world.perform(self.store.export(request)?)
     }
 }

@@ -1,0 +1,58 @@
+//! Why Scryer runs a handler or a goal in place of the evaluator. The node counts the reasons for the agent's status.
+
+use super::Host;
+use crate::frame::FromEngine;
+
+#[derive(Debug)]
+pub(super) enum Fallback {
+    /// The program has no evaluator, for this reason.
+    Program(String),
+    /// The evaluator has given up, within the call of this predicate if it knows one.
+    Call(Option<String>),
+    /// The handler or goal has thrown an error, or has broken an invariant.
+    Error,
+    /// The handler has failed.
+    Failure,
+    /// The host cannot read the goal, or judge who may call it, or count its inferences.
+    Goal,
+    /// It cannot write an answer.
+    Answer,
+    /// A query has printed something, and may have more answers.
+    Output,
+}
+
+impl Fallback {
+    /// The words for users, which `docs/concepts/engines.md` lists.
+    fn reason(&self) -> &str {
+        match self {
+            Self::Program(reason) | Self::Call(Some(reason)) => reason,
+            Self::Call(None) => "other",
+            Self::Error => "an error",
+            Self::Failure => "a failed handler",
+            Self::Goal => "the form of a goal",
+            Self::Answer => "the text of an answer",
+            Self::Output => "output between answers",
+        }
+    }
+}
+
+impl Host {
+    /// Has the machine run all handlers and goals from now on.
+    pub(crate) fn drop_evaluator(&mut self, reason: &str) {
+        (self.evaluator, self.fallback) = (None, Some(Fallback::Program(reason.to_owned())));
+    }
+
+    /// Notes what is to blame unless the evaluator finds something else.
+    pub(super) fn note_fallback(&mut self, why: Fallback) {
+        if self.evaluator.is_some() {
+            self.fallback = Some(why);
+        }
+    }
+
+    /// Tells the node that the machine gets so many handlers or goals.
+    pub(super) fn report_fallback(&mut self, count: usize) {
+        let Some(why) = &self.fallback else { return };
+        let frame = FromEngine::Fallback { reason: why.reason().to_owned() };
+        (0..count).for_each(|_| self.link.send_later(&frame));
+    }
+}

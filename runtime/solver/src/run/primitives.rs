@@ -1,0 +1,150 @@
+//! Built-in predicates that need more than their arguments, and those over which libraries define theirs.
+
+use super::Run;
+use crate::arithmetic;
+use crate::dialect::Dialect;
+use crate::program::Program;
+use crate::stop::{Beyond, Stop};
+use crate::store::{Cell, EMPTY};
+use crate::text::{MAX_TEXT_BYTES, TextPrimitive};
+use crate::world::World;
+use crate::write::Writer;
+use synod_term::Term;
+
+/// A predicate with at most one solution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Primitive {
+    Throw,
+    CopyTerm,
+    Ground,
+    TermVariables,
+    /// `host(+Request, -Answer)`.
+    Host,
+    /// `host_do(+Request)`.
+    HostDo,
+    /// `is_replicated(+Name, +Arity)`.
+    IsReplicated,
+    /// `'$body'(+Goal)`: see [`Run::check_body`].
+    Body,
+    /// `'$expression'(+Expression)`: gives up if its value depends on when `library(swi)` has expanded its goal.
+    Expression,
+    /// `'$no_terminal'(+Term)`: gives up if that library may have `=` match it with codes.
+    NoTerminal,
+    /// `'$is_text'(@Term)`: that library takes it for a string.
+    IsText,
+    /// `'$written'(+Dialect, +Quoted, +Term, -Chars)`. It fails for a term that only the machine can write.
+    Written,
+    /// `'$format'(+Dialect, +Format, +Arguments, -Chars)`. It fails for errors and for what only the machine can write.
+    Format,
+    /// `'$print'(+Chars)`.
+    Print,
+    Text(TextPrimitive),
+}
+
+impl Primitive {
+    /// Returns one that a program may call.
+    pub(crate) fn named(name: &str, arity: usize) -> Option<Self> {
+        Some(match (name, arity) {
+            ("throw", 1) => Self::Throw,
+            ("copy_term", 2) => Self::CopyTerm,
+            ("ground", 1) => Self::Ground,
+            ("term_variables", 2) => Self::TermVariables,
+            _ => return None,
+        })
+    }
+
+    /// Returns one that only libraries call.
+    pub(crate) fn internal(name: &str, arity: usize) -> Option<Self> {
+        Some(match (name, arity) {
+            ("host", 2) => Self::Host,
+            ("host_do", 1) => Self::HostDo,
+            ("is_replicated", 2) => Self::IsReplicated,
+            ("$body", 1) => Self::Body,
+            ("$expression", 1) => Self::Expression,
+            ("$no_terminal", 1) => Self::NoTerminal,
+            ("$is_text", 1) => Self::IsText,
+            ("$written", 4) => Self::Written,
+            ("$format", 4) => Self::Format,
+            ("$print", 1) => Self::Print,
+            _ => Self::Text(TextPrimitive::named(name, arity)?),
+        })
+    }
+}
+
+impl Run {
+    /// Whether a primitive holds for the arguments at an address.
+    pub(super) fn primitive(
+        &mut self,
+        program: &Program,
+        world: &mut dyn World,
+        primitive: Primitive,
+        arguments: u32,
+    ) -> Result<bool, Stop> {
+        let argument = |run: &Self, n: u32| run.store.value(run.store.at(arguments + n));
+        let (first, has_swi) = (argument(self, 0), program.dialect == Dialect::ScryerSwi);
+        Ok(match primitive {
+            Primitive::Throw if matches!(first, Cell::Variable(_)) => {
+                return Err(Stop::error(Term::atom("instantiation_error"), "throw", 1));
+            }
+            Primitive::Throw => self.throw(first, true, world)?,
+            Primitive::CopyTerm => {
+                let copy = self.store.copy(first)?;
+                self.store.unify(copy, argument(self, 1))?
+            }
+            Primitive::Ground => self.store.variables_of(first)?.is_empty(),
+            Primitive::TermVariables => {
+                self.store.may_be_list(argument(self, 1))?;
+                let variables = self.store.variables_of(first)?;
+                let variables = self.store.list_of(&variables, EMPTY)?;
+                self.store.unify(variables, argument(self, 1))?
+            }
+            Primitive::Host => self.ask(world, first, argument(self, 1))?,
+            Primitive::HostDo => self.perform(world, first).map(|()| true)?,
+            Primitive::IsReplicated => match (first, argument(self, 1)) {
+                (Cell::Atom(name), Cell::Integer(arity)) => {
+                    u32::try_from(arity).is_ok_and(|arity| program.facts.contains(&(name, arity)))
+                }
+                _ => return Err(Stop::Beyond),
+            },
+            Primitive::Body => self.check_body(first).map(|()| true)?,
+            Primitive::Expression if has_swi => {
+                let [plain, expanded] = [Dialect::Scryer, Dialect::ScryerSwi]
+                    .map(|dialect| arithmetic::evaluate(dialect, first, &mut self.store));
+                (plain == expanded).then_some(true).ok_or(Beyond)?
+            }
+            Primitive::NoTerminal if has_swi && matches!(first, Cell::List(_)) => {
+                let is_terminal =
+                    self.store.begins_with_char(first) && self.store.items(first).is_err();
+                (!is_terminal).then_some(true).ok_or(Beyond)?
+            }
+            Primitive::Expression | Primitive::NoTerminal => true,
+            Primitive::IsText => match first {
+                Cell::Text(..) if !self.mixes_text => true,
+                Cell::Text(..) | Cell::List(_) if self.store.chars(first).is_some() => {
+                    return Err(Stop::Beyond);
+                }
+                _ => false,
+            },
+            Primitive::Written | Primitive::Format => {
+                let is_swi = matches!(first, Cell::Atom(name) if self.store.name(name) == "swi");
+                let (how, what, chars) = (argument(self, 1), argument(self, 2), argument(self, 3));
+                let is_quoted = matches!(how, Cell::Atom(name) if self.store.name(name) == "true");
+                let mut writer =
+                    Writer::new(&mut self.store, &program.printing, is_swi, self.mixes_text);
+                let written = match primitive {
+                    Primitive::Format => writer.format(how, what),
+                    _ => writer.term(what, is_quoted),
+                };
+                let text = writer.text;
+                written.is_some() && self.store.unify_text(chars, &text)?
+            }
+            Primitive::Print => {
+                let text =
+                    self.store.chars(first).filter(|_| program.printing.prints).ok_or(Beyond)?;
+                self.output.push_str(&text);
+                (self.output.len() <= MAX_TEXT_BYTES).then_some(true).ok_or(Beyond)?
+            }
+            Primitive::Text(primitive) => self.store.convert(primitive, arguments)?,
+        })
+    }
+}
