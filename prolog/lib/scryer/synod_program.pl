@@ -19,6 +19,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
 :- dynamic(scattered/2).        % File, PI: its clauses do not stand together
 :- dynamic(tabled/3).           % File, From, PI
+:- dynamic(tabled_late/1).      % PI: clauses precede its declaration, and are outside of its tables
 :- dynamic(counter/2).          % Kind, Key: it may give ids; see synod_counters
 :- dynamic(uses_synod/0).       % library(synod) has been used so far
 :- dynamic(directive/4).        % File, From, To, Directive: with its offsets
@@ -28,6 +29,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 % From loading.
 :- dynamic(loading/2).          % File, Module: the program, until it has been loaded
 :- dynamic(program_module/1).
+:- dynamic(keeps_tables/0).     % the host may keep tables of the loaded program
 :- dynamic(prepared/1).         % modules that have their expansions
 :- dynamic(replicated_pi/2).    % Name, Arity
 :- dynamic(imported/3).         % Name, Arity, Module: replicated, and an accessor is there

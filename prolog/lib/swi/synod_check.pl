@@ -11,6 +11,7 @@
 :- use_module(library(synod_names), [visible_names/1]).
 :- use_module(library(synod_problems)).
 :- use_module(library(synod_program)).
+:- use_module(library(synod_tables), [keep_tables/1]).
 
 :- dynamic(used/5).             % Name, Arity, Module, How, Clause: the first call, assertion or retraction
 :- dynamic(counts/2).           % PI, Clause: it advances a counter with this predicate
@@ -32,6 +33,7 @@ check_program(Module) :-
         assertz(synod_program:is_incremental)
     ;   true
     ),
+    keep_tables(Predicates),
     report_triggers(Module),
     report_handlers,
     retractall(used(_, _, _, _, _)).

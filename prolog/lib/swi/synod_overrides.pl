@@ -9,6 +9,7 @@ reaches goals that are built at run time. SWI-Prolog's libraries do not inherit 
 :- use_module(library(synod), []).
 :- use_module(library(synod_facts)).
 :- use_module(library(synod_host)).
+:- use_module(library(synod_tables), [note_abolished/1]).
 
 :- dynamic(is_overridden/1).    % Head
 
@@ -31,6 +32,8 @@ override(transaction(G), [0], both(G, [], system:transaction)).
 override(transaction(G, Options), [0, +], ( own_options(Options, Own, Others), both(G, Own, synod_overrides:local(Others)) )).
 override(transaction(G, Test, Mutex), [0, 0, +], both(system:transaction(G, Test, Mutex), [], system:transaction)).
 override(snapshot(G), [0], undone(snapshot(G))).
+override(abolish_all_tables, [], synod_tables:abolish_tables).
+override(tnot(G), [0], synod_tables:negated(G)).
 % No catch/3 ends the exception of the built-in one.
 override(abort, [], throw(aborted)).
 override(halt, [], quit(0)).
@@ -90,7 +93,7 @@ can_go(Module:PI) :-
     (   ground(PI), ( PI = (Where:Name)/Arity -> true ; PI = Name/Arity, Where = Module ),
         fact_head(Where, Name, Arity, Head) ->
         refuse(modify, replicated_procedure, Head, abolish/1)
-    ;   true
+    ;   note_abolished(PI)
     ).
 
 fact_head(Module, Name, Arity, Head) :-

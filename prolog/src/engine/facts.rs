@@ -7,6 +7,8 @@ use super::invariants::Invariants;
 use super::journal::Journal;
 use super::mirror::Mirror;
 use super::replica::Replica;
+use super::tables::Tables;
+use super::tables::purity::Purity;
 use super::watched::Watched;
 use crate::frame::{Changes, ForkedWrite, Reading, StoredFact};
 use crate::terms::arguments::encoded;
@@ -16,6 +18,9 @@ use synod_core::apply::Effect;
 use synod_core::kb::{End, Indicator, Kb, Range};
 use synod_core::transaction::{Draft, Found, Savepoint, View};
 use synod_term::Term;
+
+/// The most keys of one predicate that a live goal is known to have read. Beyond that, any write to it concerns the goal.
+const MAX_LIVE_KEYS: usize = 1 << 15;
 
 /// Some facts of an enumeration.
 #[derive(Debug, Default)]
@@ -39,6 +44,7 @@ pub(super) struct ToRetract {
 pub(crate) struct Facts {
     pub(crate) replica: Replica,
     pub(crate) copies: Box<dyn Mirror>,
+    pub(crate) tables: Tables,
     pub(super) watched: Watched,
     pub(super) invariants: Invariants,
     view: View,
@@ -57,13 +63,14 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
-    pub(super) fn new(replica: Replica) -> Self {
+    pub(super) fn new(replica: Replica, tables: Tables) -> Self {
         let view = View::new(replica.version());
         let (copies, watched) = (Box::new(()), Watched::default());
         let (enumerations, retracted) = (Enumerations::default(), BTreeMap::new());
         Self {
             replica,
             copies,
+            tables,
             watched,
             view,
             journal: Journal::default(),
@@ -85,6 +92,18 @@ impl Facts {
         let is_live = self.earlier_reads.take().is_some();
         self.renew_view();
         self.earlier_reads = is_live.then(EarlierReads::default);
+        self.track_live_keys();
+    }
+
+    /// Precedes each goal and each handler, also those that share a view.
+    pub(super) fn begin_run(&mut self) {
+        self.tables.begin_run(&mut self.view);
+    }
+
+    fn track_live_keys(&mut self) {
+        if self.earlier_reads.is_some() {
+            self.view.track_keys(MAX_LIVE_KEYS);
+        }
     }
 
     /// Starts a new view at the replica's version. Enumerations continue with the facts of their own.
@@ -100,13 +119,18 @@ impl Facts {
         self.journal.end_view();
         self.view = View::new(self.replica.version());
         self.copies.begin_view(&self.replica.kb, &mut self.view);
+        self.tables.begin_view();
+        self.track_live_keys();
     }
 
     /// Applies changes to the replica and its copies.
     pub(super) fn apply(&mut self, changes: &Changes) {
         let invariants = self.replica.invariants();
         self.enumerations.detach();
+        self.tables.note_reads(&mut self.view);
         if let Some(base) = &changes.base {
+            // A base does not say which facts are new in it.
+            self.tables.clear(&mut self.view);
             self.enumerations.end_era(&self.replica.kb);
             self.copies.note_reads(&mut self.view);
             match self.replica.rebase(base.as_ref()) {
@@ -115,6 +139,7 @@ impl Facts {
             }
         }
         let (copies, enumerations) = (&mut self.copies, &mut self.enumerations);
+        let tables = &mut self.tables;
         let written = |effect: &Effect, kb: &Kb| match effect {
             Effect::Asserted { predicate, order, fact } => {
                 let end = kb.predicate(predicate).map_or(Some(End::Last), |known| {
@@ -126,6 +151,7 @@ impl Facts {
                     }
                 });
                 copies.replica_adds(predicate, end, fact);
+                tables.committed(kb, predicate, fact);
             }
             Effect::Retracted { predicate, order, fact } => {
                 let stored = || Some(kb.predicate(predicate)?.fact(*order)?.bytes);
@@ -134,6 +160,7 @@ impl Facts {
                     return;
                 };
                 copies.replica_removes(predicate, &fact);
+                tables.committed(kb, predicate, &fact);
                 enumerations.loses(kb, predicate, Found { order: *order, fact });
             }
             Effect::Emitted { .. } | Effect::Noted { .. } => {}
@@ -163,6 +190,8 @@ impl Facts {
         if let Some(first) = first
             && self.past.is_none()
             && !self.view.has_written(indicator)
+            // A table would not learn which keys a call of a copy reads.
+            && !self.tables.may_read(indicator)
         {
             self.copies.looked_up(indicator, self.replica.kb.predicate(indicator), &first);
         }
@@ -207,6 +236,7 @@ impl Facts {
     ) -> Result<Enumeration, Ball> {
         let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
         let cursor = view.open_range(kb, &bytes, range, descends).map_err(errors::unwritable)?;
+        self.tables.called(&self.replica.kb, &bytes);
         let mut new = Enumeration::new(Source::Range(cursor), goal, page);
         new.is_inner = self.is_inner(&new);
         Ok(new)
@@ -216,6 +246,7 @@ impl Facts {
     pub(super) fn count(&mut self, goal: Term) -> Result<usize, Ball> {
         let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
         if let Some(count) = view.count(kb, &bytes) {
+            self.tables.called(&self.replica.kb, &bytes);
             return Ok(count);
         }
         let (mut all, (kb, view)) = (self.enumerate(goal, false)?, self.seen());
@@ -353,6 +384,7 @@ impl Facts {
                 order,
             });
             self.copies.retracted(indicator, fact);
+            self.tables.retracted(&self.replica.kb, &mut self.view, indicator, fact, before);
         }
         Ok(was_there)
     }
@@ -368,6 +400,7 @@ impl Facts {
         self.journal.note(before, || ForkedWrite::Add { is_first, fact: fact.to_vec() });
         if let Some(indicator) = indicator {
             self.copies.added(&indicator, end, fact);
+            self.tables.written(&self.replica.kb, &mut self.view, &indicator, fact);
         }
         Ok(())
     }
@@ -393,7 +426,9 @@ impl Facts {
     }
 
     pub(super) fn rollback(&mut self, to: Savepoint) {
+        let has_written = self.savepoint() != to;
         self.view.rollback(to);
+        self.tables.rolled_back(&mut self.view, has_written);
         self.journal.roll_back(to);
         self.copies.reset_own_writes();
     }
@@ -402,9 +437,31 @@ impl Facts {
         self.view.is_read_only()
     }
 
+    /// Notes in the view what the run has read through copies and kept tables.
+    fn note_hidden_reads(&mut self) {
+        self.copies.note_reads(&mut self.view);
+        self.tables.note_reads(&mut self.view);
+    }
+
+    /// Carries out the request of a host call `table/1`.
+    pub(crate) fn table(&mut self, request: &mut Term) -> Result<Term, Ball> {
+        let replica = &self.replica;
+        self.tables.request(request, &mut self.view, || replica.predicates().cloned().collect())
+    }
+
+    /// Keeps the tables of these predicates from now on, and none from before.
+    pub(crate) fn keep_tables(&mut self, purity: Purity) {
+        self.tables.set_purity(purity, &mut self.view);
+    }
+
+    /// Keeps the tables that a fork has handed over, as far as they can be read.
+    pub(super) fn take_over_tables(&mut self, bytes: &[u8]) {
+        _ = self.tables.take_over(&self.replica.kb, bytes);
+    }
+
     /// Returns what the run has read.
     pub(super) fn readings(&mut self) -> Vec<Reading> {
-        self.copies.note_reads(&mut self.view);
+        self.note_hidden_reads();
         self.view
             .readings()
             .into_iter()
@@ -422,7 +479,7 @@ impl Facts {
 
     /// Returns what the run read and wrote.
     pub(super) fn finish(&mut self) -> Draft {
-        self.copies.note_reads(&mut self.view);
+        self.note_hidden_reads();
         let mut draft = self.view.finish();
         self.journal.add_reads_to(&mut draft);
         self.invariants.vouch_for(&mut draft);
@@ -448,11 +505,13 @@ impl Facts {
         self.copies.note_reads(&mut self.view);
         self.copies.drop_all();
         self.past = Some(Box::new((kb, View::new(version))));
+        self.tables.set_past(Some(version));
     }
 
     /// Returns to the replica.
     pub(super) fn leave_past(&mut self) {
         self.past = None;
+        self.tables.set_past(None);
     }
 
     /// Whether `as_of/2` runs.
@@ -475,6 +534,7 @@ impl Facts {
     fn enumerate(&mut self, goal: Term, are_handles: bool) -> Result<Enumeration, Ball> {
         let (bytes, (kb, view)) = (goal.encode().map_err(errors::unencodable)?, self.seen());
         let cursor = view.open(kb, &bytes).map_err(errors::unwritable)?;
+        self.tables.called(&self.replica.kb, &bytes);
         let mut new = Enumeration::new(Source::Clauses(cursor), goal, FIRST_PAGE_FACTS);
         (new.are_handles, new.is_inner) = (are_handles, self.is_inner(&new));
         Ok(new)
@@ -491,6 +551,7 @@ impl Facts {
         let wanted = enumeration.turn_page();
         self.fill(&mut enumeration, wanted);
         let (facts, are_handles) = (enumeration.take(wanted), enumeration.are_handles);
+        self.tables.found(&facts);
         Page { facts, more: self.enumerations.store(enumeration), are_handles }
     }
 

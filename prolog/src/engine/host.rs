@@ -39,6 +39,7 @@ use super::output::Output;
 use super::renewal::RenewalPolicy;
 use super::replica::Replica;
 use super::run::{Phase, RunState};
+use super::tables::Tables;
 use super::values::Shape;
 use super::watchdog::Watchdog;
 use crate::frame::{Effect, FromEngine, Role, Run, Start, VERSION};
@@ -92,6 +93,8 @@ pub(crate) struct Host {
     next_call: u64,
     asked: Asked,
     explaining: explaining::Explaining,
+    /// Only in a fork: the way of its tables to the engine.
+    handover: Option<forked::Handover>,
     /// Only in a copy of the engine that explains something.
     trial: Option<Box<trial::Trial>>,
     /// The goals of open calls to other agents, if the machine is told only the values of their variables.
@@ -137,6 +140,7 @@ impl Host {
             Alias::new(start.alias.as_ref()),
             start.subjects.as_ref(),
         );
+        let facts = Facts::new(replica, Tables::new(start.limits.memory_bytes));
         let mut loading = Loading::default();
         loading.letters = start.letters;
         let host = Self {
@@ -146,7 +150,7 @@ impl Host {
             link,
             output,
             watchdog,
-            facts: Facts::new(replica),
+            facts,
             run: RunState::default(),
             loading,
             batch: Batch::default(),
@@ -160,6 +164,7 @@ impl Host {
             next_call: 0,
             asked: Asked::default(),
             explaining: Default::default(),
+            handover: None,
             trial: None,
             called: BTreeMap::new(),
             spelled_calls: BTreeMap::new(),

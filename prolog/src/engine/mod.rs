@@ -3,6 +3,7 @@
 //! ```text
 //! node ══ socket ══ link ─┬─ replica: the facts, from a base file and the changes since
 //!                         ├─ facts: what the running goal sees, its calls and writes
+//!                         ├─ tables: the answers of tabled predicates, and what each has read
 //!   machine ⇄ host ───────┼─ run: side effects and nested transactions, until the commit
 //!                         ├─ batch: triggers and their handlers (an agent's engine)
 //!                         ├─ group: goals and their answers (a side engine)
@@ -38,6 +39,8 @@ mod renewal;
 mod replica;
 mod run;
 pub(crate) mod sandbox;
+pub(crate) mod symbols;
+pub(crate) mod tables;
 mod test_agenda;
 mod values;
 mod visitors;

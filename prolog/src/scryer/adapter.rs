@@ -2,6 +2,7 @@
 
 mod problems;
 mod requests;
+mod tables;
 
 use super::files::Files;
 use super::notation::Notation;
@@ -10,10 +11,11 @@ use super::typed::Typed;
 use super::workarounds::atoms::Atoms;
 use super::workarounds::dynamic::Store;
 use super::workarounds::reply::ReplyVariable;
-use super::workarounds::tables::Tables;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
 use crate::terms::errors::{self, Ball};
+use std::collections::BTreeSet;
+use synod_core::kb::Indicator;
 use synod_term::Term;
 
 /// The host, and what only Scryer needs beside it.
@@ -33,7 +35,8 @@ pub(super) struct Adapter {
     clauses: Vec<Term>,
     /// Those of the files that it uses, for its invariants.
     used_clauses: Vec<Term>,
-    tables: Tables,
+    /// The tabled predicates that the evaluator may call.
+    evaluated_tables: BTreeSet<Indicator>,
     store: Store,
     atoms: Atoms,
 }
@@ -52,7 +55,7 @@ impl Adapter {
             names: Vec::new(),
             clauses: Vec::new(),
             used_clauses: Vec::new(),
-            tables: Tables::default(),
+            evaluated_tables: BTreeSet::new(),
             store: Store::default(),
             atoms: Atoms::default(),
         }

@@ -133,16 +133,19 @@ extern "C" fn host(request: Ref, result: Ref) -> usize {
     unsafe {
         // The host takes what has been printed from the descriptor.
         (api.flush)(machine.output);
+        let mut has_chars = machine.has_chars();
         let answer = match export(api, request).and_then(parts) {
             Ok((name, mut arguments)) => {
-                if machine.has_chars() {
+                // The answers of a table have to come back exactly as they are.
+                has_chars &= &*name != "table";
+                if has_chars {
                     arguments.iter_mut().for_each(Term::normalize);
                 }
                 serve(&name, &mut arguments)
             }
             Err(ball) => serve("throw", &mut [ball]),
         };
-        let mut import = Import::new(api, machine.has_chars());
+        let mut import = Import::new(api, has_chars);
         let copy = match answer {
             Ok(Answer::Term(term)) => import.copy(&term),
             Ok(Answer::Terms(terms)) => import.apart(terms.into_iter(), &Term::EMPTY),

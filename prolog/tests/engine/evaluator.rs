@@ -274,7 +274,6 @@ fn a_program_that_changes_what_is_built_in_runs_in_the_machine() {
         "term_expansion(n(1), n(expanded)).",
         ":- use_module(library(swi)).",
         ":- set_prolog_flag(occurs_check, true).",
-        ":- table(n/1).",
     ] {
         let text = format!(":- use_module(library(synod)).\n{more}\nn(1).\nm(X) :- n(X).");
         let mut node = Node::start(&text, Options::side());

@@ -13,13 +13,9 @@ machine counts, except for writes to replicated predicates.
 
 %% note_changes(+Term) is det.
 %
-% Notes what a term of the program may change when it runs. Directives have run when the program is loaded, except that
-% tables are filled later.
+% Notes what a term of the program may change when it runs. Directives have run when the program is loaded.
 note_changes(Term) :-
-    (   Term = (:- Directive) ->
-        (   nonvar(Directive), Directive = table(_) -> note(changes)
-        ;   true
-        )
+    (   Term = (:- _) -> true
     ;   mention(Term, What),
         note(What),
         fail

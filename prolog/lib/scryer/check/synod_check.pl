@@ -341,7 +341,8 @@ check_directive(replicated(PIs), _, File, _, From) :-
     ).
 check_directive(table(PIs), _, File, _, From) :-
     !,
-    (   synod_program:pi_of(PIs, PI), assertz(synod_program:tabled(File, From, PI)), fail
+    (   synod_program:pi_of(PIs, PI), assertz(synod_program:tabled(File, From, PI)),
+        synod_program:seen(_, PI), assertz(synod_program:tabled_late(PI)), fail
     ;   true
     ),
     (   synod_program:has(File, synod_tabling) -> true

@@ -34,12 +34,48 @@ send_clause(Term, Kind) :-
 %
 % To be called when the program has been loaded.
 end_clauses :-
+    send_tables,
     (   obstacle(Why) -> host_do(no_clauses(Why))
     ;   send_stubs,
         findall(Trait, has_trait(Trait), Traits),
         findall(Name/Arity, is_opaque(Name, Arity), PIs),
         findall(Import, library_import(Import), Imports),
         host_do(clauses(Traits, PIs, Imports))
+    ).
+
+% The host finds out from the clauses which tables it can keep, and which of these the evaluator can fill.
+send_tables :-
+    findall(Name/Arity, is_tabled(Name, Arity, _), Tabled),
+    (   Tabled \== [], \+ lost(_), \+ synod_calls:expanded(_, _) ->
+        synod_program:program_module(Module),
+        findall(Name/Arity, ( is_tabled(Name, Arity, Module), \+ synod_program:tabled_late(Name/Arity) ), Own),
+        findall(PI, has_other_clauses(PI), Opaque),
+        host_do(tabled(Module, Tabled, Own, Opaque)),
+        assertz(synod_program:keeps_tables)
+    ;   true
+    ).
+
+is_tabled(Name, Arity, Module) :-
+    '$module_exists'(synod_tabling),
+    '$module_call'(synod_tabling, is_tabled(Name, Arity, Module)).
+
+has_other_clauses(Name/Arity) :-
+    (   member(Directive, [dynamic(PIs), multifile(PIs), use_module(remote(_), PIs)]),
+        synod_program:directive(_, _, _, Directive),
+        declared_pi(PIs, Name/Arity)
+    ;   synod_changes:changes(Name, Arity)
+    ;   synod_program:own(Name, Arity, _), \+ synod_program:seen(_, Name/Arity)
+    ),
+    \+ synod_program:replicated_pi(Name, Arity).
+
+% As pi_of/2, also for nonterminals and with modules. `m:p/1` is (m:p)/1.
+declared_pi(PIs, PI) :-
+    nonvar(PIs),
+    (   ( PIs = [A|B] ; PIs = (A, B) ) -> ( declared_pi(A, PI) ; declared_pi(B, PI) )
+    ;   PIs = _:A -> declared_pi(A, PI)
+    ;   PIs = Name//Shorter, integer(Shorter) -> Arity is Shorter+2, declared_pi(Name/Arity, PI)
+    ;   PIs = Qualified/Arity, nonvar(Qualified), Qualified = _:Name -> declared_pi(Name/Arity, PI)
+    ;   PIs = _/_, PI = PIs
     ).
 
 % Why the machine runs the whole program. The agent's status shows it.
@@ -85,6 +121,9 @@ is_opaque(Name, Arity) :-
     synod_program:own(Name, Arity, Module),
     \+ synod_program:seen(Program, Name/Arity),
     \+ ( program_import(remote(_), PIs), member(Name/Arity, PIs) ).
+% The host knows which of these it can call.
+is_opaque(Name, Arity) :-
+    is_tabled(Name, Arity, _).
 % Goal expansion passes the program's own predicate by.
 is_opaque(Name, Arity) :-
     member(Name/Arity, [assert/1, format/2, format/3]),
@@ -92,7 +131,6 @@ is_opaque(Name, Arity) :-
 
 changes_meaning(Directive) :-
     var(Directive).
-changes_meaning(table(_)).
 changes_meaning(meta_predicate(_)).
 changes_meaning(multifile(_)).
 changes_meaning(attribute(_)).

@@ -243,5 +243,46 @@ fact(Head) :- call(Head).
 is_matched_by_host(_).
 take_range(_, Request) :- host_do(Request).
 
-% The machine has run no part of the goal, so none of its tables has seen the goal's writes.
+% The evaluator has only kept tables, which follow the goal's writes by themselves.
 fresh_tables.
+
+%%%% Pure tabled predicates, as in synod_tables. A call of a table that grows cannot be resumed here, so the host has
+%%%% the clauses around it run again. It replies `machine` if that takes too long, or if it cannot keep the table.
+
+'$tabled'(Goal, Clauses) :-
+    term_variables(Goal, Variables),
+    ( Variables = [Only] -> Values = Only ; Values = Variables ),
+    host(table(solver_call(Goal)), Found),
+    (   Found = fill(Id) ->
+        catch(fill_table(again, Id, Values-Clauses, Table), _, '$beyond')
+    ;   Table = Found
+    ),
+    table_answer(Table, Values).
+
+fill_table(Task, Id, Free, Table) :-
+    (   Task = done(Done) -> Table = Done
+    ;   \+ table_work(Task, Id, Free),
+        host(table(solver_next), Next),
+        fill_table(Next, Id, Free, Table)
+    ).
+
+table_work(again, Id, Free) :- table_work(run(Id, Free), Id, Free).
+table_work(clauses, Id, Free) :- host(table(clauses(Id, Free)), _), fail.
+table_work(machine, _, _) :- '$beyond'.
+table_work(run(Id, Values-Clauses), _, _) :-
+    % After host_do/1 the evaluator looks all facts up again, so the host sees each that the table reads.
+    host_do(table(run)),
+    call(Clauses),
+    host(table(answer(Id, Values)), _),
+    fail.
+
+table_answer(complete(Answers), Values) :- member(Values, Answers).
+table_answer(growing(Id), Values) :- growing_answer(Id, 0, Values).
+table_answer(machine, _) :- '$beyond'.
+
+growing_answer(Id, From, Values) :-
+    host(table(answers(Id, From)), Next-Answers),
+    (   Answers == [] -> host(table(wait(Id)), _), fail
+    ;   member(Values, Answers)
+    ;   growing_answer(Id, Next, Values)
+    ).

@@ -180,7 +180,7 @@ report_script :-
 set_flag(Flag, Value) :-
     builtins:set_prolog_flag(Flag, Value),
     (   Flag == double_quotes -> host_do(quotes(Value))
-    ;   true
+    ;   host_do(table(changed))
     ).
 
 % consult(+Module, +File): consult/1, which also accepts net(Name).

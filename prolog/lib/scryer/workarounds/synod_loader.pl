@@ -11,8 +11,20 @@ group. The check of a program finds scattered clauses in its text, but not those
 % To be called before the loader gets a term that has been expanded.
 prepare(Term, Load) :-
     synod_own:make_room(Term),
+    note_later_clause(Term),
     (   Term = (:- Directive) -> keep_order(Directive, Load)
     ;   synod_calls:expanded(term, _) -> keep_groups(Term, Load)
+    ;   true
+    ).
+
+% A file that is loaded while the program runs may replace a predicate from which tables were kept.
+note_later_clause(Term) :-
+    (   synod_program:keeps_tables,
+        Term \= (:- _),
+        predicate_of(Term, Module, Name, Arity),
+        Module \== swi,
+        \+ sub_atom(Module, 0, _, _, synod_) ->
+        synod_host:host_do(table(defines(Name, Arity)))
     ;   true
     ).
 

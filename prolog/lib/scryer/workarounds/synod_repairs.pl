@@ -207,7 +207,9 @@ lacks(Char, Text, Context) :-
 
 iso_ext:call_with_inference_limit(Goal, Limit, Result) :-
     synod_host:host(nesting, Level),
+    synod_tables:depth(Depth),
     call_with_inference_limit(user:Goal, Limit, Found),
+    ( Found == inference_limit_exceeded -> synod_tables:abandon_from(Depth) ; true ),
     % The limit passes each catch/3 by, also that of a transaction.
     (   Found == inference_limit_exceeded, \+ synod_host:host(nesting, Level) ->
         synod_host:host_do(rollback(Level)),

@@ -1,7 +1,8 @@
-/** Calls of tabled predicates. The host keeps their tables, and says when one is complete (`tables.rs`).
+/** Calls of tabled predicates. The host has their tables, and says when one is complete (`engine/tables`).
 
-A table does not follow the facts that it was computed from, and whoever takes answers from it has read none of them, as
-far as the check for conflicts knows. So tables are dropped wherever the facts may be others than before.
+It keeps those of pure predicates as long as they are right. Any other table does not follow the facts that it was computed
+from, and whoever takes answers from it has read none of them, as far as the check for conflicts knows. So these tables are
+dropped wherever the facts may be others than before.
 */
 
 :- module(synod_tables, [fresh_tables/0]).
@@ -12,19 +13,28 @@ far as the check for conflicts knows. So tables are dropped wherever the facts m
 
 %% fresh_tables is det.
 %
-% Drops all tables, unless one is being filled.
+% Drops the tables that are not kept, unless one is being filled.
 fresh_tables :-
     (   bb_get(synod_has_tables, true), host(table(drop), true) -> bb_put(synod_has_tables, false)
     ;   true
     ).
 
-% tabled(+Goal, +Clauses): Clauses is the goal that runs the clauses of Goal. A table holds the values of its variables.
+% How many tables are being filled. An inference limit ends their calls without a word.
+depth(Depth) :-
+    ( bb_get(synod_has_tables, true) -> host(table(depth), Depth) ; Depth = 0 ).
+
+abandon_from(Depth) :-
+    ( bb_get(synod_has_tables, true) -> host_do(table(abandon_from(Depth))) ; true ).
+
+% tabled(+Goal, +Clauses): Clauses is the goal that runs the clauses of Goal. A table holds the values of its variables,
+% or the value of its only one.
 tabled(Goal, Clauses) :-
     tabled(Goal, Clauses, unknown).
 
 % Rest says what the caller does with an answer (synod_resumable). It ends with the values for the caller's own table.
 tabled(Goal, Clauses, Rest) :-
-    term_variables(Goal, Vars),
+    term_variables(Goal, Variables),
+    ( Variables = [Only] -> Vars = Only ; Vars = Variables ),
     host(table(call(Goal)), Table0),
     (   Table0 = fill(Id) ->
         bb_put(synod_has_tables, true),

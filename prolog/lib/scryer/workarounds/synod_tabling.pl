@@ -13,10 +13,12 @@ hides exceptions.
 :- meta_predicate(start_tabling(?, :)).
 
 abolish_all_tables :-
-    fresh_tables.
+    fresh_tables,
+    synod_host:host_do(table(abolish)).
 
+% The table is not that of a tabled predicate with this name, whose clauses are others.
 start_tabling(Goal, Clauses) :-
-    synod_tables:tabled(Goal, Clauses).
+    synod_tables:tabled(started(Goal), Clauses).
 
 table_expansion(PIs, Terms) :-
     loader:load_context(Module),

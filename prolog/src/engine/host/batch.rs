@@ -187,6 +187,7 @@ impl Host {
     /// Notes an error that a host call returns to the running handler.
     pub(crate) fn note_error(&mut self, ball: &Ball) {
         self.batch.has_passed_limit |= errors::is_limit(ball);
+        self.facts.tables.spoil();
     }
 
     /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here, and `explain` in a copy.
@@ -487,6 +488,7 @@ impl Host {
         self.explaining.exchanges.clear();
         self.asked.begin(false);
         self.facts.watched.begin_handler();
+        self.facts.begin_run();
         self.watchdog.start_timer();
     }
 

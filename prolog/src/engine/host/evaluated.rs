@@ -23,6 +23,7 @@ const QUESTIONS: &[&str] = &[
     "node",
     "range",
     "self",
+    "table",
     "time",
 ];
 /// Such calls whose errors depend only on their arguments, so that a program may catch them without the machine.
@@ -212,6 +213,7 @@ impl World for Host {
         match &*name {
             // In a query, these only check their argument.
             "refuse" | "reply" => {}
+            "table" => {}
             name if EFFECTS.contains(&name) => self.may_write()?,
             _ => return Err(Beyond),
         }

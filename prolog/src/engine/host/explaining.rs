@@ -71,6 +71,7 @@ type InEngine<T> = ControlFlow<Reply, T>;
 impl Host {
     /// Carries out a request, whose arguments it may take.
     pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        self.facts.tables.requested(name);
         if self.has_spellings {
             conversions::adapt_swi(name, args);
         }

@@ -8,7 +8,7 @@ use crate::engine::fork::{self, Process};
 use crate::engine::run::Mark;
 use crate::frame::{ForkedMember, Frame, FromEngine, MemberResult};
 use crate::terms::errors::{self, Ball};
-use std::io::{self, PipeWriter};
+use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use synod_core::command::{Op, RangeRead};
 use synod_core::transaction::Draft;
 use synod_term::Term;
@@ -16,6 +16,14 @@ use synod_term::cbor::Writer;
 
 /// Bytes of the keys and ranges that a fork tells. They come on top of those that the engine's view may have.
 const MAX_READ_BYTES: usize = 64 << 10;
+
+/// What a fork needs to hand the tables that it completes to the engine.
+pub(super) struct Handover {
+    pipe: PipeWriter,
+    /// The version of the engine's replica, for which alone the tables are of use.
+    version: u64,
+    mark: u64,
+}
 
 impl Host {
     /// Forks the process. The reply is a seed for random numbers in the fork, which solves the goal, and `solved` in the
@@ -32,11 +40,17 @@ impl Host {
 
     /// Returns true in the fork, and false in the engine after the fork's end.
     fn split(&mut self) -> bool {
+        let (version, mark) = (self.facts.replica.version(), self.facts.tables.mark());
+        let has_tables = !self.facts.tables.purity().tables.is_empty();
+        let (tables, to_engine) = has_tables.then(io::pipe).and_then(Result::ok).unzip();
+        let handover = to_engine.map(|pipe| Handover { pipe, version, mark });
         let forked = self.group.is_shared().then(io::pipe).transpose().and_then(|pipe| {
             // Otherwise the fork might find it locked by a thread that it does not have.
             let _waiting = self.link.lock();
             Ok((fork::fork(&self.watchdog)?, pipe))
         });
+        // The engine reads until the pipe is closed, so it must not hold this end itself.
+        self.handover = handover.filter(|_| matches!(forked, Ok((Process::Child, _))));
         match forked {
             Ok((Process::Child, pipe)) => {
                 self.goals.is_child = true;
@@ -52,19 +66,40 @@ impl Host {
                 if told.is_none() {
                     self.link.send(&FromEngine::Abandoned { member: self.group.place() });
                 }
-                fork::join(&self.watchdog, child);
+                self.join(child, tables);
                 let Some(told) = told else { exit::success() };
                 if self.repeat_fork(told).is_err() {
                     self.group.give_up_member();
                 }
             }
             Ok((Process::Parent(child), None)) => {
-                fork::join(&self.watchdog, child);
+                self.join(child, tables);
                 self.drop_group();
             }
             Err(error) => exit::fail(exit::SETUP, &format!("no process for the goal: {error}")),
         }
         false
+    }
+
+    /// Waits for the end of a fork, and keeps the tables that it hands over.
+    fn join(&mut self, child: libc::pid_t, tables: Option<PipeReader>) {
+        let mut bytes = Vec::new();
+        // Tables that do not arrive are filled again.
+        let is_read = tables.is_some_and(|mut pipe| pipe.read_to_end(&mut bytes).is_ok());
+        fork::join(&self.watchdog, child);
+        if is_read {
+            self.facts.take_over_tables(&bytes);
+        }
+    }
+
+    /// Ends this fork, whose goal is solved.
+    pub(super) fn end_fork(&mut self) -> ! {
+        let version = self.facts.replica.version();
+        if let Some(mut handover) = self.handover.take().filter(|it| it.version == version) {
+            self.watchdog.stop_timer();
+            drop(handover.pipe.write_all(&self.facts.tables.hand_over(handover.mark)));
+        }
+        exit::with(exit::SOLVED)
     }
 
     /// Tells the engine what the member that began at `mark` has done, and ends this fork.
@@ -85,7 +120,10 @@ impl Host {
             effects: self.run.effects_since(mark).to_vec(),
             must_commit: self.goals.must_commit,
         };
-        exit::with(if told.write_to(&mut pipe).is_ok() { exit::SOLVED } else { exit::SETUP })
+        if told.write_to(&mut pipe).is_err() {
+            exit::with(exit::SETUP);
+        }
+        self.end_fork()
     }
 
     /// Does to the facts and the effects what a fork has done to its own.

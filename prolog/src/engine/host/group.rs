@@ -3,7 +3,6 @@
 
 use super::Host;
 use super::member::Running;
-use crate::engine::exit;
 use crate::engine::run::{Proposed, conflict, unexpected};
 use crate::frame::{
     Answer, End, FromEngine, GoalKind, GoalText, Member, MemberResult, Run, ToEngine,
@@ -123,7 +122,7 @@ impl Host {
 
     fn receive_group(&mut self) {
         if self.goals.is_child {
-            exit::with(exit::SOLVED);
+            self.end_fork();
         }
         let (members, is_fresh, slice_ms) = loop {
             match self.link.receive() {

@@ -90,6 +90,7 @@ impl Host {
             self.facts.earlier_reads = matches!(member.kind, GoalKind::Live).then(Default::default);
             self.facts.begin();
         }
+        self.facts.begin_run();
         self.watchdog.start_timer();
         if self.group.is_shared() {
             let longest = self.group.slice.map(|slice| slice * MAX_SLICES);

@@ -33,6 +33,7 @@ impl Host {
             ("take_more", [of]) => self.retract_found(number(of)?).map(Reply::from),
             ("take_all", [goal, verdicts]) => self.retract_chosen(take(goal), verdicts),
             ("take_handle", [handle]) => self.retract_handle(handle),
+            ("table", [request]) => self.facts.table(request).map(Reply::Term),
             ("begin", [is_fresh]) => self.begin(is_true(is_fresh)),
             ("nesting", []) => Ok(Reply::Term(Term::integer(self.run.nesting()))),
             ("commit", []) => self.commit(),

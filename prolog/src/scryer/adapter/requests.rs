@@ -40,7 +40,7 @@ impl Adapter {
                 self.invariant(name, goal, [opaque, foreign])
             }
             ("loaded", []) => return Ok(self.loaded().into()),
-            ("table", [request]) => self.tables.request(request)?,
+            ("table", [request]) => host.facts.table(request)?,
             ("store", [request]) => self.store.request(request)?,
             ("store_changes", []) => Term::integer(self.store.changes()),
             ("source", [file]) => files.source(host, &chars(file))?,
@@ -91,8 +91,12 @@ impl Adapter {
             }
             ("operators", [_]) => {}
             ("clauses_outdated", []) => {
+                self.host.facts.keep_tables(Default::default());
                 self.host.start.evaluates = false;
                 self.host.drop_evaluator("a redefined library predicate");
+            }
+            ("tabled", [module, tabled, own, opaque]) => {
+                self.declare_tables(module, [tabled, own, opaque])
             }
             ("no_clauses", [why]) => {
                 self.clauses = Vec::new();
@@ -171,9 +175,11 @@ impl Adapter {
         if start.limits.inferences > 0 {
             return self.host.drop_evaluator("--max-inferences");
         }
+        let mut opaque = indicators(opaque);
+        opaque.retain(|(name, n)| !self.evaluated_tables.contains(&Indicator::new(name, *n)));
         let program = Program {
             facts: self.host.facts.replica.predicates().map(|it| (&*it.name, it.arity)).collect(),
-            opaque: &indicators(opaque),
+            opaque: &opaque,
             has_library: has("libraries"),
             has_swi: has("swi"),
             imports,

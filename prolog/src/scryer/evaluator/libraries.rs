@@ -9,7 +9,8 @@ use synod_solver::{Dialect, Library, Printing, Setting, Solver, read_clauses};
 use synod_term::Term;
 
 /// The built-in predicates that `system.pl` defines.
-const BUILT_IN: [(&str, u32); 14] = [
+const BUILT_IN: [(&str, u32); 15] = [
+    ("$tabled", 2),
     ("atom_codes", 2),
     ("atom_concat", 3),
     ("bagof", 3),

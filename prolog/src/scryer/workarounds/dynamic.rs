@@ -4,7 +4,7 @@
 //! A call sees the clauses that were there when it was made (ISO/IEC 13211-1, 7.5.4). It gets them in pages, and nothing
 //! is kept for it, since nobody tells when it is cut. `synod_dynamic.pl` is the machine's side.
 
-use super::symbols::{Symbol, may_unify, symbols, without_first};
+use crate::engine::symbols::{Symbol, may_unify, symbols, without_first};
 use crate::terms::arguments::{chars, index, number, renumber_variables, signed, unknown};
 use crate::terms::errors::Ball;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -3,5 +3,3 @@
 pub(super) mod atoms;
 pub(super) mod dynamic;
 pub(super) mod reply;
-mod symbols;
-pub(super) mod tables;

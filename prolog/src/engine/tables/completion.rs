@@ -1,4 +1,5 @@
-//! The tables of tabled predicates, and when each is complete. Scryer's `library(tabling)` takes some for complete too early.
+//! The tables that Scryer and the solver fill, and when each is complete. Scryer's `library(tabling)` takes some for
+//! complete too early.
 //!
 //! A call without a table runs its clauses to their end before its caller goes on, so that negation and `findall/3` see all
 //! answers. Calls that depend on each other are a strongly connected component, which is found as by Tarjan's algorithm.
@@ -7,9 +8,7 @@
 //! 1996). The first call of the component gives each later answer to each such consumer once. Where it is unknown what a
 //! consumer does with an answer, the clauses of its own table run again.
 
-use super::symbols::{Symbol, symbols};
-use crate::terms::arguments::{encoded, index, unknown};
-use crate::terms::errors::Ball;
+use crate::engine::symbols::{Symbol, symbols};
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
 use synod_term::Term;
@@ -17,9 +16,9 @@ use synod_term::Term;
 /// What the machine writes for terms that have no text.
 const STAND_INS: [&str; 5] = ["$stream", "$tcp_listener", "$dropped_value", "$index_ptr", "rdiv"];
 
-/// All tables.
+/// The tables that grow, and the complete ones that are not kept.
 #[derive(Debug, Default)]
-pub(crate) struct Tables {
+pub(super) struct Completion {
     /// Their numbers by the encoded goal, which is the same for all its variants.
     by_goal: HashMap<Bytes, usize>,
     tables: Vec<Table>,
@@ -33,6 +32,7 @@ pub(crate) struct Tables {
 
 #[derive(Debug, Default)]
 struct Table {
+    goal: Bytes,
     answers: Vec<Term>,
     known: HashSet<Bytes>,
     state: State,
@@ -61,7 +61,7 @@ enum State {
     /// The next call runs its clauses.
     #[default]
     Due,
-    /// Its clauses run, or may find more answers. The number is its place in [`Tables::growing`].
+    /// Its clauses run, or may find more answers. The number is its place in [`Completion::growing`].
     Growing(usize),
     Complete,
 }
@@ -74,46 +74,44 @@ struct Call {
     depends_on: usize,
     /// The table for which it works at the moment.
     serves: usize,
-    /// Where its part of [`Tables::woken`] begins, and how far it has come there.
+    /// Where its part of [`Completion::woken`] begins, and how far it has come there.
     first: usize,
     next: usize,
 }
 
-impl Tables {
-    /// Carries out a request of `synod_tables.pl`.
-    pub(crate) fn request(&mut self, request: &Term) -> Result<Term, Ball> {
-        let (name, arguments) = match request {
-            Term::Compound(name, arguments) => (&**name, arguments.as_slice()),
-            Term::Atom(name) => (&**name, &[][..]),
-            _ => ("", &[][..]),
-        };
-        let reply = match (name, arguments) {
-            ("call", [goal]) => Some(self.call(encoded(goal)?)),
-            ("answer", [id, answer]) => self.add(index(id)?, encoded(answer)?, answer),
-            ("wait", [id, rest @ ..]) => self.wait(index(id)?, rest.first()),
-            ("clauses", [id, clauses]) => self.tables.get_mut(index(id)?).map(|table| {
-                table.clauses = Some(clauses.clone());
-                Term::atom("k")
-            }),
-            ("next", []) => self.next(),
-            ("answers", [id, from]) => self.answers(index(id)?, index(from)?),
-            ("abandon", [id]) => Some(self.abandon(index(id)?)),
-            ("drop", []) => Some(self.drop_all()),
-            _ => None,
-        };
-        reply.ok_or_else(|| unknown("table"))
+/// What a call finds.
+pub(super) enum Called {
+    Complete(Vec<Term>),
+    Growing(usize),
+    /// The caller is to run the clauses of this table.
+    Fill(usize),
+}
+
+/// What the innermost call does next.
+pub(super) enum Next {
+    /// A task for `synod_tables.pl`, in a table whose clauses have run again so often.
+    Work { task: Term, runs: u64 },
+    /// It returns, and an outer call completes its table.
+    Growing(usize),
+    /// Its component has all answers.
+    Finished,
+}
+
+impl Completion {
+    pub(super) fn is_complete(&self, goal: &[u8]) -> bool {
+        self.by_goal.get(goal).is_some_and(|it| matches!(self.tables[*it].state, State::Complete))
     }
 
-    fn call(&mut self, goal: Bytes) -> Term {
-        let table = *self.by_goal.entry(goal).or_insert(self.tables.len());
+    pub(super) fn call(&mut self, goal: Bytes) -> Called {
+        let table = *self.by_goal.entry(goal.clone()).or_insert(self.tables.len());
         if table == self.tables.len() {
-            self.tables.push(Table::default());
+            self.tables.push(Table { goal, ..Table::default() });
         }
         match self.tables[table].state {
-            State::Complete => self.complete_answers(table),
+            State::Complete => Called::Complete(self.tables[table].answers.clone()),
             State::Growing(place) => {
                 self.depend(place);
-                with_id("growing", table)
+                Called::Growing(table)
             }
             State::Due => {
                 let place = self.growing.len();
@@ -128,49 +126,71 @@ impl Tables {
                     first,
                     next: first,
                 });
-                with_id("fill", table)
+                Called::Fill(table)
             }
         }
     }
 
-    fn add(&mut self, table: usize, bytes: Bytes, answer: &Term) -> Option<Term> {
+    pub(super) fn add(&mut self, table: usize, bytes: Bytes, answer: Term) -> Option<()> {
         let table = self.tables.get_mut(table)?;
         if table.known.insert(bytes) {
-            table.answers.push(answer.clone());
+            table.answers.push(answer);
             self.woken.extend(table.waiting.drain(..).map(Some));
         }
-        Some(Term::atom("k"))
+        Some(())
     }
 
-    fn wait(&mut self, source: usize, rest: Option<&Term>) -> Option<Term> {
+    pub(super) fn wait(&mut self, source: usize, rest: Option<&Term>) -> Option<()> {
         let owner = self.calls.last()?.serves;
         let (run, rest) = (self.tables[owner].run, rest.filter(|it| comes_back(it)).cloned());
         let table = self.tables.get_mut(source)?;
         table.waiting.push(Consumer { source, taken: table.answers.len(), owner, run, rest });
-        Some(Term::atom("k"))
+        Some(())
     }
 
-    /// Returns what the innermost call is to do next.
-    fn next(&mut self) -> Option<Term> {
+    pub(super) fn set_clauses(&mut self, table: usize, clauses: Term) -> Option<()> {
+        self.tables.get_mut(table)?.clauses = Some(clauses);
+        Some(())
+    }
+
+    pub(super) fn next(&mut self) -> Option<Next> {
         let &Call { table, place, depends_on, .. } = self.calls.last()?;
-        let answers = if depends_on < place {
+        if depends_on < place {
             if self.tables[table].clauses.is_none() {
-                return Some(Term::atom("clauses"));
+                return Some(Next::Work { task: Term::atom("clauses"), runs: 0 });
             }
             self.calls.pop();
             self.depend(depends_on);
-            with_id("growing", table)
-        } else if let Some(consumer) = self.next_consumer() {
-            return self.serve(consumer);
-        } else {
-            // As by Scryer's library, whatever the order of the facts.
-            for table in &self.growing[place..] {
-                self.tables[*table].answers.sort_by_cached_key(symbols);
-            }
-            self.leave(self.calls.len() - 1, State::Complete);
-            self.complete_answers(table)
-        };
-        Some(Term::structure("done", [answers]))
+            return Some(Next::Growing(table));
+        }
+        if let Some(consumer) = self.next_consumer() {
+            let runs = consumer.run;
+            return Some(Next::Work { task: self.serve(consumer)?, runs });
+        }
+        // As by Scryer's library, whatever the order of the facts.
+        for table in &self.growing[place..] {
+            self.tables[*table].answers.sort_by_cached_key(symbols);
+        }
+        Some(Next::Finished)
+    }
+
+    /// Ends the innermost call after [`Next::Finished`], and returns its answers. The tables stay here.
+    pub(super) fn complete_component(&mut self) -> Option<Vec<Term>> {
+        let table = self.calls.last()?.table;
+        self.leave(self.calls.len() - 1, State::Complete);
+        Some(self.tables[table].answers.clone())
+    }
+
+    /// Ends it instead by taking out the goals and answers of its component, its own first.
+    pub(super) fn take_component(&mut self) -> Vec<(Bytes, Vec<Term>)> {
+        let Some(&Call { place, .. }) = self.calls.last() else { return Vec::new() };
+        let mut taken = Vec::new();
+        for table in &self.growing[place..] {
+            let table = &mut self.tables[*table];
+            taken.push((table.goal.clone(), std::mem::take(&mut table.answers)));
+        }
+        self.abandon_from(self.calls.len() - 1);
+        taken
     }
 
     fn next_consumer(&mut self) -> Option<Consumer> {
@@ -221,32 +241,41 @@ impl Tables {
         }
     }
 
-    /// Ends a call whose clauses threw. The answers so far are true, but not all.
-    fn abandon(&mut self, table: usize) -> Term {
-        if let Some(call) = self.calls.iter().rposition(|call| call.table == table) {
-            self.leave(call, State::Due);
+    /// Returns how many calls run their clauses.
+    pub(super) fn depth(&self) -> usize {
+        self.calls.len()
+    }
+
+    /// Returns how many of them are outside of the call of a table.
+    pub(super) fn depth_of(&self, table: usize) -> Option<usize> {
+        self.calls.iter().rposition(|call| call.table == table)
+    }
+
+    /// Ends the calls from this depth on. The next call of one of their tables begins anew, maybe with other facts.
+    pub(super) fn abandon_from(&mut self, depth: usize) {
+        let Some(&Call { place, .. }) = self.calls.get(depth) else { return };
+        for table in &self.growing[place..] {
+            let table = &mut self.tables[*table];
+            self.by_goal.remove(&std::mem::take(&mut table.goal));
+            (table.answers, table.known) = Default::default();
         }
-        Term::atom("k")
+        self.leave(depth, State::Due);
+        if self.by_goal.is_empty() {
+            self.tables.clear();
+        }
     }
 
     /// Returns `Next-Answers`: the answers from a number on, and the number behind them.
-    fn answers(&self, table: usize, from: usize) -> Option<Term> {
+    pub(super) fn answers(&self, table: usize, from: usize) -> Option<Term> {
         let all = &self.tables.get(table)?.answers;
         let answers = Term::list(all.get(from..)?.to_vec());
         Some(Term::structure("-", [Term::integer(all.len() as u64), answers]))
     }
 
-    /// All answers are told at once, since the tables may be dropped while the caller takes them.
-    fn complete_answers(&self, table: usize) -> Term {
-        Term::structure("complete", [Term::list(self.tables[table].answers.clone())])
-    }
-
-    fn drop_all(&mut self) -> Term {
-        let is_idle = self.calls.is_empty();
-        if is_idle {
+    pub(super) fn clear(&mut self) {
+        if !self.tables.is_empty() {
             *self = Self::default();
         }
-        Term::atom(is_idle.to_string())
     }
 }
 
@@ -256,8 +285,4 @@ fn comes_back(term: &Term) -> bool {
         Symbol::Functor(name, _) => !STAND_INS.contains(&&**name),
         symbol => *symbol != Symbol::Rational,
     })
-}
-
-fn with_id(name: &str, table: usize) -> Term {
-    Term::structure(name, [Term::integer(table as u64)])
 }
