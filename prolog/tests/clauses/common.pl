@@ -34,7 +34,7 @@ numbered([T|Ts], N0, N) :-
     ),
     numbered(Ts, N1, N).
 
-% For the evaluator, which catches no errors.
+% For the evaluator, which leaves some errors to the machine.
 holds([], _).
 holds([Way-Wanted|Ways], P) :-
     (   Wanted == error -> true

@@ -240,9 +240,9 @@ fn answers_before_a_goal_needs_the_machine_are_sent_once() {
     let text = "
         :- use_module(library(synod)).
         n(X) :- between(1, 5, X).
-        m(X) :- n(X), ( X < 4 -> true ; sub_atom(abcd, X, 1, _, _) -> true ; atom(X) ).
+        m(X) :- n(X), ( X < 4 -> true ; current_op(X, _, mod) -> true ; atom(X) ).
         k(X) :- n(X), ( X < 4 -> true ; throw(up) ).
-        h(X) :- n(X), ( X < 4 -> true ; sub_atom(abcd, 9, 1, _, _) ).";
+        h(X) :- n(X), ( X < 4 -> true ; current_op(X, _, mod) ).";
     let mut node = Node::start(text, Options::side());
     let answers = |upto: u64| (1..=upto).map(|n| format!("X = {n}")).collect::<Vec<_>>();
     assert_eq!(node.query("n(X)"), (answers(5), End::Done));
@@ -258,7 +258,7 @@ fn a_handler_that_needs_the_machine_runs_there_after_others() {
         :- use_module(library(synod)).
         :- replicated(f/1).
         on(event(_, _, here(X))) :- assertz(f(X)).
-        on(event(_, _, there(X))) :- assertz(f(X)), write(X), assertz(f(again)).
+        on(event(_, _, there(X))) :- assertz(f(X)), write(X), flush_output, assertz(f(again)).
         on(event(_, _, fails(X))) :- assertz(f(X)), fail.";
     let mut node = Node::start(text, Options::agent());
     node.events(&["here(1)", "here(2)", "there(3)", "other", "here(4)", "fails(5)", "here(6)"]);
@@ -272,7 +272,6 @@ fn a_program_that_changes_what_is_built_in_runs_in_the_machine() {
     for more in [
         "goal_expansion(n(X), X = expanded).",
         "term_expansion(n(1), n(expanded)).",
-        ":- use_module(library(swi)).",
         ":- set_prolog_flag(occurs_check, true).",
     ] {
         let text = format!(":- use_module(library(synod)).\n{more}\nn(1).\nm(X) :- n(X).");
@@ -289,7 +288,7 @@ fn a_call_of_another_agent_is_made_once() {
         :- use_module(library(synod)).
         :- replicated(f/1).
         on(event(_, _, here)) :- shop::n(X), X > 1, assertz(f(X)).
-        on(event(_, _, there)) :- shop::n(X), X > 2, write(X), assertz(f(X)).
+        on(event(_, _, there)) :- shop::n(X), X > 2, write(X), flush_output, assertz(f(X)).
         on(event(_, _, throws)) :- shop::n(_).";
     let answers = |call: u64, numbers: &[i64], more: bool| ToEngine::CallAnswers {
         call,

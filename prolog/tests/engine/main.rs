@@ -23,6 +23,7 @@ mod docs;
 mod dynamic;
 mod errors;
 mod evaluator;
+mod everyday;
 mod explanations;
 mod facts;
 mod groups;
@@ -95,6 +96,7 @@ fn main() -> ExitCode {
         dynamic::TESTS,
         errors::TESTS,
         evaluator::TESTS,
+        everyday::TESTS,
         explanations::TESTS,
         facts::TESTS,
         groups::TESTS,

@@ -43,6 +43,7 @@ show(X) :- number(X), !, write(X).
 show(X) :- atomic(X), !, write('`'), write(X), write('`').
 show([X|Xs]) :- !, write('['), show(X), write('|'), show(Xs), write(']').
 show(X) :- X =.. [F|Xs], write(F), write('('), each(Xs), write(')').
+pair(2, a). pair(1, b). pair(2, c).
 each([]).
 each([X|Xs]) :- show(X), write(' '), each(Xs).
 ";
@@ -194,7 +195,7 @@ impl Program {
     fn goal(&mut self) -> String {
         let (a, b) = (self.term(), self.term());
         let (x, y) = (self.pick(&["X", "Y", "Z"]), self.pick(&["X", "Y", "Z"]));
-        match self.below(26) {
+        match self.below(31) {
             0 | 1 => format!("f({x})"),
             2 => format!("g({a}, {x})"),
             3 => format!("f({a})"),
@@ -228,6 +229,11 @@ impl Program {
             22 => format!("( {} ; {} )", self.goal(), self.goal()),
             23 => format!("\\+ \\+ ( {} )", self.goals(2)),
             24 => format!("{} @< {}", self.simple(), self.simple()),
+            25 => format!("catch(( {}, throw(up({a})) ), up({b}), {})", self.goal(), self.goal()),
+            26 => format!("( atom_concat(Front, Back, abc), {x} = Front-Back )"),
+            27 => format!("( sub_atom(abc, At, 2, _, Part), {x} = At-Part )"),
+            28 => format!("( number_codes({}, Codes), {x} = Codes )", self.pick(&["12", "-1", "0.5"])),
+            29 => format!("( bagof(Value, pair(Key, Value), Bag), {x} = Key-Bag )"),
             _ => {
                 let (atom, length) = (self.pick(&["a", "'b c'", "é"]), self.below(1_000_000));
                 format!("atom_length({atom}, Length{length}), {x} = Length{length}")

@@ -12,8 +12,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, LazyLock};
 use synod_term::Term;
 
-/// Instructions that are few enough to be run again by the machine. What needs the machine later is not tried again.
+/// Instructions that are few enough to be run again by the machine. What needs the machine later is tried less often.
 const FEW_STEPS: u64 = 2000;
+/// The most goals of one kind that are left to the machine without a try.
+const MAX_UNTRIED: u32 = 1024;
 
 /// The clauses that mean the same in every dialect.
 static LIBRARY: LazyLock<Vec<Term>> = LazyLock::new(|| read_clauses(include_str!("library.pl")).0);
@@ -72,6 +74,16 @@ pub enum Handled {
     Threw,
 }
 
+/// A kind of goal on which the solver has wasted time.
+#[derive(Debug, Default)]
+struct Left {
+    /// How many of them go to the machine at once. It doubles with each try that gives up.
+    pause: u32,
+    /// How many of these are still to come.
+    untried: u32,
+    culprit: Option<Indicator>,
+}
+
 /// Solves the goals of one program, one at a time.
 #[derive(Debug, Default)]
 pub struct Solver {
@@ -83,8 +95,8 @@ pub struct Solver {
     count: u64,
     /// What is called, or happens, in the running goal.
     subject: Indicator,
-    /// What has needed the machine after many instructions, and why.
-    left: HashMap<Indicator, Option<Indicator>>,
+    /// What has needed the machine after many instructions, the last time that it was tried.
+    left: HashMap<Indicator, Left>,
     /// The call at which the last goal has given up.
     culprit: Option<Indicator>,
     /// What the last goal has thrown, if that is known exactly.
@@ -166,9 +178,11 @@ impl Solver {
         self.program.forget_goal();
         let (name, arity) = subject.predicate().unwrap_or_default();
         self.subject = (self.run.store.symbol(name), arity as u32);
-        let left = self.left.get(&self.subject);
-        (self.culprit, self.thrown) = (left.copied().flatten(), None);
-        left.map_or(Ok(()), |_| Err(Beyond))
+        (self.culprit, self.thrown) = (None, None);
+        let left = self.left.get_mut(&self.subject).filter(|left| left.untried > 0);
+        let Some(left) = left else { return Ok(()) };
+        (left.untried, self.culprit) = (left.untried - 1, left.culprit);
+        Err(Beyond)
     }
 
     fn note<T>(&mut self, result: Result<T, Beyond>) -> Result<T, Beyond> {
@@ -178,7 +192,9 @@ impl Solver {
         self.culprit = self.run.culprit(&self.program);
         self.thrown = self.run.thrown().and_then(|(ball, is_exact)| is_exact.then_some(ball));
         if self.run.steps > FEW_STEPS && !self.run.is_spent() && !self.run.has_thrown() {
-            self.left.insert(self.subject, self.culprit);
+            let left = self.left.entry(self.subject).or_default();
+            let pause = (left.pause * 2).clamp(1, MAX_UNTRIED);
+            *left = Left { pause, untried: left.pause, culprit: self.culprit };
         }
         // The machine needs the memory.
         let output = self.take_output();
@@ -216,7 +232,9 @@ impl Solver {
             Err(Beyond) if run.has_thrown() => Handled::Threw,
             Err(Beyond) => return Err(Beyond),
         };
-        self.count += u64::from(matches!(handled, Handled::Succeeded | Handled::Skipped));
+        if matches!(handled, Handled::Succeeded | Handled::Skipped) {
+            self.note_end();
+        }
         Ok(handled)
     }
 
@@ -291,7 +309,14 @@ impl Solver {
     /// Drops the answers that were not taken.
     pub fn end(&mut self, world: &mut dyn World) {
         self.run.cut(0, world);
+        self.note_end();
+    }
+
+    fn note_end(&mut self) {
         self.count += 1;
+        if !self.left.is_empty() {
+            self.left.remove(&self.subject);
+        }
     }
 
     /// Returns how many goals and handlers have ended here.

@@ -41,7 +41,10 @@ number_codes(Number, Codes) :-
     (   var(Codes) ->
         must_be_number(Number, number_codes/2),
         '$number_chars'(Number, Chars),
-        '$chars_codes'(Chars, Codes)
+        % The machine has another way to write a float here, with other exponents and last digits.
+        (   float(Number), ( abs(Number) < 0.0001 ; length(Chars, Length), Length > 16 ; memberchk(e, Chars) ) -> '$beyond'
+        ;   '$chars_codes'(Chars, Codes)
+        )
     ;   may_be_number(Number), '$codes_chars'(Codes, Chars) -> '$chars_number'(Chars, Number)
     ;   '$beyond'
     ).

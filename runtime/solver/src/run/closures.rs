@@ -45,7 +45,8 @@ impl Run {
         let is_fact = program.facts.contains(&predicate);
         if !is_fact {
             if let Some(imported) = program.imported.get(&predicate) {
-                return Ok(self.call(program, *imported, first)?);
+                self.push_frame()?;
+                return Ok(self.enter(program, *imported, first)?);
             }
             if let Some(builtin) =
                 Builtin::named(self.store.name(name), all.len(), program.has_library)
@@ -75,7 +76,8 @@ impl Run {
             return Err(Stop::Beyond);
         };
         let goal = self.store.push(goal)?;
-        Ok(self.call(program, interpreter, goal)?)
+        self.push_frame()?;
+        Ok(self.enter(program, interpreter, goal)?)
     }
 
     /// Gives up unless the parts of a control construct can be called one by one: none is a cut, a variable or a number.
