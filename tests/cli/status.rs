@@ -311,3 +311,21 @@ fn health_checks_give_up_on_a_process_that_is_stopped() {
     }
     node.down();
 }
+
+#[test]
+fn it_says_what_sends_handlers_to_scryer() {
+    let world = World::new();
+    let program = "
+        :- use_module(library(synod)).
+        on(event(_, _, many)) :- forall(between(1, 100, _), broadcast(one)).
+        on(event(_, _, one)) :- current_op(_, _, mod).";
+    let node = world.up_with("shop", program);
+    node.broadcast("many");
+    let agent = node.wait_agent("shop", |agent| agent["fallbacks"]["current_op/3"] == 100);
+    assert_eq!(agent["fallbacks"], json!({"current_op/3": 100}));
+    assert!(world.run_ok(["status"]).contains("\n  shop: 100 for current_op/3\n"));
+    let sample =
+        r#"synod_agent_fallbacks_total{space="local",agent="shop",reason="current_op/3"} 100"#;
+    assert!(metrics(&world).1.contains(sample));
+    node.down();
+}

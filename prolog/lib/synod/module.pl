@@ -152,10 +152,8 @@ grammar rules, and built-in operators as operands (`Op == +`). These differ:
   batched with them, wait meanwhile. Run long read-only reports as queries.
 - Frequently read predicates, or some of their keys, are cached in the engine. For conflicts, a handler counts as having
   read the whole cache. `synod run --no-copies` disables it.
-- Handlers and goals bypass Scryer and run faster if they use only control constructs, arithmetic, comparison, facts,
-  `broadcast/1`, `Agent::Goal`, `findall/3`, schedules, activities, `reply/1`, JSON, dates and common list predicates.
-  Printing, throwing and big numbers need Scryer. So does any program with expansions, tabling, `meta_predicate/1` or
-  `library(swi)`.
+- Most handlers and goals bypass Scryer and run in a faster [evaluator](../concepts/engines.md#the-evaluator).
+  `synod status` names what keeps them from it.
 - Goals built at run time from a bare name, such as `G = maplist(assertz)`, throw a `permission_error` on replicated
   predicates.
 

@@ -60,7 +60,8 @@ fn generated_handlers_and_transactions_do_what_the_machine_does() {
         }
         for options in [Options::agent, Options::side] {
             let is_agent = options().role == Options::agent().role;
-            let mut nodes = [true, false].map(|evaluates| Node::start(&text, Options { evaluates, ..options() }));
+            let mut nodes = [true, false]
+                .map(|evaluates| Node::start(&text, Options { evaluates, ..options() }));
             for (n, body) in bodies.iter().enumerate() {
                 let fallbacks = nodes[0].fallbacks.len();
                 let [found, wanted] = nodes.each_mut().map(|node| {
@@ -166,7 +167,8 @@ fn each_use_of_the_machine_is_reported_with_its_reason() {
         error :- atom_length(_, _).
         refusal :- refuse(no).";
     let mut node = Node::start(text, Options::agent());
-    let events = ["plain", "operator", "plain", "refusal", "stored", "plain", "error", "plain", "fail"];
+    let events =
+        ["plain", "operator", "plain", "refusal", "stored", "plain", "error", "plain", "fail"];
     node.events(&events);
     assert_eq!(node.fallbacks, ["current_op/3", "local/1", "an error", "a failed handler"]);
     assert_eq!(node.printed(), events.concat());

@@ -232,7 +232,9 @@ impl Program {
             25 => format!("catch(( {}, throw(up({a})) ), up({b}), {})", self.goal(), self.goal()),
             26 => format!("( atom_concat(Front, Back, abc), {x} = Front-Back )"),
             27 => format!("( sub_atom(abc, At, 2, _, Part), {x} = At-Part )"),
-            28 => format!("( number_codes({}, Codes), {x} = Codes )", self.pick(&["12", "-1", "0.5"])),
+            28 => {
+                format!("( number_codes({}, Codes), {x} = Codes )", self.pick(&["12", "-1", "0.5"]))
+            }
             29 => format!("( bagof(Value, pair(Key, Value), Bag), {x} = Key-Bag )"),
             _ => {
                 let (atom, length) = (self.pick(&["a", "'b c'", "é"]), self.below(1_000_000));
