@@ -170,3 +170,30 @@ fn the_events_of_a_test_are_checked() {
     world.program("clerk_test.pl", test);
     world.run_ok(["test", &world.program("clerk.pl", &format!("{CLERK}{rest}"))]);
 }
+
+/// The clerk is on Scryer and has no `library(swi)`, so that it would sort 2.5 before 1.
+#[test]
+fn an_invariant_means_to_every_writer_what_it_means_in_its_program() {
+    const PRICES: &str = ":- use_module(library(synod)).\n:- replicated(price/2+ordered(2)).\n";
+    const RULES: &str = r#"
+too_low(Least) :- findall(P, price(_, P), Ps), msort(Ps, [Least|_]), Least < 2.
+:- invariant(too_low(P), too_low(P)).
+:- invariant(many(I), (price(I, _), count_facts(price(I, _), N), N > 1)).
+:- invariant(close(A, B), (descending(A, price(_, A), [limit(1)]), ascending(B, price(_, B), [B > A-1, B < A]))).
+"#;
+    let world = World::new();
+    let node = world.up_with("clerk", &PRICES.replace("+ordered(2)", ""));
+    world.run_ok(transact("clerk", "assertz(price(cake, 2.5)), assertz(price(pie, 9))"));
+    let has_swi = crate::support::has_swi("invariants::an_invariant_means_to_every_writer");
+    for engine in ["scryer", "swi"].into_iter().take(1 + usize::from(has_swi)) {
+        let shop = world.program(&format!("{engine}.pl"), &format!("{PRICES}{RULES}"));
+        world.run_ok(["run", "--detach", "--engine", engine, &shop]);
+        refused(&world, &transact("clerk", "assertz(price(tea, 1))"), "violated(too_low(1))");
+        refused(&world, &transact("clerk", "assertz(price(pie, 4))"), "violated(many(pie))");
+        refused(&world, &transact("clerk", "assertz(price(jam, 8.5))"), "violated(close(9,8.5))");
+        world.run_ok(transact("clerk", "assertz(price(jam, 8)), retract(price(jam, 8))"));
+        assert!(node.query(engine, "too_low(_)").is_empty());
+        world.run_ok(["agent", "stop", engine]);
+        world.run_ok(["agent", "invariants", "--drop", engine]);
+    }
+}

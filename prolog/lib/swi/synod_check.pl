@@ -22,7 +22,9 @@ check_program(Module) :-
     forall(( member(In:Head, Predicates), rule_of(In:Head, Body, Clause), calls(Body, In, Called) ), note(Called, Clause)),
     ( is_replicated(_, _) -> note_counters(Predicates) ; true ),
     forall(surprise(Module, Clause, What), ignore(( clause_place(Clause, Place), problem(warning, Place, What) ))),
-    forall(synod_loader:declared(In, Declaration, Place), check(Declaration, In, Place)),
+    % What an invariant means depends on how the program reads text.
+    forall(synod_loader:declared(In, chars, Place), check(chars, In, Place)),
+    forall(( synod_loader:declared(In, Declaration, Place), Declaration \== chars ), check(Declaration, In, Place)),
     findall(Name/Arity, ( used(Name, Arity, _, How, _), How \== calls ), Written),
     sort(Written, Sorted),
     forall(member(PI, Sorted), assertz(synod_program:writes(PI))),
@@ -159,11 +161,23 @@ check(remote(Agent, PIs), _, Place) :-
     ).
 check(invariant(Name, Goal), Module, Place) :-
     needed_clauses(Module, Goal, Clauses, Opaque),
-    catch(host_do(invariant(Name, Goal, Clauses, Opaque)), Ball, unchecked(Ball, Place)).
+    findall(PI, flagged(PI), Flagged),
+    catch(host_do(invariant(Name, Goal, Clauses, Opaque, Flagged)), Ball, unchecked(Ball, Place)).
 check(partitions, Module, Place) :-
     needed_clauses(Module, partition_key(_, _), Clauses, Opaque),
-    catch(host_do(key_rule(Clauses, Opaque)), _,
+    findall(PI, flagged(PI), Flagged),
+    catch(host_do(key_rule(Clauses, Opaque, Flagged)), _,
           problem(error, Place, 'partition_key/2 has a function on dicts, or a term that cannot be stored'-[])).
+
+% The host knows what these functions and predicates do with the default flags only.
+flagged(PI) :-
+    member(Flag-Default-PIs, [
+        prefer_rationals-false-[(/)/2, (**)/2, (^)/2],
+        iso-false-[(/)/2, (**)/2, (^)/2, compare/3, (@<)/2, (@>)/2, (@=<)/2, (@>=)/2, sort/2, msort/2],
+        float_rounding-to_nearest-[(+)/2, (-)/2, (*)/2, (/)/2, (**)/2, (^)/2, sqrt/1, float/1, sum_list/2, sumlist/2]
+    ]),
+    \+ current_prolog_flag(Flag, Default),
+    member(PI, PIs).
 
 needed_clauses(Module, Goal, Clauses, Opaque) :-
     retractall(needed(_, _, _)),

@@ -9,23 +9,28 @@
 % - Foreign key: `:- invariant(orphan(O), (order(O, C), \+ customer(C, _))).`
 % - Unique value (allows identical facts): `:- invariant(taken(E), (user(A, E), user(B, E), A \== B)).`
 % - One fact per key: `:- invariant(twice(A), (account(A, _), findall(x, account(A, _), [_,_|_]))).`
+% - Count: `:- invariant(full(R), (room(R, Max), count_facts(guest(R, _), N), N > Max)).`
+% - Newest value: `:- invariant(hot(D), (device(D), descending(T, reading(D, T, V), [limit(1)]), V > 90)).`
 % - Sum: `:- invariant(over(A), (limit(A, L), aggregate_all(sum(N), loan(A, N), S), S > L)).`
 %
 % The check starts from the changed facts, and its reads can cause conflicts. Declare its lookup arguments as keys, as
-% in `user/2+key(2)`. Inside a negation, an aggregate, or a rule with a cut or recursion, look facts up by a variable
-% from an earlier fact; otherwise all of Goal is evaluated.
+% in `user/2+key(2)`. Inside a negation, an aggregate, a count, a range with a limit, or a rule with a cut or
+% recursion, look facts up by a variable from an earlier fact; otherwise all of Goal is evaluated.
 %
-% Goal always uses ISO arithmetic and term order, and may call only:
+% Goal means what it means in this program, whichever agent writes: it has the arithmetic, term order and strings of the
+% program's engine, with `library(swi)` and `read_as` if the program has them. It may call only:
 %
-% - replicated predicates, and the program's static, untabled predicates;
+% - replicated predicates, also by ascending/2,3, descending/2,3 and count_facts/2;
+% - the program's static, untabled predicates;
 % - `,`, `;`, `->`, `\+`, `!`, true, fail, false, call/N, once/1, forall/2, findall/3, maplist/2,3, foldl/4, and
 %   aggregate_all/3 with count, sum, max, min, bag or set, all with literal goals;
 % - unification, comparisons, type tests, and on bound terms dif/2, functor/3, arg/3, `=..`, atom_chars/2,
-%   atom_length/2, length/2;
+%   atom_length/2, length/2, and on SWI-Prolog string_length/2;
 % - between/3, member/2, memberchk/2, append/3, select/3, last/2, reverse/2, nth0/3, nth1/3, sort/2, msort/2,
 %   sum_list/2, list_max/2, list_min/2;
-% - is/2 with `+ - * / // ^ /\ \/`, div, mod, rem, rdiv, min, max, abs, sign, sqrt, float, floor, ceiling, round,
-%   truncate.
+% - is/2 with `+ - * / // ** ^ /\ \/ \ << >>`, xor, div, mod, rem, gcd, rdiv, min, max, abs, sign, sqrt, float, floor,
+%   ceiling, round, truncate, float_integer_part, float_fractional_part, pi, e, epsilon, and where the engine has them
+%   integer, inf and nan.
 %
 % A start, reload or rebuild swap is refused if the facts violate a new invariant. Invariants stay in force while their
 % agent is stopped: remove them from the program, or use `synod agent invariants --drop AGENT`. Raw proposals cannot
@@ -33,6 +38,7 @@
 % leftover violation must fix it.
 %
 % Errors: `error(invariant_violated(Name), _)`, with Name bound by the solution;
-% `error(invariant_undecided(Name, Why), _)` if the check throws or exceeds a limit, or a new fact is not ground. A
-% rejected handler counts as having thrown.
+% `error(invariant_undecided(Name, Why), _)` if the check throws or exceeds a limit, or a new fact is not ground. Why is
+% `undecidable(What)` if the engine's answer depends on its version or its memory, as the order of two variables or two
+% dicts does. A rejected handler counts as having thrown.
 /* The host compiles and checks invariants, so this file has no clauses. */

@@ -5,8 +5,9 @@ use super::problem_text::message;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
 use crate::frame::{Problem, Role, Severity, Trigger};
-use crate::invariant::Source;
+use crate::invariant::{Dialect, Meaning, Source};
 use crate::library::FOR_SWI;
+use crate::reading::Native;
 use crate::source::{decoded, with_line_feeds};
 use crate::terms::arguments::{arity_of, chars, indicators, items, keys_of, predicate, take};
 use crate::terms::errors::{self, Ball};
@@ -119,17 +120,13 @@ impl Adapter {
                 let (file, line, column) = (chars(file), arity_of(line)?, arity_of(column)?);
                 host.add_problem(Problem { severity, file, line, column, text: message(what) });
             }
-            ("invariant", args @ [_, _, _, _]) => {
-                args.iter_mut().for_each(Term::normalize);
-                divide_as_swi(&mut args[1..3]);
-                let source = source_of(host, &args[2], &args[3]);
-                host.declare_invariant(&source, &args[0], &args[1])
+            ("invariant", [name, goal, clauses, opaque, flagged]) => {
+                let source = source_of(host, [clauses, opaque, flagged]);
+                host.declare_invariant(&source, name, goal)
                     .map_err(|why| Term::structure("invariant", [Term::atom(why)]))?;
             }
-            ("key_rule", args @ [_, _]) => {
-                args.iter_mut().for_each(Term::normalize);
-                divide_as_swi(&mut args[..1]);
-                let source = source_of(host, &args[0], &args[1]);
+            ("key_rule", [clauses, opaque, flagged]) => {
+                let source = source_of(host, [clauses, opaque, flagged]);
                 host.declare_key_rule(&source);
             }
             ("loaded", []) => return Ok(host.loaded(&self.text).into()),
@@ -172,30 +169,16 @@ fn read_arguments(host: &Host, term: &mut Term) {
     term.parts_mut().for_each(|it| host.reading.apply(it));
 }
 
-/// Makes `4/2` an integer in the arithmetic of an invariant, as it is in the program.
-fn divide_as_swi(terms: &mut [Term]) {
-    let mut open: Vec<_> = terms.iter_mut().map(|term| (term, false)).collect();
-    while let Some((term, is_evaluated)) = open.pop() {
-        match term {
-            Term::List(items) => open.extend(items.iter_mut().map(|item| (item, false))),
-            Term::Compound(name, args) => {
-                if is_evaluated && &**name == "/" {
-                    *name = "$quotient".into();
-                }
-                let evaluates = is_evaluated
-                    || matches!(&**name, "is" | "<" | ">" | "=<" | ">=" | "=:=" | "=\\=");
-                open.extend(args.iter_mut().map(|arg| (arg, evaluates)));
-            }
-            _ => {}
-        }
-    }
-}
-
-fn source_of<'a>(host: &Host, clauses: &'a Term, opaque: &Term) -> Source<'a> {
+/// `opaque` has predicates as `Name/Arity`, and `flagged` also functions.
+fn source_of<'a>(host: &Host, [clauses, opaque, flagged]: [&'a Term; 3]) -> Source<'a> {
+    let set = |list| indicators(list).iter().map(|(name, n)| Indicator::new(name, *n)).collect();
+    let mut reading = host.reading.clone();
+    reading.native = if host.has_spellings { Native::Swi } else { Native::SwiChars };
     Source {
-        facts: host.facts.replica.predicates().cloned().collect(),
+        meaning: Meaning { dialect: Dialect::Swi, reading },
         clauses: items(clauses).iter().collect(),
-        opaque: indicators(opaque).iter().map(|(name, n)| Indicator::new(name, *n)).collect(),
-        ..Source::default()
+        opaque: set(opaque),
+        flagged: set(flagged),
+        ..host.source_of_facts()
     }
 }

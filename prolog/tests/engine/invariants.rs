@@ -1,6 +1,18 @@
 //! Invariants: the checker by itself, against the machine, and in an engine.
 
+mod dialects;
+mod goals;
+mod stored;
+
 use super::node::{Node, Options, either, encoded, error_of, term};
+use dialects::{
+    checks_answer_as_the_engine_does_or_not_at_all, the_evaluator_computes_as_scryer_does,
+};
+use stored::{
+    a_key_rule_has_the_dialect_of_its_program, an_invariant_reads_facts_as_its_program_does,
+    what_synod_0_3_has_stored_keeps_its_meaning,
+};
+use synod_core::command::RangeRead;
 use synod_core::kb::{End, Fact, Indicator, Kb, Position, key};
 use synod_core::transaction::View;
 use synod_prolog::frame::FromEngine;
@@ -12,6 +24,13 @@ crate::tests! {
     a_check_from_the_changes_agrees_with_the_whole_goal
     a_check_reads_only_the_keys_of_the_change
     the_checker_answers_as_the_machine_does
+    checks_answer_as_the_engine_does_or_not_at_all
+    the_evaluator_computes_as_scryer_does
+    an_invariant_reads_facts_as_its_program_does
+    a_key_rule_has_the_dialect_of_its_program
+    what_synod_0_3_has_stored_keeps_its_meaning
+    a_check_of_a_range_reads_only_what_it_passes
+    an_invariant_has_the_dialect_of_its_file
     a_check_without_an_end_or_with_an_error_refuses
     each_handler_is_refused_by_itself_and_the_others_need_no_machine
     only_the_end_of_a_transaction_counts
@@ -31,8 +50,9 @@ const RULES: &[&str] = &[
 ];
 
 fn source(rules: &[Term]) -> Source<'_> {
-    let facts = ["p", "q", "r"].map(|name| Indicator::new(name, 2)).into();
-    Source { facts, clauses: rules.iter().collect(), ..Source::default() }
+    let facts = ["p", "q", "r"].map(|name| Indicator::new(name, 2));
+    let ordered = facts.clone().map(|of| (of, 2)).into();
+    Source { facts: facts.into(), ordered, clauses: rules.iter().collect(), ..Source::default() }
 }
 
 fn checker(goal: &str) -> Checker {
@@ -71,9 +91,20 @@ fn pick<'a>(rng: &mut Rng, words: &'a str) -> &'a str {
 fn goal(rng: &mut Rng, depth: u32) -> String {
     let [x, y] = [(); 2].map(|()| pick(rng, "X X Y Y Z _ 1"));
     if depth == 0 || rng.one_in(3) {
-        return match pick(rng, "p p p q q q r r first either path = \\== !") {
+        return match pick(rng, "p p p q q q r r first either path = \\== ! count range") {
             "path" => format!("path({x}, {y}, 2)"),
             "!" => "!".to_owned(),
+            "count" => format!("count_facts({}({x}, _), {y})", pick(rng, "p q")),
+            "range" => {
+                let (key, direction) =
+                    (format!("K{}", rng.below(1 << 30)), pick(rng, "ascending descending"));
+                let options =
+                    pick(rng, "[] [#>0] [#@=<1] [limit(1)] [limit(2),#<2]").replace('#', &key);
+                format!(
+                    "({direction}({key}, {}({x}, {key}), {options}), {key} = {y})",
+                    pick(rng, "p q")
+                )
+            }
             name => format!("{name}({x}, {y})"),
         };
     }
@@ -138,6 +169,10 @@ fn a_check_reads_only_the_keys_of_the_change() {
         ("p(X, L), aggregate_all(sum(N), q(X, N), S), S > L", "q(7,1)", false),
         ("p(X, _), findall(x, p(X, _), [_,_|_])", "p(7,8)", false),
         ("either(X, _), X == 7", "r(7,7)", false),
+        ("p(X, _), count_facts(q(X, _), N), N > 1", "q(7,8)", false),
+        ("p(X, _), count_facts(q(X, _), 0)", "q(7,7)", false),
+        ("p(X, L), descending(N, q(X, N), [limit(1)]), N > L", "q(7,8)", false),
+        ("p(X, L), descending(N, q(X, N), [limit(1)]), N > L", "q(7,6)", true),
     ] {
         let (mut view, changed) = (View::default(), changed.split(' ').map(str::to_owned));
         let checked = toggle(&checker(goal), &mut kb, &mut view, &changed.collect::<Vec<_>>());
@@ -147,6 +182,25 @@ fn a_check_reads_only_the_keys_of_the_change() {
             reads.len() < 12 && !all.iter().any(|of| reads.contains(&key::whole(of).0)),
             "{goal}"
         );
+    }
+}
+
+fn a_check_of_a_range_reads_only_what_it_passes() {
+    let mut kb = kb_of(&(0..2000).map(|n| format!("q({},{n})", n % 2)).collect::<Vec<_>>());
+    for (goal, changed, holds, most) in [
+        ("ascending(N, q(X, N), [N > 100]), X > 1", "q(1,500.5)", true, 0),
+        ("ascending(N, q(X, N), [N > 100]), X > 1", "q(2,500)", false, 1),
+        ("ascending(N, q(X, N), [N > 100]), X > 1", "q(2,50)", true, 0),
+        ("descending(N, q(X, N), [limit(2)]), X > 1", "q(2,500)", true, 2),
+        ("descending(N, q(X, N), [limit(1)]), X < 1", "q(1,1999)", false, 2),
+    ] {
+        let mut view = View::default();
+        let checked = toggle(&checker(goal), &mut kb, &mut view, &[changed.to_owned()]);
+        assert_eq!(checked.is_ok(), holds, "{goal}, {changed}: {checked:?}");
+        let draft = view.finish();
+        assert!(!draft.reads.contains(&key::whole(&Indicator::new("q", 2)).0), "{goal}");
+        let passed: usize = RangeRead::all_in(&draft.ops).map(|it| it.count).sum();
+        assert!(passed <= most, "{goal}, {changed}: {passed}");
     }
 }
 
@@ -244,6 +298,8 @@ fn what_cannot_be_checked_is_refused_at_its_line() {
         ("(p(X), X)", "a variable"),
         ("(p(X), X < random(3))", "random/1"),
         ("fail", "no replicated predicate"),
+        ("ascending(X, p(X))", "replicated(p/1+ordered(1))"),
+        ("(p(X), count_facts(X, 1))", "a call of a replicated predicate"),
     ];
     let lines = cases.map(|(goal, _)| format!(":- invariant(bad, {goal}).\n")).concat();
     let program = format!(
@@ -265,5 +321,32 @@ fn a_program_keeps_its_own_invariant_2() {
             ":- use_module(library(synod)).\n:- dynamic(seen/1).\n{own}\n:- invariant(a, b).\n"
         );
         assert_eq!(Node::start(&program, Options::side()).query("seen(X)").0, ["X = a-b"], "{own}");
+    }
+}
+
+/// On Scryer, only the files that import `library(swi)` have its arithmetic, and the whole program has its order.
+fn an_invariant_has_the_dialect_of_its_file() {
+    let module = |import: &str| {
+        format!(":- module(m, [half/1]).\n{import}\nhalf(N) :- H is N/2, integer(H).\n")
+    };
+    let (import, both) = (either(":- use_module(library(swi)).", ""), [true, true]);
+    for (own, other, are_whole) in [
+        (import, import, both),
+        (import, "", either([true, false], both)),
+        ("", import, either([false, true], both)),
+        ("", "", either([false, false], both)),
+    ] {
+        let program = format!(
+            ":- use_module(library(synod)).\n{own}\n:- use_module(m).\n:- replicated([p/1, q/1, r/1]).
+             :- invariant(own, (p(N), H is N/2, integer(H))).
+             :- invariant(other, (q(N), half(N))).
+             :- invariant(order, (r(N), N @< 2.5)).\n"
+        );
+        let files = vec![("m.pl", module(other).into_bytes())];
+        let mut node = Node::start(&program, Options { files, ..Options::side() });
+        let refused = ["p(4)", "q(4)", "r(1)"]
+            .map(|it| node.transact(&format!("assertz({it})")).0.is_empty());
+        let is_by_value = are_whole != [false, false];
+        assert_eq!(refused, [are_whole[0], are_whole[1], is_by_value], "{own:?}, {other:?}");
     }
 }

@@ -8,6 +8,7 @@ use synod_core::command::{
 use synod_core::kb::Position;
 use synod_core::migration::Migration;
 use synod_engine_api::frame::SourceFile;
+use synod_engine_api::invariant::is_same_key_rule;
 
 /// What decisions depend on of a program.
 #[derive(Clone, Debug)]
@@ -37,11 +38,17 @@ pub struct Program {
 }
 
 impl Program {
+    /// Whether a layout is this program's, perhaps with its rule in the form for another feature level.
+    pub(crate) fn has_layout(&self, other: &Layout) -> bool {
+        let Layout { count, rule, files } = &self.layout;
+        (count, files) == (&other.count, &other.files) && is_same_key_rule(rule, &other.rule)
+    }
+
     /// Whether the claim of another program also describes this one.
     pub(crate) fn is_same_as(&self, claimed: &Self) -> bool {
         (self.hash, self.mode, &self.declared) == (claimed.hash, claimed.mode, &claimed.declared)
             && self.invariants == claimed.invariants
-            && self.layout == claimed.layout
+            && self.has_layout(&claimed.layout)
             && self.migrations == claimed.migrations
     }
 }

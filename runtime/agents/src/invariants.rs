@@ -1,5 +1,6 @@
 //! Puts the invariants of programs into their space, once its facts are known to keep them, and takes them out again.
 
+use crate::dialects::invariants_of;
 use crate::draft::{Committed, commit_draft};
 use crate::stopping;
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use synod_core::command::{Draft, Exchange, MAX_RESERVED_KEYS, Op, Wanted};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
 use synod_core::kb::{End, Fact, Indicator, Kb, Predicate, catch_damage, key};
 use synod_core::level::Level;
-use synod_prolog::invariant::Checker;
+use synod_prolog::invariant::{Checker, as_written, legacy_invariant};
 use synod_space::{NotProposed, Reserved, Space, proposal_error, unknown_outcome};
 use synod_term::{Term, shape};
 use tokio::time::{sleep, timeout};
@@ -57,15 +58,14 @@ pub async fn drop_all(space: &Space, agent: &str) -> Result<Vec<InvariantInfo>, 
 }
 
 fn info(fact: &Bytes) -> Option<InvariantInfo> {
-    let Definition { name, goal, predicates, .. } = Definition::of(fact)?;
-    let text = Term::structure("invariant", [name, goal]).to_string();
-    let guards = predicates.iter().map(Indicator::to_string).collect();
+    let it = Definition::of(fact)?;
+    let parts = match as_written(&it) {
+        Ok((_, [name, goal, _])) => [name, goal],
+        Err(_) => [it.name, it.goal],
+    };
+    let text = Term::structure("invariant", parts).to_string();
+    let guards = it.predicates.iter().map(Indicator::to_string).collect();
     Some(InvariantInfo { agent: owner(fact).to_owned(), text, guards })
-}
-
-/// Returns the facts for the invariants that an engine has reported.
-pub(crate) fn owned_by(agent: &str, reported: &[Vec<u8>]) -> Vec<Bytes> {
-    reported.iter().filter_map(|it| Definition::of(it)?.fact(agent).ok()).collect()
 }
 
 /// Returns the facts of all invariants of a space by their clause order, and the index of that state.
@@ -107,9 +107,10 @@ pub(crate) async fn add(
 
 /// Checks the facts against invariants that an engine has reported, and changes nothing.
 pub(crate) async fn rehearse(space: &Space, reported: &[Vec<u8>]) -> Result<(), ErrorBody> {
+    let own = invariants_of(space, "", reported).await?;
     for _ in 0..MAX_ATTEMPTS {
         let (known, _) = all(space).await?;
-        let mut new = owned_by("", reported);
+        let mut new = own.clone();
         new.retain(|fact| !known.values().any(|it| Definition::of(it) == Definition::of(fact)));
         let (mut check, places) = (Check::within_reservation(space), BTreeMap::new());
         if new.is_empty() || check.run(&known, &new, &places).await?.is_some() {
@@ -258,7 +259,9 @@ impl<'a> Check<'a> {
             return Ok(None);
         }
         let space = space.clone();
-        let check = move || catch_damage(|| check(&invariants, &mut opened(&space, facts)));
+        let in_force = known.values().filter(|_| places.is_empty()).cloned().collect::<Vec<_>>();
+        let check =
+            move || catch_damage(|| check(&invariants, &in_force, &mut opened(&space, facts)));
         let checked = tokio::task::spawn_blocking(check).await.map_err(|_| stopping())?;
         // The next attempt gets the rebuilt facts.
         let Ok(checked) = checked else { return Ok(None) };
@@ -300,25 +303,37 @@ fn opened(space: &Space, facts: BTreeMap<Indicator, (Predicate, Indicator)>) -> 
     kb
 }
 
-fn check(invariants: &[Definition], kb: &mut Kb) -> Result<(), ErrorBody> {
+/// `in_force` are the invariants that these very facts have passed.
+fn check(invariants: &[Definition], in_force: &[Bytes], kb: &mut Kb) -> Result<(), ErrorBody> {
     let mut faults = Vec::new();
     for it in invariants {
-        let found = Checker::new(it)
-            .and_then(|it| it.violations(kb, MAX_LISTED + 1).map_err(|e| e.to_string()));
-        match found {
-            Ok(found) if found.is_empty() => {}
-            Ok(found) => {
-                let listed =
-                    found.iter().take(MAX_LISTED).map(|it| format!("{:.200}", it.to_string()));
-                let more = (found.len() > MAX_LISTED).then(|| "and more".to_owned());
-                let listed = listed.chain(more).collect::<Vec<_>>().join(", ");
-                faults.push(format!("the facts break the invariant {}: {listed}", it.label()));
+        let Some(fault) = fault_of(it, kb) else { continue };
+        let legacy = legacy_invariant(it).ok();
+        let is_legacy = |fact: &Bytes| {
+            legacy.as_ref().is_some_and(|it| it.fact(owner(fact)).is_ok_and(|it| it == *fact))
+        };
+        // An upgrade must not keep an agent from starting. Its invariant binds all later writes.
+        match in_force.iter().any(is_legacy) {
+            true => {
+                tracing::warn!("{fault}; an earlier Synod has accepted these facts: correct them")
             }
-            Err(why) => {
-                faults.push(format!("the invariant {} cannot be checked: {why:.1000}", it.label()))
-            }
+            false => faults.push(fault),
         }
     }
     let text = format!("{}; correct the facts or the invariant", faults.join("; "));
     if faults.is_empty() { Ok(()) } else { Err(error(Code::Refused, text)) }
+}
+
+fn fault_of(invariant: &Definition, kb: &mut Kb) -> Option<String> {
+    let (label, checker) = (invariant.label(), Checker::new(invariant));
+    match checker.and_then(|it| it.violations(kb, MAX_LISTED + 1).map_err(|e| e.to_string())) {
+        Ok(found) if found.is_empty() => None,
+        Ok(found) => {
+            let listed = found.iter().take(MAX_LISTED).map(|it| format!("{:.200}", it.to_string()));
+            let more = (found.len() > MAX_LISTED).then(|| "and more".to_owned());
+            let listed = listed.chain(more).collect::<Vec<_>>().join(", ");
+            Some(format!("the facts break the invariant {label}: {listed}"))
+        }
+        Err(why) => Some(format!("the invariant {label} cannot be checked: {why:.1000}")),
+    }
 }

@@ -11,6 +11,7 @@ mod change_reader;
 mod clients;
 mod context;
 pub mod deploy;
+mod dialects;
 mod draft;
 mod effects;
 mod engine;

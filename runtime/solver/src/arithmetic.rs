@@ -55,6 +55,24 @@ pub(crate) fn evaluate(dialect: Dialect, cell: Cell, store: &mut Store) -> Resul
     Ok(store.number(value)?)
 }
 
+/// Combines the values of expressions by a function, from the left, in the store's dialect. `None` if there is no expression.
+pub(crate) fn fold(
+    function: Symbol,
+    items: &[Cell],
+    store: &mut Store,
+) -> Result<Option<Cell>, Stop> {
+    let mut evaluation = Evaluation { dialect: store.dialect, variables: 0, store };
+    let mut result = None;
+    for item in items {
+        let value = evaluation.value(Operand::Cell(*item), 0)?;
+        result = Some(match result {
+            Some(so_far) => evaluation.apply(function, &[so_far, value])?,
+            None => value,
+        });
+    }
+    Ok(result.map(|it| store.number(it)).transpose()?)
+}
+
 /// Compares the values of two terms of a clause.
 pub(crate) fn compare_shapes(
     dialect: Dialect,
@@ -65,16 +83,6 @@ pub(crate) fn compare_shapes(
 ) -> Result<bool, Stop> {
     let dialect = expanded(dialect, sides, store);
     Evaluation { dialect, variables, store }.holds(how, sides.map(Operand::Shape))
-}
-
-/// Compares the values of two terms that were built at run time.
-pub(crate) fn compare(
-    dialect: Dialect,
-    how: Comparison,
-    sides: [Cell; 2],
-    store: &mut Store,
-) -> Result<bool, Stop> {
-    Evaluation { dialect, variables: 0, store }.holds(how, sides.map(Operand::Cell))
 }
 
 /// Whether checks have a function. Those such as `sin/1` are left out: their last digit depends on the node's system.

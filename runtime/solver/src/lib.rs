@@ -28,6 +28,7 @@ mod write;
 
 pub use arithmetic::is_function;
 pub use dialect::Dialect;
+pub use solver::check::{Check, IS_NEW, is_provided};
 pub use solver::{Handled, Library, Printing, Setting, Solver};
 pub use source::read_clauses;
 pub use stop::{Beyond, Stop};

@@ -1,5 +1,6 @@
 //! Runs instructions: calls, alternatives, and the facts of the space.
 
+mod checks;
 mod clauses;
 mod closures;
 mod exceptions;

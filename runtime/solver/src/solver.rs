@@ -1,5 +1,7 @@
 //! A compiled program, and the goal or handler that it runs.
 
+pub(crate) mod check;
+
 use crate::compile::{self, Scope};
 use crate::dialect::Dialect;
 use crate::program::{COMPILED, Indicator, Instruction, Predicate, Program};
@@ -122,6 +124,11 @@ impl Solver {
 
     /// Compiles a program and its libraries.
     pub fn with(clauses: &[Term], setting: &Setting<'_>) -> Self {
+        Self::with_lists(clauses, setting, &LIBRARY)
+    }
+
+    /// The same with these clauses of the library `lists`.
+    fn with_lists(clauses: &[Term], setting: &Setting<'_>, lists: &[Term]) -> Self {
         let mut solver = Self::default();
         let Self { program, run, first_new_name, .. } = &mut solver;
         run.store = Store::new(setting.dialect);
@@ -131,7 +138,7 @@ impl Solver {
         (program.dialect, program.has_library) = (setting.dialect, setting.has_library);
         (program.compiled, program.printing) = (store.symbol(COMPILED), setting.printing.clone());
         program.facts = setting.facts.iter().map(|(name, n)| (store.symbol(name), *n)).collect();
-        let own = Library { name: "lists", clauses: &LIBRARY };
+        let own = Library { name: "lists", clauses: lists };
         let libraries: Vec<_> =
             [own].into_iter().chain(setting.libraries.iter().copied()).collect();
         for library in &libraries {

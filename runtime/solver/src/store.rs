@@ -7,7 +7,7 @@ mod terms;
 use crate::dialect::Dialect;
 use crate::number::Number;
 use crate::stop::Beyond;
-pub(crate) use order::{Kind, SortKey, Sorting};
+pub(crate) use order::{Kind, Sorting};
 pub(crate) use saved::Saved;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub(crate) struct Store {
     /// Whether it serves a check. No machine can take over then, and nobody sees the engine's warnings or the details of errors.
     pub(crate) is_check: bool,
     /// The work on terms since the last goal began, and how much of it is allowed.
-    pub(crate) work: u64,
+    pub(crate) work: std::cell::Cell<u64>,
     pub(crate) max_work: Option<u64>,
     /// Why the store has last given up.
     pub(crate) reason: std::cell::Cell<Option<Reason>>,
@@ -114,7 +114,7 @@ impl Store {
     /// Frees what the last goal has left.
     pub(crate) fn clear(&mut self) {
         self.return_to(self.program);
-        self.work = 0;
+        self.work.set(0);
         self.reason.set(None);
         self.cells.shrink_to(KEPT_CELLS);
         self.trail.shrink_to(KEPT_CELLS);
@@ -133,9 +133,9 @@ impl Store {
 
     /// Counts work that one instruction does in proportion to its terms.
     #[inline]
-    pub(crate) fn spend(&mut self, work: usize) -> Result<(), Beyond> {
-        self.work += work as u64;
-        match self.max_work.is_some_and(|max| self.work > max) {
+    pub(crate) fn spend(&self, work: usize) -> Result<(), Beyond> {
+        self.work.update(|done| done + work as u64);
+        match self.max_work.is_some_and(|max| self.work.get() > max) {
             true => Err(self.give_up(Reason::Steps)),
             false => Ok(()),
         }

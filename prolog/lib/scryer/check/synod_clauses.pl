@@ -173,14 +173,27 @@ is_called(Name/Arity) :-
 % The host takes the rules that an invariant needs from the clauses that it was sent.
 send_invariant(Name, Goal) :-
     unclear(Opaque, Foreign),
-    host(invariant(Name, Goal, Opaque, Foreign), Why),
+    without_swi(Plain),
+    host(invariant(Name, Goal, Opaque, Foreign, Plain), Why),
     (   Why == [] -> true
     ;   throw(invariant(Why))
     ).
 
 send_key_rule :-
     unclear(Opaque, Foreign),
-    host_do(key_rule(Opaque, Foreign)).
+    without_swi(Plain),
+    host_do(key_rule(Opaque, Foreign, Plain)).
+
+% Plain is `all` without library(swi). With it, the whole program has its order of terms, but only the files that import it have
+% its arithmetic. Plain then has the predicates of the other files, and invariant/2 if the file that is being loaded is one.
+without_swi(Plain) :-
+    (   synod_terms:has_swi ->
+        findall(PI, (
+            ( synod_program:seen(File, PI) ; prolog_load_context(source, File), PI = invariant/2 ),
+            \+ synod_imports:has_swi(File)
+        ), Plain)
+    ;   Plain = all
+    ).
 
 unclear(Opaque, Foreign) :-
     prolog_load_context(source, File),

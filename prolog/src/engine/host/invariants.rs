@@ -9,10 +9,22 @@ use crate::terms::arguments::chars;
 use crate::terms::errors::Ball;
 use std::path::Path;
 use synod_core::invariant::{MAX_INVARIANT_BYTES, MAX_INVARIANTS};
+use synod_core::kb::ORDERED;
 use synod_core::transaction::Savepoint;
 use synod_term::Term;
 
 impl Host {
+    /// Returns what invariants and key rules have to know of the program's replicated predicates.
+    pub(crate) fn source_of_facts(&self) -> Source<'static> {
+        let replica = &self.facts.replica;
+        let arguments = replica.predicates().flat_map(|of| (1..=of.arity).map(|n| (of.clone(), n)));
+        Source {
+            facts: replica.predicates().cloned().collect(),
+            ordered: arguments.filter(|(of, n)| replica.has_key(of, ORDERED + n)).collect(),
+            ..Source::default()
+        }
+    }
+
     /// Adds an invariant of the program, or returns why it cannot be checked.
     pub(crate) fn declare_invariant(
         &mut self,

@@ -3,6 +3,7 @@
 use super::{Host, Reply};
 use crate::terms::arguments::{arguments, arity_of, chars, index, items, take, unknown};
 use crate::terms::errors::Ball;
+use crate::terms::ranges::narrow;
 use synod_core::kb::{Indicator, ORDERED, Range};
 use synod_term::Term;
 
@@ -28,13 +29,7 @@ impl Host {
             let (Some((test, _)), [value]) = (bound.predicate(), arguments(bound)) else {
                 continue;
             };
-            if !test.starts_with('@') {
-                range.keep_numbers();
-            }
-            match test.contains('>') {
-                true => range.start_at(value.clone(), test.contains('=')),
-                false => range.end_at(value.clone(), test.contains('=')),
-            }
+            narrow(&mut range, test, value);
         }
         let (goal, limit) = (take(goal), index(limit).ok());
         match &*chars(verb) {

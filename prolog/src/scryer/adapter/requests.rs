@@ -3,7 +3,7 @@
 use super::Adapter;
 use crate::engine::host::{Host, Reply};
 use crate::frame::Role;
-use crate::invariant::Source;
+use crate::invariant::{Dialect, Meaning, Source};
 use crate::scryer::copies::{Copies, most_general};
 use crate::scryer::evaluator::{self, Program};
 use crate::scryer::notation::Notation;
@@ -36,8 +36,8 @@ impl Adapter {
                 return host.facts.find(goal, false).map(Reply::Facts);
             }
             ("clause", [kind, clause]) => return Ok(self.add_clause(kind, take(clause))),
-            ("invariant", [name, goal, opaque, foreign]) => {
-                self.invariant(name, goal, [opaque, foreign])
+            ("invariant", [name, goal, opaque, foreign, plain]) => {
+                self.invariant(name, goal, [opaque, foreign, plain])
             }
             ("loaded", []) => return Ok(self.loaded().into()),
             ("table", [request]) => host.facts.table(request)?,
@@ -76,8 +76,8 @@ impl Adapter {
             ("problem", [severity, file, from, to, what]) => {
                 self.problem(severity, file, number(from)?, number(to)?, what);
             }
-            ("key_rule", [opaque, foreign]) => {
-                let (host, source) = self.rules([opaque, foreign]);
+            ("key_rule", [opaque, foreign, plain]) => {
+                let (host, source) = self.rules([opaque, foreign, plain]);
                 host.declare_key_rule(&source);
             }
             ("refused", [what]) => self.refused(what),
@@ -146,19 +146,29 @@ impl Adapter {
     }
 
     /// Declares an invariant. Returns why it cannot be checked, or `[]`.
-    fn invariant(&mut self, name: &Term, goal: &Term, unclear: [&Term; 2]) -> Term {
+    fn invariant(&mut self, name: &Term, goal: &Term, unclear: [&Term; 3]) -> Term {
         let (host, source) = self.rules(unclear);
         Term::string(host.declare_invariant(&source, name, goal).err().unwrap_or_default())
     }
 
     /// Returns the host, and what it can solve of the program without the machine.
-    fn rules(&mut self, unclear: [&Term; 2]) -> (&mut Host, Source<'_>) {
+    fn rules(&mut self, unclear: [&Term; 3]) -> (&mut Host, Source<'_>) {
         let set =
             |list| indicators(list).iter().map(|(name, n)| Indicator::new(name, *n)).collect();
-        let [opaque, foreign] = unclear.map(set);
-        let facts = self.host.facts.replica.predicates().cloned().collect();
+        let [opaque, foreign, without_swi] = unclear.map(set);
+        let has_swi = !matches!(unclear[2], Term::Atom(_));
+        let dialect = if has_swi { Dialect::ScryerSwi } else { Dialect::Scryer };
+        let meaning = Meaning { dialect, ..Meaning::default() };
         let clauses = self.clauses.iter().chain(&self.used_clauses).collect();
-        (&mut self.host, Source { facts, clauses, opaque, foreign })
+        let source = Source {
+            meaning,
+            clauses,
+            opaque,
+            foreign,
+            without_swi,
+            ..self.host.source_of_facts()
+        };
+        (&mut self.host, source)
     }
 
     /// Compiles the clauses, none of which means something else in the machine. `traits` are those of `has_trait/1`.

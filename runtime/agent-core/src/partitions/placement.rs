@@ -78,7 +78,7 @@ impl Seats {
 
     /// Whether a program is the agent's, in all of its files.
     pub fn are_for(&self, program: &Program) -> bool {
-        self.program == program.hash && self.partitioning.layout == program.layout
+        self.program == program.hash && program.has_layout(&self.partitioning.layout)
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod subjects;
 
 use crate::ask;
 use crate::context::{AgentHandle, Context};
+use crate::dialects::key_rule_of;
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::goal::frames::problems;
@@ -367,7 +368,10 @@ async fn load_once(
                     let layout = match options.rebuild.is_some() || options.toplevel {
                         true => Layout::default(),
                         false => {
-                            Layout { count: partitions, rule: key_rule.into(), ..Layout::default() }
+                            match key_rule_of(space, &definition.name, program, key_rule).await {
+                                Ok(rule) => Layout { count: partitions, rule, ..Layout::default() },
+                                Err(why) => return Ok(Err(LoadError::Invariants(why.into()))),
+                            }
                         }
                     };
                     if !definition.has_shapes() {

@@ -7,6 +7,7 @@ mod rules;
 mod stage;
 
 use crate::context::{AgentHandle, Context};
+use crate::dialects::invariants_of;
 use crate::invariants::{self, Check};
 use crate::load::subjects::declare_subjects;
 use crate::program::{Loaded, shapes};
@@ -239,7 +240,7 @@ impl Run<'_> {
         let (space, agent) = (&self.handle.space, (self.claim.agent.clone(), self.claim.after));
         let predicates: Vec<_> = changed.iter().map(|of| (of.clone(), staged(of))).collect();
         let unchecked = Exchange { agent: agent.clone(), with: agent, predicates, checked: None };
-        let own = invariants::owned_by(&self.claim.agent, &self.loaded.invariants);
+        let own = invariants_of(space, &self.claim.agent, &self.loaded.invariants).await?;
         let marks: Vec<_> =
             due.iter().map(|it| Op::Assert { end: End::Last, fact: it.mark("") }).collect();
         for _ in 0..invariants::MAX_ATTEMPTS {

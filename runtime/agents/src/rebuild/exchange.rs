@@ -7,6 +7,7 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use super::previous::save_previous;
 use crate::context::{AgentHandle, Context};
+use crate::dialects::invariants_of;
 use crate::draft::commit_draft;
 use crate::invariants;
 use crate::load::subjects::declare_subjects;
@@ -308,7 +309,7 @@ async fn command(
     let (deployment, version) = look.await.ok_or_else(stopping)?;
     let mut notes = Vec::from_iter(deployment?);
     notes.extend(agenda::difference(space, &begun.rebuild.0, None).await?.notes()?);
-    let own = invariants::owned_by(&agent.0, &begun.invariants);
+    let own = invariants_of(space, &agent.0, &begun.invariants).await?;
     let predicates = pairs(space, &agent.0, shared_by(&begun.rebuild.0)).await?;
     let mut exchange = Exchange { agent, with, predicates, checked: None };
     exchange.checked = check.of_exchange(&exchange, &own).await?;

@@ -11,6 +11,7 @@ use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt, transactions};
 use super::{nodes, options_for, rebuild_of, rebuildable, stop, unsent, warnings};
 use crate::context::{AgentHandle, Context};
+use crate::dialects::invariants_of;
 use crate::draft::commit;
 use crate::errors::is_no_outside;
 use crate::letters::opened;
@@ -294,7 +295,8 @@ async fn stop_and_check(
 /// new program by now.
 async fn check_invariants(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
-    let own = invariants::owned_by(name, &rebuild.status.doubts().invariants);
+    let reported = rebuild.status.doubts().invariants.clone();
+    let own = invariants_of(space, name, &reported).await?;
     let predicates = pairs(space, name, shared_by(&rebuild.definition)).await?;
     let (agent, with) = ((name.clone(), 0), (rebuild.definition.name.clone(), 0));
     let exchange = Exchange { agent, with, predicates, checked: None };

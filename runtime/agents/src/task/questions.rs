@@ -5,6 +5,7 @@ use super::unmigrated::Unmigrated;
 use crate::agenda::program_change::ProgramChange;
 use crate::agent::request::Client;
 use crate::context::{AgentHandle, Context};
+use crate::dialects::invariants_of;
 use crate::load::first_events::FirstEvents;
 use crate::load::{check_shapes, fitness, next_hash};
 use crate::program::deployment::{Seen, give_up};
@@ -311,7 +312,8 @@ async fn claim_guarded(
     let space = &handle.space;
     let (agent, node, program) = (it.agent.clone(), it.node.clone(), it.program);
     let after = it.after;
-    let own = invariants::owned_by(&agent, reported);
+    let own = invariants_of(space, &agent, reported).await;
+    let own = own.map_err(|why| LoadError::Invariants(why.into()))?;
     let added = invariants::add(space, &agent, &own).await;
     let added = added.map_err(|why| LoadError::Invariants(why.into()))?;
     let claimed = claim(space, it).await;

@@ -1,10 +1,9 @@
 //! What a goal calls: which rules, and which facts with what effect on its solutions.
 
-use super::builtins::builtin;
-use super::number::is_function;
-use super::rules::{LIBRARY, Rules, predicate_of, split};
+use super::rules::{Rules, predicate_of, split};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::kb::Indicator;
+use synod_solver::{Dialect, is_function, is_provided};
 use synod_term::Term;
 
 /// How deeply terms, goals and calls of rules may be nested.
@@ -32,10 +31,15 @@ impl Risk {
 
 /// Errors are texts for the author of the goal.
 pub(super) struct Analysis<'a> {
+    dialect: Dialect,
     pub(super) facts: &'a BTreeSet<Indicator>,
     pub(super) rules: &'a Rules<'a>,
     /// All predicates that were met.
     pub(super) called: BTreeSet<Indicator>,
+    /// All functions that were met.
+    pub(super) functions: BTreeSet<Indicator>,
+    /// The predicates of which ranges are read, each with the argument.
+    pub(super) ranges: BTreeSet<(Indicator, u32)>,
     pub(super) recursive: BTreeSet<Indicator>,
     /// The rules that are being entered, and those that were entered with any arguments.
     path: Vec<Indicator>,
@@ -60,9 +64,26 @@ pub(super) fn subterms(term: &Term) -> impl Iterator<Item = &Term> {
 }
 
 impl<'a> Analysis<'a> {
-    pub(super) fn new(facts: &'a BTreeSet<Indicator>, rules: &'a Rules<'a>) -> Self {
-        let (called, recursive, path, general, found) = Default::default();
-        Self { facts, rules, called, recursive, path, general, found, variables: 0, size: 0 }
+    pub(super) fn new(
+        dialect: Dialect,
+        facts: &'a BTreeSet<Indicator>,
+        rules: &'a Rules<'a>,
+    ) -> Self {
+        let (called, functions, ranges, recursive, path, general, found) = Default::default();
+        Self {
+            dialect,
+            facts,
+            rules,
+            called,
+            functions,
+            ranges,
+            recursive,
+            path,
+            general,
+            found,
+            variables: 0,
+            size: 0,
+        }
     }
 
     pub(super) fn spend(&mut self, size: usize, depth: usize) -> Result<(), String> {
@@ -98,10 +119,11 @@ impl<'a> Analysis<'a> {
                 value.clone()
             }
             Term::Compound(name, _) => Term::Compound(name.clone(), parts),
-            Term::List(_) => Term::list(parts),
+            // Not by the constructors, which would drop the spelling.
+            Term::List(_) => Term::List(parts),
             Term::Partial(..) => {
                 let tail = parts.pop().unwrap_or(Term::EMPTY);
-                Term::partial(parts, tail)
+                Term::Partial(parts, Box::new(tail))
             }
             _ => term.clone(),
         })
@@ -163,7 +185,9 @@ impl<'a> Analysis<'a> {
     }
 
     fn library(&mut self, goal: &Term, risk: Risk, depth: usize) -> Result<(), String> {
-        match split(goal) {
+        let (name, args) = split(goal);
+        let is_provided = is_provided(self.dialect, name, args.len() as u32);
+        match (name, args) {
             ("once", [goal]) => self.walk(goal, Risk::Both, depth),
             ("forall", [each, holds]) => {
                 self.body(each, risk.negated(), depth)?;
@@ -180,22 +204,51 @@ impl<'a> Analysis<'a> {
                 self.body(&extended(closure, &more), risk, depth)
             }
             ("is" | "<" | ">" | "=<" | ">=" | "=:=" | "=\\=", sides @ [_, _]) => {
-                let mut functions = sides.iter().flat_map(subterms).filter_map(Term::predicate);
-                match functions.find(|(name, arity)| !is_function(name, *arity)) {
-                    Some((name, n)) => Err(format!("invariants have no function {name}/{n}")),
-                    None => Ok(()),
+                for (name, n) in sides.iter().flat_map(subterms).filter_map(Term::predicate) {
+                    if !is_function(self.dialect, name, n) {
+                        return Err(format!("invariants have no function {name}/{n}"));
+                    }
+                    self.functions.insert(Indicator::new(name, n as u32));
                 }
+                Ok(())
+            }
+            ("count_facts", [fact, _]) if is_provided => self.facts_of(goal, fact, Risk::Both),
+            ("ascending" | "descending", [key, fact, ..]) if is_provided => {
+                let risk = if unlimited_options(goal).is_some() { risk } else { Risk::Both };
+                self.facts_of(goal, fact, risk)?;
+                let argument = fact.parts().position(|it| it == key && matches!(key, Term::Var(_)));
+                let argument = argument.ok_or_else(|| {
+                    format!(
+                        "the key of {} must be a variable argument of the fact",
+                        predicate_of(goal)
+                    )
+                })?;
+                self.ranges.insert((predicate_of(fact), argument as u32 + 1));
+                Ok(())
             }
             ("setof" | "bagof", [_, _, _]) => {
                 Err("use findall/3 and sort/2 in the place of setof/3 and bagof/3".to_owned())
             }
-            _ if is_provided(&predicate_of(goal)) => Ok(()),
+            _ if is_provided => Ok(()),
             _ => Err(format!(
                 "it calls {}, which is neither replicated, nor a plain rule in the program's text, nor one of the \
                  predicates that the documentation of invariant/2 lists",
                 predicate_of(goal)
             )),
         }
+    }
+
+    /// Notes the facts of which a goal reads a range or the number.
+    fn facts_of(&mut self, goal: &Term, fact: &Term, risk: Risk) -> Result<(), String> {
+        if !self.facts.contains(&predicate_of(fact)) {
+            return Err(format!(
+                "{} needs a call of a replicated predicate, written out in its argument",
+                predicate_of(goal)
+            ));
+        }
+        self.called.insert(predicate_of(fact));
+        self.found.push((fact.clone(), risk));
+        Ok(())
     }
 
     fn enter(
@@ -229,9 +282,15 @@ impl<'a> Analysis<'a> {
     }
 }
 
-/// Whether a predicate is built in, or of the library.
-pub(super) fn is_provided(of: &Indicator) -> bool {
-    LIBRARY.contains_key(of) || builtin(&of.name, of.arity as usize).is_some()
+/// Returns the options of a range if it certainly has no limit. With one, a fact that goes makes room for another.
+pub(super) fn unlimited_options(goal: &Term) -> Option<&[Term]> {
+    match split(goal) {
+        ("ascending" | "descending", [_, _]) => Some(&[]),
+        ("ascending" | "descending", [_, _, Term::List(options)]) => {
+            options.iter().all(|it| split(it).1.len() == 2).then_some(options)
+        }
+        _ => None,
+    }
 }
 
 fn depth_of(term: &Term) -> usize {

@@ -1,82 +1,59 @@
-//! Checks [invariants](synod_core::invariant). It needs no Prolog machine, so an invariant means the same to each writer,
-//! whatever its program and its engine, and to the node that declares it.
+//! Checks [invariants](synod_core::invariant). It needs no Prolog machine, so an invariant means to each writer, and to the node
+//! that declares it, what it means in the program that has it.
 //!
 //! ```text
-//! goal, rules ─► analysis: what it calls ─► plan: a goal for each call of facts ─► solver ─► View
+//! goal, rules ─► analysis: what it calls ─► plan: a clause for each call of facts ─► synod_solver::Check ─► world: a View
+//!                └─ meaning: the dialect, which is stored with them
 //! ```
 
 mod analysis;
-mod builtins;
-mod heap;
 mod key_rule;
-mod number;
+mod meaning;
 mod plan;
 mod rules;
-mod solver;
+mod source;
+mod world;
 
 use crate::terms::errors;
-use analysis::{Analysis, Risk, is_provided};
-use heap::{Cell, cells_of};
-pub use key_rule::KEY_RULE;
-pub use key_rule::KeyRule;
+use analysis::{Analysis, Risk};
+pub use key_rule::{KEY_RULE, KeyRule, is_same_key_rule, legacy_key_rule};
+pub use meaning::Meaning;
 use plan::Plan;
-use rules::{predicate_of, rules, split};
-use solver::{Clauses, Solver};
+use rules::{rules, split};
+pub use source::Source;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_core::invariant::Definition;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::transaction::{View, Written};
+use synod_solver::Check;
+pub use synod_solver::Dialect;
 use synod_term::{Term, shape};
+use world::Viewed;
 
 /// The steps that a check may take, and those that each fact of its predicates adds.
 const MAX_STEPS: usize = 10_000_000;
 const STEPS_PER_FACT: usize = 500;
+/// The predicate `'$violation'(Name)`, whose body is the whole goal.
+const WHOLE: &str = "$violation";
+/// A variable that no fact has.
+const NAME: Term = Term::Var(u32::MAX);
 
-/// What an invariant can use of a program.
-#[derive(Debug, Default)]
-pub struct Source<'a> {
-    /// Its replicated predicates.
-    pub facts: BTreeSet<Indicator>,
-    /// The clauses in its files.
-    pub clauses: Vec<&'a Term>,
-    /// The predicates whose clauses do not tell what they mean.
-    pub opaque: BTreeSet<Indicator>,
-    /// Those that other files than the invariant's define, perhaps only for themselves.
-    pub foreign: BTreeSet<Indicator>,
+/// Returns the meaning of a stored invariant, and its name, goal and list of rules as the program has written them.
+pub fn as_written(of: &Definition) -> Result<(Meaning, [Term; 3]), String> {
+    let whole = |goal| Term::structure("f", [of.name.clone(), goal, Term::List(of.rules.clone())]);
+    let (meaning, whole) = Meaning::unwrap(&of.goal, whole)?;
+    let [name, goal, rules] = split(&whole).1 else { return Err("it is damaged".to_owned()) };
+    Ok((meaning, [name, goal, rules].map(Term::clone)))
 }
 
-impl Source<'_> {
-    /// Returns an invariant with the rules that it needs, or why it cannot be checked.
-    pub fn define(&self, name: &Term, goal: &Term) -> Result<Definition, String> {
-        if split(name).0.is_empty() {
-            return Err("the name must be an atom or a compound, such as overdrawn(A)".to_owned());
-        }
-        let all = rules(self.clauses.iter().copied());
-        let (mut analysis, names) = (Analysis::new(&self.facts, &all), &mut BTreeMap::new());
-        let (name, goal) = (analysis.rename(name, names, 0)?, analysis.rename(goal, names, 0)?);
-        let (calls, mut rules) = (analysis.calls(&goal), Vec::new());
-        for of in std::mem::take(&mut analysis.called).difference(&self.facts) {
-            if self.opaque.contains(of) || self.foreign.contains(of) && is_provided(of) {
-                return Err(format!(
-                    "it calls {of}, which is dynamic, tabled, expanded or defined in several places: other writers \
-                     can follow only replicated facts and plain rules"
-                ));
-            }
-            for &(head, body) in all.get(of).into_iter().flatten() {
-                let clause = Term::structure(":-", [head.clone(), body.clone()]);
-                rules.push(analysis.rename(&clause, &mut BTreeMap::new(), 0)?);
-            }
-        }
-        let predicates: BTreeSet<_> = calls?.iter().map(|(call, _)| predicate_of(call)).collect();
-        if predicates.is_empty() {
-            return Err("it calls no replicated predicate".to_owned());
-        }
-        if let Some(of) = predicates.iter().find(|of| of.name.starts_with('$')) {
-            return Err(format!("it calls {of}, and names with $ are for Synod's own facts"));
-        }
-        let definition = Definition { name, goal, rules, predicates };
-        Checker::new(&definition).map(|_| definition)
-    }
+/// Returns an invariant as Synod 0.3 stores it, or why that version cannot check it.
+pub fn legacy_invariant(of: &Definition) -> Result<Definition, String> {
+    let (meaning, [name, goal, rules]) = as_written(of)?;
+    let (name, goal) = (name.normalized(), meaning.to_legacy(goal));
+    let rules = meaning.to_legacy(rules).parts().cloned().collect();
+    let legacy = Definition { name, goal, rules, predicates: of.predicates.clone() };
+    Checker::new(&legacy).map(|_| legacy)
 }
 
 /// An invariant that is ready to be checked. Errors of checks are terms for a program to throw.
@@ -84,25 +61,32 @@ impl Source<'_> {
 pub struct Checker {
     name: Term,
     predicates: BTreeSet<Indicator>,
-    clauses: Clauses,
-    /// `Name-Goal`.
-    whole: Vec<Cell>,
+    meaning: Meaning,
+    /// The number of its rules' clauses.
+    clauses: usize,
     plans: Vec<Plan>,
+    solver: Mutex<Check>,
 }
 
 impl Checker {
     /// Prepares an invariant, or returns why it cannot be checked.
     pub fn new(of: &Definition) -> Result<Self, String> {
-        let rules = rules(of.rules.iter());
-        let (mut analysis, names) = (Analysis::new(&of.predicates, &rules), &mut BTreeMap::new());
-        let name = analysis.rename(&of.name, names, 0)?;
-        let goal = analysis.rename(&of.goal, names, 0)?;
+        let (meaning, [name, goal, written]) = as_written(of)?;
+        let rules = rules(written.parts());
+        let mut analysis = Analysis::new(meaning.dialect, &of.predicates, &rules);
+        let names = &mut BTreeMap::new();
+        let (name, goal) = (analysis.rename(&name, names, 0)?, analysis.rename(&goal, names, 0)?);
+        let (plans, mut clauses) = plan::plans(&mut analysis, &name, &goal)?;
+        clauses.push(Term::structure(":-", [Term::structure(WHOLE, [name.clone()]), goal]));
+        clauses.extend(written.parts().cloned());
+        let facts = of.predicates.iter().map(|it| (&*it.name, it.arity));
         Ok(Self {
-            plans: plan::plans(&mut analysis, &name, &goal)?,
-            whole: cells_of(&Term::structure("-", [name.clone(), goal])),
-            name,
+            solver: Mutex::new(Check::new(meaning.dialect, &clauses, facts)?),
+            clauses: written.parts().count(),
             predicates: of.predicates.clone(),
-            clauses: solver::clauses(&rules),
+            name,
+            meaning,
+            plans,
         })
     }
 
@@ -111,36 +95,30 @@ impl Checker {
         let added =
             written.iter().filter(|it| it.is_added && self.predicates.contains(&it.predicate));
         added.into_iter().try_for_each(|it| self.check_ground(&it.fact))?;
-        let mut solver = self.solver(kb, view, written.len());
-        for plan in &self.plans {
+        let mut solver = self.solver(kb, written.len());
+        let mut world = Viewed::new(kb, view, &self.meaning);
+        let checked = self.plans.iter().try_for_each(|plan| {
             let harmless =
                 |it: &Written| if it.is_added { Risk::Retracted } else { Risk::Asserted };
             let is_risk =
                 |it: &&Written| it.predicate == plan.predicate && plan.risk != harmless(it);
-            let mut tried = BTreeSet::new();
-            for written in written.iter().filter(is_risk) {
-                solver.heap.undo((0, 0));
-                let fact = solver.heap.load(&plan.cells).map_err(|why| self.undecided(why))? + 1;
-                let (values, name, goal) = (fact + 1, fact + 2, fact + 3);
-                let mut solve = || {
-                    if !solver.matches(fact, &written.fact)? {
-                        return Ok(false);
-                    }
-                    let values = solver.heap.export(values)?.encode().ok();
-                    let is_new = values.is_none_or(|it| !shape::is_ground(&it) || tried.insert(it));
-                    Ok(is_new && solver.solve(goal)?)
-                };
-                match solve() {
-                    Ok(false) => {}
+            world.tried.clear();
+            written.iter().filter(is_risk).try_for_each(|written| {
+                let fact = self.meaning.read(&written.fact);
+                let fact = fact.ok_or_else(|| self.undecided(Term::atom("system_error")))?;
+                world.close_all();
+                match solver.first(&Term::structure(&*plan.name, [NAME, fact]), &mut world) {
+                    Ok(false) => Ok(()),
                     Ok(true) => {
-                        let name = self.name_at(&mut solver, name);
-                        return Err(errors::error(Term::structure("invariant_violated", [name])));
+                        let name = self.name_in(&solver);
+                        Err(errors::error(Term::structure("invariant_violated", [name])))
                     }
-                    Err(why) => return Err(undecided(self.name_at(&mut solver, name), why)),
+                    Err(why) => Err(self.stopped(&solver, &world, why)),
                 }
-            }
-        }
-        Ok(())
+            })
+        });
+        solver.end();
+        checked
     }
 
     /// Returns up to `max` different solutions of the whole goal, each as an instance of the name.
@@ -148,40 +126,48 @@ impl Checker {
         for facts in self.predicates.iter().filter_map(|of| kb.predicate(of)) {
             facts.facts_after(None).try_for_each(|(_, fact)| self.check_ground(&fact.bytes))?;
         }
-        let (mut view, mut all) = (View::default(), Vec::new());
-        let mut solver = self.solver(kb, &mut view, 0);
-        let name = solver.heap.load(&self.whole).map_err(|why| self.undecided(why))? + 1;
-        let mut found = solver.solve(name + 1);
+        let (mut solver, mut view, mut all) = (self.solver(kb, 0), View::default(), Vec::new());
+        let mut world = Viewed::new(kb, &mut view, &self.meaning);
+        let mut found = solver.first(&Term::structure(WHOLE, [NAME]), &mut world);
         while found == Ok(true) && all.len() < max {
-            all.extend(Some(self.name_at(&mut solver, name)).filter(|it| !all.contains(it)));
-            found = solver.again();
+            all.extend(Some(self.name_in(&solver)).filter(|it| !all.contains(it)));
+            found = solver.again(&mut world);
         }
-        match found {
-            Err(why) if all.is_empty() => Err(undecided(self.name_at(&mut solver, name), why)),
+        let result = match found {
+            Err(why) if all.is_empty() => Err(self.stopped(&solver, &world, why)),
             _ => Ok(all),
-        }
+        };
+        solver.end();
+        result
     }
 
-    fn solver<'a>(&'a self, kb: &'a mut Kb, view: &'a mut View, written: usize) -> Solver<'a> {
+    fn solver(&self, kb: &Kb, written: usize) -> MutexGuard<'_, Check> {
         let facts = self.predicates.iter().filter_map(|of| Some(kb.predicate(of)?.len()));
-        // Each fact may be looked up in a table of clauses, which has no index.
-        let of_each = STEPS_PER_FACT + 8 * self.clauses.values().map(Vec::len).sum::<usize>();
-        let steps = MAX_STEPS + of_each * (written + facts.sum::<usize>());
-        let mut solver = Solver::new(&self.predicates, &self.clauses, kb, view);
-        solver.heap.steps = steps;
+        // Each fact may be looked up in a table of clauses, by another argument than the first.
+        let of_each = STEPS_PER_FACT + 8 * self.clauses;
+        let mut solver = self.solver.lock().unwrap_or_else(PoisonError::into_inner);
+        solver.allow((MAX_STEPS + of_each * (written + facts.sum::<usize>())) as u64);
         solver
     }
 
-    fn name_at(&self, solver: &mut Solver<'_>, at: usize) -> Term {
+    /// Returns the name with the values that the goal has found.
+    fn name_in(&self, solver: &Check) -> Term {
         // Encoding numbers the variables from the beginning.
-        let name = solver.heap.export(at).ok().and_then(|it| Term::decode(&it.encode().ok()?).ok());
-        name.unwrap_or_else(|| self.name.clone())
+        let name = solver.answer().and_then(|it| Term::decode_spelled(&it.encode().ok()?).ok());
+        name.filter(|it| !matches!(it, Term::Var(_))).unwrap_or_else(|| self.name.clone())
+    }
+
+    fn stopped(&self, solver: &Check, world: &Viewed<'_>, why: Term) -> Term {
+        let memory = || Term::structure("resource_error", [Term::atom("invariant_memory")]);
+        undecided(self.name_in(solver), if world.is_full() { memory() } else { why })
     }
 
     fn check_ground(&self, fact: &[u8]) -> Result<(), Term> {
         let culprit = || Term::decode(fact).unwrap_or(Term::EMPTY);
-        let error = || self.undecided(number::type_error("ground_fact", culprit()));
-        (shape::is_ground(fact) || culprit().is_data()).then_some(()).ok_or_else(error)
+        let formal = || Term::structure("type_error", [Term::atom("ground_fact"), culprit()]);
+        (shape::is_ground(fact) || culprit().is_data())
+            .then_some(())
+            .ok_or_else(|| self.undecided(formal()))
     }
 
     fn undecided(&self, why: Term) -> Term {

@@ -3,13 +3,13 @@
 //! The goal is written out as alternatives, each a conjunction. If one has a new solution, then a call in one of its parts
 //! matches a changed fact. That fact gives the values of the call's *plain* variables: those that first occur in a part
 //! which calls facts directly. Facts are ground, so binding these early only selects among the solutions. A call without
-//! plain variables leaves the whole alternative to be solved.
+//! plain variables leaves the whole alternative to be solved. A range without a limit is narrowed to the key of the new fact.
 
-use super::analysis::{Analysis, Risk, cuts, subterms};
-use super::heap::{Cell, cells_of};
+use super::analysis::{Analysis, Risk, cuts, subterms, unlimited_options};
 use super::rules::{predicate_of, split};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_core::kb::Indicator;
+use synod_solver::IS_NEW;
 use synod_term::Term;
 
 /// The most alternatives. Further disjunctions stay parts of them.
@@ -20,12 +20,17 @@ const MAX_ALTERNATIVES: usize = 64;
 pub(super) struct Plan {
     pub(super) predicate: Indicator,
     pub(super) risk: Risk,
-    /// `plan(Fact, Values, Name, Goal)`, where `Values` are all that the fact tells the goal.
-    pub(super) cells: Vec<Cell>,
+    /// The predicate to call with a variable for the invariant's name, and the changed fact.
+    pub(super) name: String,
 }
 
-pub(super) fn plans(of: &mut Analysis<'_>, name: &Term, goal: &Term) -> Result<Vec<Plan>, String> {
-    let mut plans = Vec::new();
+/// Returns the plans, and their clauses.
+pub(super) fn plans(
+    of: &mut Analysis<'_>,
+    name: &Term,
+    goal: &Term,
+) -> Result<(Vec<Plan>, Vec<Term>), String> {
+    let (mut plans, mut clauses) = (Vec::new(), Vec::new());
     for parts in alternatives(of, goal)? {
         let (mut seen, mut plain, mut movable) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         let mut calls = Vec::new();
@@ -45,9 +50,14 @@ pub(super) fn plans(of: &mut Analysis<'_>, name: &Term, goal: &Term) -> Result<V
         for (n, bound, call, risk, is_absence) in calls {
             let mut values = bound.iter().map(|n| (*n, Term::Var(*n))).collect();
             let fact = of.rename(&call, &mut values, 0)?;
-            let values = Term::List(bound.iter().copied().map(Term::Var).collect());
+            // All that the fact tells the goal.
+            let mut told: Vec<_> = bound.iter().copied().map(Term::Var).collect();
+            let narrowed = narrowed(of, &parts[n], &values);
             let mut rest: Vec<_> = parts.iter().zip(movable.iter().copied()).collect();
-            if movable[n] {
+            if let Some((range, key)) = &narrowed {
+                rest[n].0 = range;
+                told.push(key.clone());
+            } else if movable[n] {
                 // The asserted fact is its solution.
                 rest.remove(n);
             } else if is_absence {
@@ -55,15 +65,37 @@ pub(super) fn plans(of: &mut Analysis<'_>, name: &Term, goal: &Term) -> Result<V
                 rest[..=n].rotate_right(1);
             }
             of.spend(0, rest.len())?;
-            let cells = cells_of(&Term::structure(
-                "plan",
-                [fact, values, name.clone(), ordered(rest, bound)],
-            ));
-            of.spend(cells.len(), 0)?;
-            plans.push(Plan { predicate: predicate_of(&call), risk, cells });
+            let plan = Plan {
+                predicate: predicate_of(&call),
+                risk,
+                name: format!("$plan{}", plans.len()),
+            };
+            let head = Term::structure(&*plan.name, [name.clone(), fact]);
+            let is_new = Term::structure(IS_NEW, [Term::List(told)]);
+            let body = Term::structure(",", [is_new, ordered(rest, bound)]);
+            let clause = Term::structure(":-", [head, body]);
+            of.spend(subterms(&clause).count(), 0)?;
+            plans.push(plan);
+            clauses.push(clause);
         }
     }
-    Ok(plans)
+    Ok((plans, clauses))
+}
+
+/// If a part is a range without a limit, returns it with bounds that leave only the key of the changed fact, and that key.
+/// `values` has the variables of the changed fact by those of the call.
+fn narrowed(of: &Analysis<'_>, part: &Term, values: &BTreeMap<u32, Term>) -> Option<(Term, Term)> {
+    let (own, options) = (predicate_of(part), unlimited_options(part)?);
+    let (direction, [key @ Term::Var(n), fact, ..]) = split(part) else { return None };
+    let changed =
+        values.get(n).filter(|_| !of.rules.contains_key(&own) && !of.facts.contains(&own))?;
+    let bounds = ["@>=", "@=<"].map(|test| Term::structure(test, [key.clone(), changed.clone()]));
+    let options = Term::List([options, &bounds].concat());
+    let range = Term::structure(direction, [key.clone(), fact.clone(), options]);
+    // The program may have a predicate of its own with three arguments.
+    let is_free =
+        !of.rules.contains_key(&predicate_of(&range)) && !of.facts.contains(&predicate_of(&range));
+    is_free.then(|| (range, changed.clone()))
 }
 
 /// Returns a conjunction in which movable parts follow those that bind their variables, so that indexes find their facts.

@@ -1,21 +1,14 @@
-//! Clauses by their predicates: those of a program, and the library.
+//! Clauses by their predicates.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use synod_core::kb::Indicator;
 use synod_term::Term;
-use synod_term::text::{Dialect, read};
 
 /// Heads and bodies.
 pub(super) type Rules<'a> = BTreeMap<Indicator, Vec<(&'a Term, &'a Term)>>;
 
 static TRUE: LazyLock<Term> = LazyLock::new(|| Term::atom("true"));
-static CLAUSES: LazyLock<Vec<Term>> = LazyLock::new(|| {
-    let lines = include_str!("library.pl").lines();
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('%'));
-    lines.filter_map(|line| read(line, Dialect::Swi).ok()).collect()
-});
-pub(super) static LIBRARY: LazyLock<Rules<'static>> = LazyLock::new(|| rules(CLAUSES.iter()));
 
 pub(super) fn rules<'a>(clauses: impl Iterator<Item = &'a Term>) -> Rules<'a> {
     let mut all = Rules::new();

@@ -2,4 +2,5 @@
 
 pub mod arguments;
 pub mod errors;
+pub mod ranges;
 pub mod value;

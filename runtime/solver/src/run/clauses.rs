@@ -49,6 +49,7 @@ impl Run {
         let cut = self.choices.len() as u32;
         while let Some((clause, behind)) = called.next(key, from, &self.store) {
             from = behind;
+            self.store.spend(1)?;
             let has_next = called.next(key, from, &self.store).is_some();
             let level = self.store.level();
             if has_next {

@@ -1,6 +1,7 @@
 //! Built-in predicates that need more than their arguments, and those over which libraries define theirs.
 
 use super::Run;
+use super::checks::CheckPrimitive;
 use crate::arithmetic;
 use crate::dialect::Dialect;
 use crate::program::Program;
@@ -39,6 +40,7 @@ pub(crate) enum Primitive {
     /// `'$print'(+Chars)`.
     Print,
     Text(TextPrimitive),
+    Check(CheckPrimitive),
 }
 
 impl Primitive {
@@ -66,7 +68,10 @@ impl Primitive {
             ("$written", 4) => Self::Written,
             ("$format", 4) => Self::Format,
             ("$print", 1) => Self::Print,
-            _ => Self::Text(TextPrimitive::named(name, arity)?),
+            _ => match CheckPrimitive::named(name, arity) {
+                Some(primitive) => Self::Check(primitive),
+                None => Self::Text(TextPrimitive::named(name, arity)?),
+            },
         })
     }
 }
@@ -144,6 +149,7 @@ impl Run {
                 self.output.push_str(&text);
                 (self.output.len() <= MAX_TEXT_BYTES).then_some(true).ok_or(Beyond)?
             }
+            Primitive::Check(primitive) => primitive.holds(&mut self.store, arguments)?,
             Primitive::Text(primitive) => self.store.convert(primitive, arguments)?,
         })
     }

@@ -26,29 +26,22 @@ pub(crate) enum Kind {
     Compound,
 }
 
-/// What items are sorted by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SortKey {
-    Whole,
-    /// An argument, from 1 on.
-    Argument(u32),
-}
-
+/// How a list is sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sorting {
-    pub(crate) key: SortKey,
-    pub(crate) is_descending: bool,
-    /// Whether only the first of the items with equal keys stays.
-    pub(crate) is_set: bool,
+    /// Whether only the first argument of each item counts.
+    is_by_key: bool,
+    /// Whether only the first of equal items stays.
+    is_set: bool,
 }
 
 impl Sorting {
     /// `msort/2`.
-    pub(crate) const ALL: Self = Self { key: SortKey::Whole, is_descending: false, is_set: false };
+    pub(crate) const ALL: Self = Self { is_by_key: false, is_set: false };
     /// `sort/2`.
     pub(crate) const SET: Self = Self { is_set: true, ..Self::ALL };
     /// `keysort/2`.
-    pub(crate) const BY_KEY: Self = Self { key: SortKey::Argument(1), ..Self::ALL };
+    pub(crate) const BY_KEY: Self = Self { is_by_key: true, ..Self::ALL };
 }
 
 impl Store {
@@ -220,13 +213,9 @@ impl Store {
 
     /// Sorts by the standard order. Items with equal keys keep their order.
     pub(crate) fn sorted(&mut self, items: Vec<Cell>, how: Sorting) -> Result<Vec<Cell>, Beyond> {
-        let keyed = |item: Cell| match (how.key, self.value(item)) {
-            (SortKey::Whole, item) => Ok((item, item)),
-            (SortKey::Argument(n), item @ Cell::Compound(at))
-                if (1..=self.functor_at(at).1).contains(&n) =>
-            {
-                Ok((self.at(at + n), item))
-            }
+        let keyed = |item: Cell| match self.value(item) {
+            item if !how.is_by_key => Ok((item, item)),
+            item @ Cell::Compound(at) => Ok((self.at(at + 1), item)),
             _ => Err(Beyond),
         };
         let keyed = items.into_iter().map(keyed).collect::<Result<Vec<_>, _>>()?;
@@ -247,7 +236,6 @@ impl Store {
         let (mut all, mut i, mut j) = (Vec::with_capacity(items.len()), 0, 0);
         while let (Some(&a), Some(&b)) = (left.get(i), right.get(j)) {
             let order = self.compare(a.0, b.0)?;
-            let order = if how.is_descending { order.reverse() } else { order };
             all.push(if order.is_le() { a } else { b });
             i += usize::from(order.is_le());
             j += usize::from(order.is_gt() || how.is_set && order.is_eq());

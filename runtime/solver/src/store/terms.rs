@@ -148,7 +148,11 @@ impl Store {
                 return Err(self.give_up(Reason::Depth));
             }
             while let Some(term) = done.take() {
-                let Some(last) = open.last_mut() else { return Ok(term) };
+                let Some(last) = open.last_mut() else {
+                    // Not `spend`: a check reports the name of an invariant after its steps are used up.
+                    self.work.update(|done| done + size as u64);
+                    return Ok(term);
+                };
                 last.parts.push(term);
                 if last.left == 0 {
                     done = open.pop().map(|it| self.close(it)).transpose()?;

@@ -1,0 +1,71 @@
+//! Chooses the form in which a space stores a program's invariants and key rule.
+//!
+//! They mean what they do in the program's Prolog only from the third feature level on. Until then a member may run Synod 0.3, so
+//! they are stored as that version stores them, and all members give them that version's meaning.
+
+use bytes::Bytes;
+use synod_api::{Code, ErrorBody, error};
+use synod_core::invariant::{Definition, is_in_dialect};
+use synod_core::level::Level;
+use synod_prolog::invariant::{legacy_invariant, legacy_key_rule};
+use synod_space::Space;
+
+/// Returns the facts for the invariants that an engine has reported.
+pub(crate) async fn invariants_of(
+    space: &Space,
+    agent: &str,
+    reported: &[Vec<u8>],
+) -> Result<Vec<Bytes>, ErrorBody> {
+    let (mut facts, keeps_dialects) =
+        (Vec::new(), reported.is_empty() || has_dialects(space).await);
+    for it in reported.iter().filter_map(|it| Definition::of(it)) {
+        let what = format!("the invariant {}", it.label());
+        let stored = match keeps_dialects {
+            true => it,
+            false => legacy_invariant(&it).map_err(|_| too_new(space, &what))?,
+        };
+        facts.extend(stored.fact(agent).ok().filter(|fact| !facts.contains(fact)));
+    }
+    Ok(facts)
+}
+
+/// Returns the key rule with which an agent is to be claimed for a program. While the program stays the same, so does the rule:
+/// a restart or a failover must not send an event to another partition.
+pub(crate) async fn key_rule_of(
+    space: &Space,
+    agent: &str,
+    program: [u8; 32],
+    reported: Vec<u8>,
+) -> Result<Bytes, ErrorBody> {
+    if !is_in_dialect(&reported) {
+        return Ok(reported.into());
+    }
+    let (legacy, name) = (legacy_key_rule(&reported).ok().map(Bytes::from), agent.to_owned());
+    let keeps_dialects = has_dialects(space).await;
+    let look = space.read_state(move |state| {
+        let claimed = state.agents().get(&*name).filter(|it| it.program == program)?;
+        Some(claimed.partitioning.layout.rule.clone())
+    });
+    let claimed = look.await.flatten();
+    match legacy {
+        Some(legacy) if !keeps_dialects || claimed.as_ref() == Some(&legacy) => Ok(legacy),
+        _ if keeps_dialects => Ok(reported.into()),
+        _ => Err(too_new(space, "partition_key/2")),
+    }
+}
+
+async fn has_dialects(space: &Space) -> bool {
+    // No member is known to be older, so the space is new, or this node has only just started.
+    if space.level() < Level::THIRD && space.level_remark().is_none() {
+        space.wait_for_level().await;
+    }
+    space.level() >= Level::THIRD
+}
+
+fn too_new(space: &Space, what: &str) -> ErrorBody {
+    let how = space.level_remark().unwrap_or_else(|| "see `synod space members`".to_owned());
+    let text = format!(
+        "{what} calls a predicate or a function that Synod 0.3 lacks, so it needs feature level 3: {how}"
+    );
+    error(Code::Refused, text)
+}
