@@ -64,6 +64,8 @@ mod invariants;
 #[cfg(feature = "tunnels")]
 mod ipv6;
 mod kept;
+#[cfg(feature = "erasure")]
+mod kept_tables;
 #[cfg(all(feature = "mesh", feature = "tunnels"))]
 mod lans;
 mod letters;

@@ -16,7 +16,7 @@ answer(goal(Goal), IsOpen, Word) :-
     residuals(Goal, Plain, Residuals),
     host(answer_term(IsOpen, answer(Plain, Residuals)), Word).
 answer(terms(Names), IsOpen, Word) :-
-    (   residuals(Names, _, []), is_term(Names) -> host(answer_terms(IsOpen, Names), Word)
+    (   residuals(Names, _, []), ( are_simple(Names) -> true ; is_term(Names) ) -> host(answer_terms(IsOpen, Names), Word)
     ;   answer(text(Names), IsOpen, Word)
     ).
 answer(text(Constrained), IsOpen, Word) :-
@@ -54,6 +54,12 @@ binding(Names, Name=Value, b(Name, Text, Term)) :-
     ;   term_text(Value, 699, Names, Text)
     ),
     ( is_term(Value) -> Term = t(Value) ; Term = none ).
+
+% The usual values, for which the host need not be asked whether they are terms.
+are_simple([]).
+are_simple([_=Value|Names]) :-
+    ( integer(Value) -> abs(Value) < 1<<60 ; string(Value) -> string_length(Value, Length), Length < 4096 ; blob(Value, text) ),
+    are_simple(Names).
 
 % Streams and cycles have a text only.
 is_term(Value) :-

@@ -159,10 +159,33 @@ grammar rules, and built-in operators as operands (`Op == +`). These differ:
 
 ### Tabling
 
-Each run of a handler, goal or transaction starts with empty tables. Its own writes do not update them: call
-`abolish_all_tables/0`. On Scryer, negation and aggregation must be stratified, answers cannot carry constraints, and
-there are no modes such as `min`. Recursion is slower inside a condition or meta-call, before a cut, under constraints,
-or through a dynamic predicate or another file.
+A tabled predicate is *pure* if it calls only replicated facts, static rules and the usual built-in predicates for terms,
+arithmetic, text, lists and aggregates. Its tables always match the facts that the goal sees, including the goal's own
+writes. An engine keeps them between goals and handlers, until a write touches a key that they have read.
+
+```
+:- table within/2.
+within(Member, Group) :- member_of(Member, Group).
+within(Member, Group) :- within(Member, Inner), member_of(Inner, Group).
+
+mine(Group) :- caller(user(User)), within(User, Group).    % caller/1 stays outside of the table
+```
+
+- A kept table counts as all that it has read, for conflicts and live goals. A range counts as a call of its fact.
+- A predicate is not pure if it may reach anything else: `caller/1`, the clock, random numbers, dynamic predicates, global
+  variables, output, other agents, a goal that is a variable, or a `catch/3` whose catcher is not `error(_, _)`. Each run
+  of a handler, goal or transaction starts with such tables empty. Its own writes do not update them: call
+  `abolish_all_tables/0`, which also drops the kept tables.
+- Each engine has its own tables, in 64 MiB or an eighth of `--max-memory` if that is less. Those used longest ago go
+  first. A deployment or a `forget` starts new engines, and an idle engine for goals ends after a minute.
+- Nothing is kept once a running program has replaced one of these rules or changed a flag that they may depend on. On
+  Scryer, nothing is kept in a program with its own term or goal expansion.
+- On SWI-Prolog, the answers of a pure predicate come in standard order, and `current_table/2` does not show kept tables.
+  Tables that are `shared`, `monotonic` or restrained, and recursion through `tnot/1`, are not kept.
+
+On Scryer, negation and aggregation must be stratified, answers cannot carry constraints, and there are no modes such as
+`min`. Recursion is slower inside a condition or meta-call, before a cut, under constraints, or through a dynamic predicate
+or another file.
 */
 
 :- module(synod, [

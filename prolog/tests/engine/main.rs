@@ -28,6 +28,7 @@ mod explanations;
 mod facts;
 mod groups;
 mod invariants;
+mod kept_tables;
 mod line_ends;
 mod loading;
 mod members;
@@ -101,6 +102,7 @@ fn main() -> ExitCode {
         facts::TESTS,
         groups::TESTS,
         invariants::TESTS,
+        kept_tables::TESTS,
         line_ends::TESTS,
         loading::TESTS,
         members::TESTS,

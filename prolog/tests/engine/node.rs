@@ -534,6 +534,11 @@ impl Node {
     /// Returns all answers of a goal, and how it ended.
     pub(crate) fn answers(&mut self, text: &str, kind: GoalKind) -> (Vec<Answer>, End) {
         self.ask(text, kind, 10);
+        self.last_answers()
+    }
+
+    /// The same for the goal that was sent last.
+    pub(crate) fn last_answers(&mut self) -> (Vec<Answer>, End) {
         let mut all = vec![];
         loop {
             match self.next_frame() {

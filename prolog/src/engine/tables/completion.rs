@@ -1,5 +1,4 @@
-//! The tables that Scryer and the solver fill, and when each is complete. Scryer's `library(tabling)` takes some for
-//! complete too early.
+//! The tables that the solver fills, or a machine without a reliable tabling of its own, and when each is complete.
 //!
 //! A call without a table runs its clauses to their end before its caller goes on, so that negation and `findall/3` see all
 //! answers. Calls that depend on each other are a strongly connected component, which is found as by Tarjan's algorithm.
@@ -167,7 +166,7 @@ impl Completion {
             let runs = consumer.run;
             return Some(Next::Work { task: self.serve(consumer)?, runs });
         }
-        // As by Scryer's library, whatever the order of the facts.
+        // So the order of the answers does not depend on that of the facts.
         for table in &self.growing[place..] {
             self.tables[*table].answers.sort_by_cached_key(symbols);
         }

@@ -3,7 +3,7 @@
 //! ```text
 //!  purity ── which predicates ──► fills: what the running ones read ──► kept ◄── commits, own writes, the budget
 //!                                   ▲                    ▲                │
-//!         completion: Scryer's and the solver's       SWI-Prolog's own    └──► the reads of the goal that uses one
+//!         completion: tabling by the host             SWI-Prolog's own    └──► the reads of the goal that uses one
 //! ```
 //!
 //! A table of a pure predicate always has the answers for the facts that the goal sees now, so no program can tell

@@ -1,5 +1,5 @@
-//! The host call `table(Request)`. Scryer and the solver have the host complete their tables. SWI-Prolog completes its own,
-//! and hands over the answers.
+//! The host call `table(Request)`. SWI-Prolog completes its own tables, and hands over the answers. The other machine and the
+//! solver have the host complete theirs.
 
 use super::Tables;
 use super::completion::{Called, Next};
@@ -14,7 +14,7 @@ use synod_core::kb::Indicator;
 use synod_core::transaction::View;
 use synod_term::Term;
 
-/// How often the solver runs the clauses of a table again. It cannot resume a call with a later answer, as Scryer can,
+/// How often the solver runs the clauses of a table again. It cannot resume a call with a later answer, as the machine can,
 /// so a long recursion would take it quadratic time.
 const MAX_SOLVER_RUNS: u64 = 16;
 

@@ -71,7 +71,7 @@ impl LiveGoal {
             logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
             self.seen.send_replace(applied);
-            if readings.is_some_and(|readings| goals.note(&self.name, readings, index)) {
+            if readings.is_some_and(|readings| goals.note(&self, readings, index)) {
                 self.changed.notify_one();
             }
             // A goal whose facts change all the time leaves half of the time to others.

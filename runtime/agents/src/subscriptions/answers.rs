@@ -100,6 +100,12 @@ impl Subscription {
 
 /// Returns which answers have come, and which have gone. An answer may occur more than once.
 pub(crate) fn difference(before: &[Found], now: &[Found]) -> (Vec<Found>, Vec<Found>) {
+    // Most changes leave both ends as they were, which need not be hashed.
+    let is_same = |(old, new): &(&Found, &Found)| old.key() == new.key();
+    let first = before.iter().zip(now).take_while(is_same).count();
+    let (before, now) = (&before[first..], &now[first..]);
+    let last = before.iter().rev().zip(now.iter().rev()).take_while(is_same).count();
+    let (before, now) = (&before[..before.len() - last], &now[..now.len() - last]);
     let mut known: HashMap<&[u8], usize> = HashMap::with_capacity(before.len());
     for answer in before {
         *known.entry(answer.key()).or_default() += 1;

@@ -25,6 +25,8 @@ pub(crate) struct Name {
 
 /// A live goal.
 pub(crate) struct LiveGoal {
+    /// Stands for the name, which is large, beside each key that the goal has read.
+    pub(super) id: u64,
     pub(crate) name: Name,
     pub(crate) solved: watch::Sender<Solved>,
     /// The index that was applied when the last solving began. It also rises if the answers stay the same.
@@ -34,9 +36,9 @@ pub(crate) struct LiveGoal {
 }
 
 impl LiveGoal {
-    pub(super) fn new(name: Name) -> Self {
+    pub(super) fn new(id: u64, name: Name) -> Self {
         let (solved, seen) = Default::default();
-        Self { name, solved, seen, changed: Notify::new() }
+        Self { id, name, solved, seen, changed: Notify::new() }
     }
 
     /// Returns a subscription for a further client. It may have just written, so it gets no answers from before `applied`.

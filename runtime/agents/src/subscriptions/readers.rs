@@ -7,11 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
-use synod_core::transaction::Reading;
+use synod_core::transaction::{MAX_KEYS_READ, Reading};
 use synod_space::Space;
 
 /// The maximum number of different live goals of a space.
 const MAX_GOALS: usize = 4096;
+/// The keys that all live goals of a space may have read before a goal is held to [`MAX_KEYS_READ`] of a predicate.
+/// Each takes some 150 bytes.
+const MAX_KEYS: usize = 1 << 20;
 /// The size of the changes that are read from the feed at once, in bytes.
 const READ_BYTES: usize = 1 << 20;
 
@@ -28,9 +31,30 @@ pub(crate) struct SpaceGoals {
 #[derive(Default)]
 struct Goals {
     all: BTreeMap<Name, Arc<LiveGoal>>,
-    readers: Readers<Name>,
+    /// The same goals by their ids, each with the number of keys that it has read.
+    by_id: BTreeMap<u64, (Arc<LiveGoal>, usize)>,
+    last_id: u64,
+    readers: Readers<u64>,
+    /// The number of keys that all have read.
+    keys: usize,
     /// Up to this index, all changes have been looked at.
     at: u64,
+}
+
+impl Goals {
+    /// Counts the keys that a goal has read now. If all goals have too many, its large readings become those of whole predicates.
+    fn count_keys(&mut self, id: u64, readings: &mut [Reading]) {
+        let Some((_, counted)) = self.by_id.get_mut(&id) else { return };
+        let count = |readings: &[Reading]| readings.iter().map(|it| it.keys.len()).sum::<usize>();
+        self.keys -= *counted;
+        if self.keys + count(readings) > MAX_KEYS {
+            for reading in readings.iter_mut().filter(|it| it.keys.len() > MAX_KEYS_READ) {
+                (reading.keys, reading.ranges) = Default::default();
+            }
+        }
+        *counted = count(readings);
+        self.keys += *counted;
+    }
 }
 
 impl Live {
@@ -49,7 +73,9 @@ impl Live {
         if known.all.len() >= MAX_GOALS {
             return Err(error(Code::Busy, format!("a space has at most {MAX_GOALS} live goals")));
         }
-        let goal = Arc::new(LiveGoal::new(name.clone()));
+        known.last_id += 1;
+        let goal = Arc::new(LiveGoal::new(known.last_id, name.clone()));
+        known.by_id.insert(goal.id, (Arc::clone(&goal), 0));
         let subscription = Subscription::new(goal.solved.subscribe());
         known.all.insert(name, Arc::clone(&goal));
         drop(known);
@@ -117,8 +143,8 @@ impl SpaceGoals {
         };
         match concerned {
             Some(concerned) => {
-                let found = concerned.iter().filter_map(|name| goals.all.get(name));
-                found.for_each(|goal| goal.changed.notify_one());
+                let found = concerned.iter().filter_map(|id| goals.by_id.get(id));
+                found.for_each(|(goal, _)| goal.changed.notify_one());
             }
             None => goals.all.values().for_each(|goal| goal.changed.notify_one()),
         }
@@ -127,10 +153,11 @@ impl SpaceGoals {
     }
 
     /// Notes what a goal has read in the facts as of an index. Returns whether that has changed since.
-    pub(crate) fn note(&self, name: &Name, readings: Vec<Reading>, index: u64) -> bool {
+    pub(crate) fn note(&self, goal: &LiveGoal, mut readings: Vec<Reading>, index: u64) -> bool {
         let mut goals = self.lock();
+        goals.count_keys(goal.id, &mut readings);
         // Its changes since were noticed.
-        if goals.readers.has_read(name, &readings) {
+        if goals.readers.has_read(&goal.id, &readings) {
             return false;
         }
         let at = goals.at;
@@ -138,14 +165,14 @@ impl SpaceGoals {
             true => self.space.feed().changes_after(index, usize::MAX),
             false => None,
         };
-        goals.readers.set(name.clone(), readings);
+        goals.readers.set(goal.id, readings);
         let mut concerned = BTreeSet::new();
         for change in missed.iter().flat_map(|missed| &missed.changes) {
             if change.index <= at {
                 goals.readers.find(change, &mut concerned);
             }
         }
-        index < at && missed.is_none() || concerned.contains(name)
+        index < at && missed.is_none() || concerned.contains(&goal.id)
     }
 
     /// Forgets a goal, unless somebody is told of its answers again.
@@ -154,7 +181,9 @@ impl SpaceGoals {
         let is_over = goal.solved.receiver_count() == 0;
         if is_over {
             goals.all.remove(&goal.name);
-            goals.readers.remove(&goal.name);
+            goals.count_keys(goal.id, &mut []);
+            goals.by_id.remove(&goal.id);
+            goals.readers.remove(&goal.id);
         }
         is_over
     }
