@@ -36,7 +36,8 @@ impl<R: PartialEq> Goals<R> {
                 (false, false) => SLOW_TICK,
                 (false, true) => IDLE_TICK,
             };
-            agent.gathers_until.map_or(self.ticked + tick, |it| it.min(self.ticked + tick))
+            let gathered = agent.gathers_until.filter(|until| *until > self.decided);
+            gathered.map_or(self.ticked + tick, |it| it.min(self.ticked + tick))
         };
         self.agents.values().map(of_agent).min()
     }

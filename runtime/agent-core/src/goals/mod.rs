@@ -83,7 +83,8 @@ pub struct Goals<R> {
     /// The agent that has last begun a run. Agents take turns at the budget.
     last_agent: AgentId,
     deepest_seen: u32,
-    /// When the runs, and the goals that wait, were last looked at.
+    /// When it has last decided, and when the runs and the goals that wait were last looked at.
+    decided: Time,
     ticked: Time,
     swept: Time,
     refused: u64,
@@ -107,6 +108,7 @@ impl<R: PartialEq> Goals<R> {
             number: 0,
             last_agent: 0,
             deepest_seen: 0,
+            decided: Time::ZERO,
             ticked: Time::ZERO,
             swept: Time::ZERO,
             refused: 0,
@@ -139,6 +141,7 @@ impl<R: PartialEq> Goals<R> {
 
     /// Does what is due, and begins all runs that may begin.
     pub fn decide(&mut self, now: Time) {
+        self.decided = now;
         if now.since(self.ticked) >= clock::TICK {
             self.tick(now);
         }
@@ -212,13 +215,15 @@ impl<R: PartialEq> Goals<R> {
     /// Makes room in a full queue, at the expense of the newest goal of the caller that has the most.
     fn displace_for(&mut self, share: &Share) -> bool {
         let own = self.shares.get(share).copied().unwrap_or(0);
-        let largest = self.shares.iter().max_by_key(|(_, count)| **count);
-        let Some((largest, _)) = largest.filter(|(_, count)| **count > own + 1) else {
+        if self.shares.values().all(|count| *count <= own + 1) {
+            return false;
+        }
+        let waiting = self.places.iter().filter(|(_, place)| matches!(place.at, At::Queue { .. }));
+        let counted =
+            waiting.filter_map(|(id, place)| Some((*self.shares.get(&place.line.0)?, *id)));
+        let Some((_, id)) = counted.max().filter(|(count, _)| *count > own + 1) else {
             return false;
         };
-        let waits = |it: &Place| matches!(it.at, At::Queue { .. }) && it.line.0 == *largest;
-        let newest = self.places.iter().rev().find(|(_, place)| waits(place));
-        let Some(id) = newest.map(|(id, _)| *id) else { return false };
         self.refuse(id, self.full());
         true
     }
