@@ -14,6 +14,7 @@ mod proxied;
 mod restored_cluster;
 mod rpc;
 mod scaling;
+mod shares;
 mod socket;
 mod socket_limits;
 mod steps;

@@ -83,7 +83,8 @@ fn the_slow_goals_of_one_user_hold_up_no_other() {
 fn a_burst_of_subscriptions_is_served() {
     let (door, [ada, _]) = open();
     door.node.run_agent(&door.world.program("app.pl", PROGRAM), "app", json!({}));
-    door.node.query("app", "transaction((between(100, 699, N), assertz(note(ada, N)), fail ; true))");
+    door.node
+        .query("app", "transaction((between(100, 699, N), assertz(note(ada, N)), fail ; true))");
     // All are under way at once, since their bodies come last.
     let ask = |_| begin(&door, &ada, "POST /v1/rpc/app/noted/live", "Content-Length: 9");
     let mut pages: Vec<_> = (100..700).map(ask).collect();
@@ -101,7 +102,11 @@ fn a_burst_of_subscriptions_is_served() {
 fn an_engine_that_outgrows_the_budget_is_ended() {
     let (door, _) = open();
     let program = door.world.program("app.pl", PROGRAM);
-    door.node.run_agent(&program, "app", json!({"max_time_ms": 600_000, "max_memory": 4_u64 << 30}));
+    door.node.run_agent(
+        &program,
+        "app",
+        json!({"max_time_ms": 600_000, "max_memory": 4_u64 << 30}),
+    );
     let ran = door.world.run(["query", "grow([])"]);
     assert!(ran.stderr.contains("may have 300 MiB (--goal-memory of the node)"), "{ran:?}");
     assert_eq!(door.node.query("app", "true"), ["true"]);
