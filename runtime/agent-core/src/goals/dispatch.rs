@@ -116,7 +116,7 @@ impl<R: PartialEq> Agent<R> {
             let members = self.queues[lane as usize].take(most, MAX_GROUP, |group, next| {
                 (!group.is_empty() || may_lead(next))
                     && habits.is_suspect(next.name) == is_suspect
-                    && (next.hold != Hold::Unproven || group.len() < habits.most_held())
+                    && (next.hold == Hold::No || group.len() < habits.most_held())
                     && next.fits(group)
             });
             if !members.is_empty() {

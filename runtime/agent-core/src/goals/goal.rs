@@ -190,7 +190,7 @@ pub(super) enum Hold {
     No,
     /// The goal runs on the facts that this node has. Its commit proves that they were current.
     Unproven,
-    /// The goal has proposed nothing, so it runs after a read of the leader's index.
+    /// The goal has proposed nothing, so it has waited for the leader's index, and runs again.
     Fresh,
 }
 

@@ -6,15 +6,16 @@ pub mod replay;
 pub mod scratch;
 
 use crate::errors::{existence_error, no_outside};
-use crate::goal::frames::reply;
+use crate::goal::frames::{past_error, reply};
 use crate::goal::open_call::no_answers;
 use std::path::Path;
 use synod_core::subject::KeyRing;
 use synod_http::Failure;
-use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, ToEngine};
+use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, Outcome, ToEngine};
 use synod_term::Term;
 
 /// The answer to a frame of an engine.
+#[allow(clippy::large_enum_variant, reason = "frames are handled one at a time")]
 pub(crate) enum Answer {
     Frame(ToEngine),
     NotNeeded,
@@ -62,6 +63,10 @@ pub(crate) fn answer(
             ToEngine::AllAnswers { results: calls.into_iter().map(lost).collect() }
         }
         FromEngine::Pull { .. } => ToEngine::Changes { changes: no_changes(index) },
+        FromEngine::Propose { proposal, .. } => {
+            let outcome = Outcome::Refused { error: encoded(&past_error()) };
+            ToEngine::Outcome { proposal, outcome, changes: no_changes(index) }
+        }
         FromEngine::CallMore { call } => no_answers(call, None),
         // Effects outside the engine are ignored.
         FromEngine::CallClose { .. } | FromEngine::Wants { .. } | FromEngine::Effects { .. } => {

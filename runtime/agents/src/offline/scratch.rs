@@ -2,8 +2,8 @@
 //! Nothing can be written.
 
 use super::process::{EngineFailure, Process, plain_start};
-use super::{Answer, encoded, no_module};
-use crate::goal::frames::{answer_of, past_error, problems, reply};
+use super::{Answer, no_module};
+use crate::goal::frames::{answer_of, problems, reply};
 use crate::load::subjects::sealed_facts;
 use crate::program::choice::installation;
 use crate::program::marks::is_mark_of_work;
@@ -21,8 +21,7 @@ use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
 use synod_prolog::frame::{
-    self, Ask, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Outcome, Role, Start,
-    ToEngine,
+    self, Ask, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Role, Start, ToEngine,
 };
 use synod_store::{FsDisk, folder};
 use synod_term::Term;
@@ -228,11 +227,6 @@ impl PastEngine {
     /// Answers a frame as a node would whose space does not change.
     fn answer(&mut self, frame: FromEngine) -> Result<(), EngineFailure> {
         match frame {
-            FromEngine::Propose { proposal, .. } => {
-                let outcome = Outcome::Refused { error: encoded(&past_error()) };
-                let changes = super::no_changes(self.index);
-                self.engine.send(&ToEngine::Outcome { proposal, outcome, changes })
-            }
             FromEngine::Ask { ask: Ask::SubjectKeys { ids } } if self.subjects.is_some() => {
                 let subjects = self.subjects.iter();
                 let keys =

@@ -171,10 +171,17 @@ fn a_burst_shares_exchanges_and_commits() {
 
 #[test]
 fn on_a_slow_link_a_transaction_waits_for_no_commit_but_its_own() {
-    let mut world = World::new(0, Settings::new(2, 0));
-    world.slow_down(50_000);
-    (0..2).for_each(|n| world.plan(n, job(BOB, Work::Add(n), Habit::Plain)));
-    (2..500).for_each(|n| world.plan(SECOND + n * 300, job(n, Work::Add(n), Habit::Plain)));
-    world.run();
-    assert!(longest(&world, |user| user != BOB) < 55_000);
+    // With modules, and to answer without a write, it also needs the leader's index.
+    for (has_modules, rounds) in [(false, 1), (true, 2)] {
+        let mut world = World::new(0, Settings::new(2, 0));
+        world.slow_down(50_000);
+        world.has_modules = has_modules;
+        (0..2).for_each(|n| world.plan(n, job(BOB, Work::Add(n), Habit::Plain)));
+        for n in 2..500 {
+            let work = if n % 5 == 0 { Work::Peek(0) } else { Work::Add(n) };
+            world.plan(SECOND + n * 300, job(n, work, Habit::Plain));
+        }
+        world.run();
+        assert!(longest(&world, |user| user != BOB) < rounds * 55_000);
+    }
 }

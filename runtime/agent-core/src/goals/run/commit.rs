@@ -120,9 +120,10 @@ impl<R> Run<R> {
     /// Sends the commit of a held run, whose engine is given back.
     pub(super) fn commit_held(&mut self) {
         let Some(mut draft) = self.held_draft.take() else {
-            return match self.fresh {
-                Some(_) => self.confirm(),
-                None => self.set_back_held(Setback::Unproven),
+            // The goals wait for the index without an engine, and then run again.
+            return match self.hold {
+                Hold::Unproven => self.steps.push_back(Step::ReadIndex),
+                Hold::No | Hold::Fresh => self.confirm(),
             };
         };
         let has_succeeded = |seat: &super::Seat<R>| {

@@ -38,10 +38,6 @@ pub struct Run<R> {
     is_sliced: bool,
     acts_itself: bool,
     hold: Hold,
-    /// An index that has all that was acknowledged before the goals arrived.
-    fresh: Option<u64>,
-    /// The size of its engine, if that was started for it.
-    new_bytes: Option<u64>,
     steps: VecDeque<Step>,
     /// What the last step waits for.
     wait: Wait,
@@ -150,8 +146,6 @@ impl<R> Run<R> {
             is_sliced,
             acts_itself,
             hold,
-            fresh: None,
-            new_bytes: None,
             steps: VecDeque::new(),
             wait: Wait::Engine,
             stage: Stage::Beginning,
@@ -234,8 +228,7 @@ impl<R> Run<R> {
                 self.fail_all(&why);
             }
             Response::Ready { applied, has_modules, new_bytes } => {
-                self.new_bytes = self.new_bytes.or(new_bytes);
-                self.send_goals(applied, has_modules);
+                self.send_goals(applied, has_modules, new_bytes);
             }
             Response::Frame(frame) => self.frame(frame),
             Response::Served { is_outside } => self.is_outside = is_outside,
@@ -278,7 +271,7 @@ impl<R> Run<R> {
         }
         if self.seats.is_empty() {
             self.end();
-        } else if self.is_transaction() && self.hold != Hold::Unproven {
+        } else if self.is_transaction() && self.hold == Hold::No {
             self.steps.push_back(Step::ReadIndex);
         } else {
             self.steps.push_back(Step::Prepare);
@@ -290,20 +283,25 @@ impl<R> Run<R> {
             let answer = synod_term::Term::integer(index).encode().ok();
             return self.steps.push_back(Step::Send(ToEngine::Reply { answer, error: None }));
         }
-        self.fresh = Some(index);
-        self.steps.push_back(Step::Prepare);
+        for context in self.seats.iter_mut().map(|it| &mut it.member.goal.context) {
+            context.at_least = context.at_least.max(index);
+        }
+        match self.stage {
+            Stage::Ending => self.set_back_held(Setback::Unproven),
+            _ => self.steps.push_back(Step::Prepare),
+        }
     }
 
-    fn send_goals(&mut self, applied: u64, has_modules: bool) {
+    fn send_goals(&mut self, applied: u64, has_modules: bool, new_bytes: Option<u64>) {
         // No commit notices a module that was published anew.
-        if has_modules && self.hold != Hold::No && self.fresh.is_none() {
-            return self.steps.push_back(Step::ReadIndex);
+        if has_modules && self.hold == Hold::Unproven {
+            return self.end();
         }
         self.stage = Stage::Solving;
-        self.steps.push_back(Step::Report(Progress::Ready { new_bytes: self.new_bytes }));
+        self.steps.push_back(Step::Report(Progress::Ready { new_bytes }));
         let member = |Seat { member: Member { goal, .. }, .. }: &Seat<R>| {
             let (context, chunk) = (&goal.context, first_chunk(goal, self.is_sliced));
-            let known = context.at_least.max(applied).max(self.fresh.unwrap_or(0));
+            let known = context.at_least.max(applied);
             let context = frame::GoalContext {
                 caller: context.caller.clone(),
                 at_least: goal.as_of.unwrap_or(known),

@@ -171,9 +171,6 @@ impl Engine {
                     }
                     return Err(EngineFailure::Program(problems));
                 }
-                FromEngine::Propose { proposal, .. } => {
-                    self.outcome(proposal, refused("load"), version)?;
-                }
                 FromEngine::Halted { .. } => {
                     return Err(EngineFailure::Died(
                         "called halt while loading the program".to_owned(),
@@ -360,12 +357,6 @@ fn module(modules: &Modules, program: Option<&Program>, name: &str) -> Result<Te
     let ((_, text), program) = modules.get(name).zip(program).ok_or_else(gone)?;
     let path = write_files(&program.modules, name, text).map_err(|_| gone())?;
     Ok(Term::string(&*path.to_string_lossy()))
-}
-
-fn refused(what: &str) -> Outcome {
-    let culprit = [Term::atom("modify"), Term::atom("facts"), Term::atom(what)];
-    let error = [Term::structure("permission_error", culprit), Term::atom("replay")];
-    Outcome::Refused { error: Term::structure("error", error).encode().unwrap_or_default() }
 }
 
 #[cfg(test)]
