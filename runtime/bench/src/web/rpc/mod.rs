@@ -105,8 +105,8 @@ impl Rpc {
         rival: &[f64],
         report: &mut Report,
     ) -> Result<Vec<f64>, Failure> {
-        let balances = (0..self.wallets.max(1)).map(|_| AtomicU64::new(0)).collect();
-        let (time, mut rates) = (Duration::from_millis(self.time), Vec::new());
+        let balances: Arc<[_]> = (0..self.wallets.max(1)).map(|_| AtomicU64::new(0)).collect();
+        let (time, mut rates) = (Duration::from_millis(self.time), Vec::<f64>::new());
         for (n, (call, export, what)) in CALLS.into_iter().enumerate() {
             self.load(service, call, export, &balances, time.mul_f64(WARM_UP)).await?;
             let before = family_time(&service.pids);

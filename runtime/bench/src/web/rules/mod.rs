@@ -11,6 +11,7 @@ use crate::rivals::{swipl, without};
 use crate::stream::Stream;
 use cases::{CASES, Call, Case, Digest};
 use clap::Args;
+use futures_util::FutureExt;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -110,7 +111,11 @@ impl Rules {
                 before = family_time(&[web.node.pid()]);
             }
         }
-        Ok(family_time(&[web.node.pid()]).saturating_sub(before).as_secs_f64() / last as f64)
+        let busy = family_time(&[web.node.pid()]).saturating_sub(before);
+        for (follower, call) in followers.iter_mut().zip(&(case.step)(last).1) {
+            follower.check_rest(call)?;
+        }
+        Ok(busy.as_secs_f64() / last as f64)
     }
 
     /// Returns the same for each case in `swipl`, which solves each live goal again after a write. Empty without `swipl`.
@@ -181,6 +186,16 @@ impl Follower {
     async fn wait_for(&mut self, call: &Call) -> Result<(), Failure> {
         while self.shown != call.right {
             self.take_change(call).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the answers stay right with the changes that have arrived since they were.
+    fn check_rest(&mut self, call: &Call) -> Result<(), Failure> {
+        while self.take_change(call).now_or_never().transpose()?.is_some() {
+            if self.shown != call.right {
+                return Err(Failure::error(format!("the live goal {} went wrong", call.text())));
+            }
         }
         Ok(())
     }
