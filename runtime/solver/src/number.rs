@@ -12,7 +12,7 @@ pub(crate) enum Number {
     Float(f64),
     /// An integer that exceeds 64 bits.
     Big(Arc<BigInt>),
-    /// A numerator and a positive denominator in lowest terms. Only Scryer's arithmetic leaves the denominator 1.
+    /// A numerator and a positive denominator in lowest terms. Only within an expression can the denominator be 1.
     Ratio(Arc<(BigInt, BigInt)>),
 }
 

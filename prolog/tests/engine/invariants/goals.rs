@@ -20,6 +20,7 @@ R is 0 * -1.0
 R is round(2.5) + round(-0.5) + truncate(-1.5) + ceiling(1.0e20)
 R is rdiv(1, 3) + rdiv(1, 6)
 R is rdiv(1, 2) / 2
+R is (rdiv(1, 2) + rdiv(1, 2)) * 1.5
 R is 1 << 70 >> 3
 X is 4/2, integer(X), R = X
 X is -(0.0), X == 0.0, R = same

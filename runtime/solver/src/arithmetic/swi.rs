@@ -23,16 +23,16 @@ pub(super) fn apply(name: &str, args: &[Number]) -> Value {
         ("rdiv", [x @ Number::Float(_), _] | [_, x @ Number::Float(_)]) => {
             Err(Fault::Type("rational", x.clone()))
         }
-        ("+" | "-" | "*" | "/" | "rdiv", [x, y]) => {
-            exact::of_fractions(name, x, y).map(Number::simplified)
-        }
-        ("**" | "^", [x, y]) => power(x, y),
+        ("rdiv", [x, y]) => exact::of_fractions(name, x, y).map(Number::simplified),
+        // Within an expression a whole result stays a rational, so that `(1r2+1r2)/3` is `1r3`.
+        ("+" | "-" | "*" | "/", [x, y]) => exact::of_fractions(name, x, y),
+        ("**" | "^", [x, y]) => power(x, &y.clone().simplified()),
         ("integer", [_]) => exact::apply("round", args),
         ("float_integer_part", [Number::Float(f)]) => float(f.trunc()),
         ("float_integer_part", [_]) => exact::apply("truncate", args),
         ("float_fractional_part", [Number::Float(f)]) => float(f.fract().copysign(*f)),
         ("float_fractional_part", [x]) => apply("-", &[x.clone(), exact::apply("truncate", args)?]),
-        _ => exact::apply(name, args),
+        _ => exact::apply(name, &args.iter().cloned().map(Number::simplified).collect::<Vec<_>>()),
     }
 }
 
@@ -62,12 +62,16 @@ fn power(x: &Number, y: &Number) -> Value {
         (Number::Integer(0 | 1), _) => Ok(x.clone()),
         // The engine looks for an exact root.
         (_, Number::Ratio(_)) => Err(Fault::Uncertain("rational_exponent")),
+        (Number::Ratio(_), Number::Float(_)) if x.clone().simplified().is_integer() => {
+            Err(Fault::Uncertain("rational_base"))
+        }
         (Number::Float(_), _) | (_, Number::Float(_)) => of_floats("**", x, y),
         (Number::Ratio(it), _) => {
             let size = exact::apply("abs", std::slice::from_ref(y))?;
             let above = exact::power(&it.0.clone().into(), &size)?;
             let below = exact::power(&it.1.clone().into(), &size)?;
-            apply("rdiv", &if y.sign() > 0 { [above, below] } else { [below, above] })
+            let [above, below] = if y.sign() > 0 { [above, below] } else { [below, above] };
+            exact::of_fractions("rdiv", &above, &below)
         }
         (Number::Integer(-1), _) => exact::power(x, y),
         _ if y.sign() < 0 => of_floats("**", x, y),
