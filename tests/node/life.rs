@@ -67,7 +67,7 @@ fn a_timer_that_is_due_already_can_be_cancelled() {
 :- replicated(rung/1).
 on(start) :- after(0, a), after(0, b), after(0, c), after(0, d), after(0, e), after(0, f).
 on(timer(a)) :- !, cancel(c).
-on(timer(d)) :- !, findall(x, cancel(e), _).
+on(timer(d)) :- !, flush_output, cancel(e).
 on(timer(T)) :- assertz(rung(T)).
 ";
     let node = world.up_with("a", program);

@@ -123,8 +123,8 @@ fn a_directive_between_clauses_loses_none() {
     for head in ["", ":- use_module(library(synod)).\n:- agent(autoload(false)).\n"] {
         let program = format!("{head}{clauses}");
         assert_eq!(warnings(&program), []);
-        // What writes runs in the machine.
-        let all = Node::start(&program, Options::side()).query("nl, findall(X, p(X), L)");
+        // What flushes runs in the machine.
+        let all = Node::start(&program, Options::side()).query("flush_output, findall(X, p(X), L)");
         assert_eq!(all.0, ["L = [1,2,3,4]"], "{head}");
     }
 }

@@ -44,7 +44,3 @@ plainly_formatted(Format, Arguments, Chars) :-
     ( atom(Format), Format \== [] -> atom_chars(Format, Directives) ; Directives = Format ),
     ( complete(Arguments) -> All = Arguments ; All = [Arguments] ),
     '$format'(swi, Directives, All, Chars).
-
-is_sink(Sink) :-
-    compound(Sink),
-    \+ \+ ( Sink = string(_) ; Sink = atom(_) ; Sink = codes(_) ; Sink = codes(_, _) ; Sink = chars(_) ).

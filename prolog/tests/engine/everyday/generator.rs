@@ -22,10 +22,10 @@ by_size(O, A, B) :- compare(O, A, B).
 
 /// The values of each kind, between bars.
 #[rustfmt::skip]
-const VALUES: [(char, &str); 13] = [
+const VALUES: [(char, &str); 14] = [
     ('v', "X | Y | Z | X | Y | Z | _"),
     ('a', "ab | abc | a | '' | 'B c' | 'é€' | '12' | '-1.5' | tea | 'a,b' | [] | (-) | 'Tea' | '1e3'"),
-    ('i', "0 | 1 | 2 | 3 | 7 | 1234567 | -2 | -1234"),
+    ('i', "0 | 1 | 2 | 3 | 7 | 12345 | -2 | -1234"),
     ('n', "1 | 4 | -3 | 2.5 | 0.125 | -0.004 | 1.0e10 | 1.5e-7 | 0.1 | 1.0e22 | 0.0 | 123456789012345678901"),
     ('s', r#""ab" | "12" | "" | "a" | "-7" | "1.5" | "a, b c" | "1x" | "x1" | " 1" | "1.0e3" | "0x1F" | "é" | "1,5" | "0.0" | "1.""#),
     ('c', "[49,50] | [97,98] | [] | [45,55] | [49,46,53] | [97] | [233,8364] | [49,120]"),
@@ -33,7 +33,8 @@ const VALUES: [(char, &str); 13] = [
     ('m', r#"[ab,cd,ab] | [tea,1,"ab"] | [] | [f(1),2,ink] | [[1],[2,3]] | ["b","a"]"#),
     ('p', r#"[bb-1,aa-2,bb-0] | [] | [2-x,1-y] | ["b"-1,"a"-2]"#),
     ('t', r#"tea | 12 | -1 | 2.5 | "ab" | f(x1,"y z") | [1,ab] | aa-1 | k=v-w | 'B c' | [] | aa-bb-(-1) | g('A',[]) | 1/2+ab | ab:cd | '' | mod | f(-)"#),
-    ('o', r#"_ | X | a | 1 | -1 | 2.5 | [] | "ab" | f(Y) | [1|_] | [a|b] | [1,f(1)] | [_] | 100000000000000000000"#),
+    ('o', r#"_ | X | a | 1 | -1 | 2.5 | [] | "ab" | f(_) | [1|_] | [a|b] | [1,f(1)] | [_] | 100000000000000000000"#),
+    ('x', r#"a | -1 | 2.5 | [] | "ab" | f(_) | [a|b] | [1,f(1)] | [_]"#),
     ('k', "_ | _ | X | error(X,_) | error(X,Y) | error(_,_) | error(type_error(_,_),_) | error(syntax_error(_),_) | error(syntax_error(X),_) | up(X) | refused(X)"),
     ('w', r#""~w and ~q" | "~a:~s~n" | "~d ~2d" | "~D~i" | "~2f ~0f" | "~w~~~4f" | "~e ~w" | "~w~t~8|~w" | "~w" | "~3D ~f""#),
 ];
@@ -58,7 +59,7 @@ const GOALS: &str = r#"
     sum_list($l, $v) ;; foldl(add, $l, 0, $v) ;; list_max($l, $v) ;; keysort($p, $v) ;; sort($m, $v) ;; sort($l, $v) ;; length($v, $i) ;;
     length($m, $v) ;; nth1($v, $m, $v) ;; nth0($i, $m, $v) ;; numlist($i, 3, $v) ;; succ($i, $v) ;; succ($v, $i) ;; list_to_set($m, $v) ;;
     pairs_keys_values($p, $v, $v) ;; pairs_values($p, $v) ;; member($v, $m) ;; select($v, $l, $v) ;; between($i, 3, $v) ;; ground($t) ;;
-    term_variables(f(X, $t, Y), $v) ;; float($n) ;; integer($n) ;; copy_term(X-$t, $v) ;; compare($v, $t, $t) ;; $v = [a|_]
+    term_variables(f(X, $t, Y), Z) ;; float($n) ;; integer($n) ;; copy_term(X-$t, $v) ;; compare($v, $t, $t) ;; $v = [a|_]
 "#;
 
 /// Those for programs with `library(swi)`.
@@ -131,7 +132,9 @@ impl Generator {
             text += &match part.chars().next().unwrap() {
                 'g' => self.goal(depth - 1),
                 kind if kind != 'k' && self.random.below(12) == 0 => {
-                    let (name, value) = (format!("Odd{}", self.bindings.len()), self.value('o'));
+                    // With an open list or length, a goal may have no end.
+                    let value = self.value(if "ilmp".contains(kind) { 'x' } else { 'o' });
+                    let name = format!("Odd{}", self.bindings.len());
                     self.bindings.push(format!("{value} = {name}"));
                     name
                 }
