@@ -136,6 +136,10 @@ impl Host {
 
 impl World for Host {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
+        // On a busy machine the limit of steps comes long after the end of the slice.
+        if self.group.has_to_stop() {
+            return Err(Beyond);
+        }
         Ok(self.facts.find_here(goal)?.into())
     }
 
