@@ -198,10 +198,7 @@ mod tests {
             assert_eq!(read_clauses(text).1, [""; 0]);
         }
         for wanted in own(Dialect::Swi) {
-            assert!(
-                COMMON.iter().any(|it| crate::compile::predicate(it) == Some(wanted)),
-                "{wanted:?}"
-            );
+            assert!(COMMON.iter().any(|it| compile::predicate(it) == Some(wanted)), "{wanted:?}");
         }
     }
 }
