@@ -28,7 +28,7 @@ impl Run {
             Some(_) if at as usize + 1 == self.choices.len() => drop(self.choices.pop()),
             // Backtracking into the goal undoes this.
             Some(Alternative::Catch { exited, .. }) => {
-                drop(self.store.unify(*exited, Cell::Integer(0))?)
+                self.store.unify(*exited, Cell::Integer(0))?;
             }
             _ => return Err(Beyond),
         }
