@@ -331,11 +331,8 @@ mod tests {
 
     #[test]
     fn what_a_run_wants_done_is_bounded_and_what_is_taken_back_makes_room() {
-        let (mut run, mut facts) = (
-            RunState::default(),
-            Facts::new(Replica::new(None, Alias::default(), None)),
-            Default::default(),
-        );
+        let replica = Replica::new(None, Alias::default(), None);
+        let (mut run, mut facts) = (RunState::default(), Facts::new(replica, Default::default()));
         let printed = |len: usize| Effect::Output { bytes: vec![0; len] };
         let sent = |len: usize| Effect::Send { agent: "a".into(), term: vec![0; len] };
         let half = MAX_EFFECT_BYTES / 2 - 100;
