@@ -5,7 +5,7 @@ mod steps;
 mod trace;
 
 use crate::context::AgentHandle;
-use crate::goal::{Goal, SideEvent, scope_of};
+use crate::goal::{SideEvent, scope_of};
 use crate::{Agents, SolveKind, stopping};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
