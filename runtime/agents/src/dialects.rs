@@ -54,7 +54,8 @@ pub(crate) async fn key_rule_of(
     }
 }
 
-async fn has_dialects(space: &Space) -> bool {
+/// Whether the space can store invariants and key rules with their dialect.
+pub(crate) async fn has_dialects(space: &Space) -> bool {
     // No member is known to be older, so the space is new, or this node has only just started.
     if space.level() < Level::THIRD && space.level_remark().is_none() {
         space.wait_for_level().await;

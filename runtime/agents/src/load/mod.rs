@@ -11,7 +11,7 @@ pub(crate) mod subjects;
 
 use crate::ask;
 use crate::context::{AgentHandle, Context};
-use crate::dialects::key_rule_of;
+use crate::dialects::{has_dialects, key_rule_of};
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::goal::frames::problems;
@@ -377,11 +377,13 @@ async fn load_once(
                     if !definition.has_shapes() {
                         (handlers, schedules) = Default::default();
                     }
+                    let lacks_dialects = !invariants.is_empty() && !has_dialects(space).await;
                     let patterns = read_as.iter().filter_map(|it| Term::decode(it).ok());
                     return Ok(Ok(Loaded {
                         layout,
                         declared,
                         invariants: invariants.into(),
+                        lacks_dialects,
                         migrations: migrations.iter().filter_map(|it| Migration::of(it)).collect(),
                         needs,
                         mode,

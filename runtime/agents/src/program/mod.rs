@@ -40,6 +40,8 @@ pub(crate) struct Loaded {
     pub(crate) declared: Vec<Declaration>,
     /// As encoded facts without an owner.
     pub(crate) invariants: Arc<[Vec<u8>]>,
+    /// Whether the space could store them only without their dialect when the program was loaded.
+    pub(crate) lacks_dialects: bool,
     pub(crate) migrations: Vec<Migration>,
     pub(crate) needs: needs::Needs,
     pub(crate) mode: Mode,
@@ -84,7 +86,10 @@ impl Loaded {
         declared.extend(marks::of(&self.reading, self.modules.keys(), &self.needs.all));
         declared.extend(marks::of_work(&self.handlers, &self.schedules));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
-        let invariants = Arc::clone(&self.invariants);
+        // The core only compares these. With one more, the first load after the space has got dialects counts as a change,
+        // and so claims the agent anew, which stores its invariants with their dialect.
+        let mark = self.lacks_dialects.then(Vec::new);
+        let invariants = self.invariants.iter().cloned().chain(mark).collect();
         let mut layout = self.layout.clone();
         if layout.count > 0 {
             layout.files = self.files_hash();

@@ -59,7 +59,12 @@ impl Meaning {
             Term::decode_spelled(&with_marks(&normal, &marks.as_text()?)?).ok()
         };
         let reading = Reading::new(native, patterns.parts().cloned());
-        Ok((Self { dialect, reading }, spelled().ok_or("its spellings do not fit it")?))
+        let mut term = spelled().ok_or("its spellings do not fit it")?;
+        // Such an engine sends the host all terms in normal form.
+        if native == Native::SwiChars {
+            spell_as_lists(&mut term);
+        }
+        Ok((Self { dialect, reading }, term))
     }
 
     /// Whether facts and events have to be changed before the solver gets them.
@@ -74,15 +79,8 @@ impl Meaning {
         }
         let mut term = Term::decode_spelled(stored).ok()?;
         self.reading.apply(&mut term);
-        let mut pending =
-            Vec::from_iter((self.reading.native == Native::SwiChars).then_some(&mut term));
-        while let Some(part) = pending.pop() {
-            match part {
-                Term::String(text) => {
-                    *part = Term::List(text.chars().map(|c| Term::atom(c.to_string())).collect());
-                }
-                _ => pending.extend(part.parts_mut()),
-            }
+        if self.reading.native == Native::SwiChars {
+            spell_as_lists(&mut term);
         }
         Some(term)
     }
@@ -95,6 +93,19 @@ impl Meaning {
             _ => rename_functions(&mut term, &SCRYERS_FUNCTIONS.map(|(from, to)| (to, from))),
         }
         term
+    }
+}
+
+/// Turns all strings in a term into lists of characters.
+fn spell_as_lists(term: &mut Term) {
+    let mut pending = vec![term];
+    while let Some(part) = pending.pop() {
+        match part {
+            Term::String(text) => {
+                *part = Term::List(text.chars().map(|c| Term::atom(c.to_string())).collect());
+            }
+            _ => pending.extend(part.parts_mut()),
+        }
     }
 }
 
