@@ -524,7 +524,7 @@ fn shortened(mut text: String) -> String {
 }
 
 /// Returns the processor time of this thread, which does not depend on how busy the machine is.
-fn thread_time() -> Duration {
+pub(super) fn thread_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     Duration::new(seconds, u32::try_from(time.tv_nsec).unwrap_or(0))

@@ -9,6 +9,7 @@ use crate::engine::run::Mark;
 use crate::frame::{ForkedMember, Frame, FromEngine, MemberResult};
 use crate::terms::errors::{self, Ball};
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::time::Duration;
 use synod_core::command::{Op, RangeRead};
 use synod_core::transaction::Draft;
 use synod_term::Term;
@@ -56,6 +57,8 @@ impl Host {
                 self.goals.is_child = true;
                 if let (Some(running), Some((_, writer))) = (&mut self.group.running, pipe) {
                     running.to_parent = Some(writer);
+                    // The processor time of a fork begins anew.
+                    running.earlier_time = Duration::ZERO;
                     self.facts.journal.start();
                 }
                 return true;

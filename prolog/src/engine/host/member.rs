@@ -1,6 +1,7 @@
 //! The running member of a group, and what keeps it apart from the others: its writes and effects follow a savepoint, it
 //! may not act outside while others share its fate, and it has a slice of time.
 
+use super::batch::thread_time;
 use super::group::{size_of_answer, size_of_result};
 use super::{Group, Host, Reply};
 use crate::engine::exit;
@@ -8,7 +9,7 @@ use crate::engine::run::{Mark, Phase};
 use crate::frame::{Answer, Effect, End, FromEngine, GoalKind, Member, MemberResult};
 use crate::terms::errors::{self, Ball};
 use std::io::PipeWriter;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_term::Term;
 
 /// Bytes of the answers and the output of one of several members.
@@ -23,6 +24,8 @@ const MACHINE_FACTOR: u32 = 4;
 pub(super) struct Running {
     pub(super) mark: Mark,
     began: Instant,
+    /// The processor time of this thread by then, if the member has a slice.
+    pub(super) earlier_time: Duration,
     is_read_only: bool,
     answers: Vec<Answer>,
     bytes: usize,
@@ -60,7 +63,12 @@ impl Group {
 
     fn gives_up_after(&mut self, factor: u32) -> bool {
         if let (Some(running), Some(slice)) = (&mut self.running, self.slice) {
-            running.is_unfit |= running.began.elapsed() * factor > slice;
+            // On a busy machine the clock would send every member away, and each would then need its own commit. But
+            // one that can be stopped is stopped before the watchdog ends the engine.
+            let by_clock = running.began.elapsed();
+            let worked = || thread_time().saturating_sub(running.earlier_time);
+            running.is_unfit |= by_clock > slice * MAX_SLICES / 2
+                || by_clock * factor > slice && worked() * factor > slice;
         }
         self.running.as_ref().is_some_and(|it| it.is_unfit)
     }
@@ -99,6 +107,7 @@ impl Host {
         self.group.running = Some(Running {
             mark: self.run.mark(&self.facts),
             began: Instant::now(),
+            earlier_time: self.group.slice.map_or(Duration::ZERO, |_| thread_time()),
             is_read_only: member.context.is_read_only,
             answers: Vec::new(),
             bytes: 0,

@@ -56,7 +56,7 @@ wire_enum! {
             /// Whether the index of a member is a read index, so that a transaction asks for none. With several members
             /// it has to be.
             is_fresh: bool,
-            /// Milliseconds that one of several members may take; 0 for no limit.
+            /// Milliseconds of processor time that a member may take; 0 for no limit.
             slice_ms: u32,
         },
         /// Requests further answers of a goal.
