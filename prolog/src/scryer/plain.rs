@@ -1,5 +1,5 @@
 //! Answers whose text is the same whatever the machine knows: without variables, and without names that are operators or
-//! need quotes. To write them here is several times as fast as in the machine.
+//! need escapes. To write them here is several times as fast as in the machine.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -11,6 +11,9 @@ pub(super) fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String)
         // Writing to a string cannot fail.
         Term::Integer(n) => drop(write!(out, "{n}")),
         Term::Atom(name) if &**name == "[]" => out.push_str("[]"),
+        Term::Atom(name) if is_phrase(name) && !operators.contains(&**name) => {
+            out.extend(["'", &**name, "'"]);
+        }
         Term::Atom(name) => out.push_str(plain_name(name, operators)?),
         Term::String(text) => write_string(text, out)?,
         Term::List(items) => {
@@ -43,6 +46,12 @@ fn plain_name<'a>(name: &'a str, operators: &BTreeSet<String>) -> Option<&'a str
     let is_word = name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     (is_word && !operators.contains(name)).then_some(name)
+}
+
+/// Whether an atom consists of words and numbers, and needs quotes but no escapes.
+fn is_phrase(name: &str) -> bool {
+    let is_unquoted = name.starts_with(|c: char| c.is_ascii_lowercase()) && !name.contains(' ');
+    !is_unquoted && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == ' ')
 }
 
 /// Appends a string as the machine quotes it.

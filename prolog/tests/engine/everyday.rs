@@ -91,7 +91,7 @@ const WALLET: &str = "
 :- replicated(receipt/2).
 pay(Id, Cents, Note) :-
     catch(Fee is round(Cents * 0.029), _, refuse(amount)), Net is Cents - Fee,
-    number_codes(Net, Codes), atom_codes(Text, Codes), atom_concat(balance_, Text, Note),
+    number_codes(Net, Codes), atom_codes(Text, Codes), atom_concat('balance ', Text, Note),
     retractall(receipt(Id, _)), assertz(receipt(Id, Note)).";
 
 macro_rules! example {
@@ -102,7 +102,7 @@ macro_rules! example {
 
 /// A program, its facts, events for it, and transactions, each between bars.
 const EXAMPLES: [[&str; 4]; 8] = [
-    [WALLET, "", "", "pay(1, 1000, balance_971)"],
+    [WALLET, "", "", "pay(1, 1000, Note)"],
     [
         example!("runtime/bench/src/payments.pl"),
         "fee(bank, 0.01)",

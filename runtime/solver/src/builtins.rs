@@ -264,7 +264,7 @@ impl Store {
 
     fn univ(&mut self, term: Cell, list: Cell) -> Result<bool, Beyond> {
         // What cannot be the parts of a term is an error, also for a term that is there.
-        if !matches!(self.value(list), Cell::Variable(_)) {
+        if !matches!(self.skip_list(list)?.1, Cell::Variable(_)) {
             let items = self.items(list)?;
             let name = self.value(*items.first().ok_or(Beyond)?);
             let is_name = matches!(name, Cell::Atom(_) | Cell::Variable(_));

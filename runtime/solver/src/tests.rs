@@ -244,6 +244,8 @@ fn terms_and_numbers_are_as_in_the_machine() {
         ("sum_list([1,2,3], X)", "6"),
         ("f(a, B) =.. X, B = 1", "[f,a,1]"),
         ("X =.. [f,1]", "f(1)"),
+        ("f(1) =.. [_|X]", "[1]"),
+        ("X =.. [f|_]", "beyond"),
         ("functor(f(a, b), Y, Z), X = Y/Z", "f/2"),
         ("functor([a], X, _)", "beyond"),
         ("functor(X, f, 2)", "f(_0,_1)"),
