@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_cli::Failure;
 use synod_term::Term;
 use tokio::time::{sleep, timeout};
@@ -29,6 +29,8 @@ const IDLE_TIME: Duration = Duration::from_millis(20);
 const IDLE_BUSY: Duration = Duration::from_micros(200);
 /// How long a live goal may take to have its right answers, and the node to become idle.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// After a longer step the client connects again, since the node closes idle connections.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// How long the users' JWTs are valid.
 const VALID_MS: u64 = 86_400_000;
 
@@ -86,9 +88,13 @@ impl Rules {
         for call in (case.step)(0).1 {
             followers.push(Follower::start(web, &call).await?);
         }
-        let mut connection = web.client()?.connect().await?;
+        let (mut connection, mut last_use) = (web.client()?.connect().await?, Instant::now());
         let (mut before, last) = (Duration::ZERO, self.last_step(case));
         for n in 0..=last {
+            if last_use.elapsed() > MAX_PAUSE {
+                connection = web.client()?.connect().await?;
+            }
+            last_use = Instant::now();
             let (request, followed) = (case.step)(n);
             let mut body = request.inputs();
             if let Some(user) = &request.user {

@@ -6,7 +6,7 @@ belongs(User, Outer) :- belongs(User, Group), inside(Group, Outer).
 
 readable(User, Document) :- belongs(User, Group), grant(Group, Document).
 
-may(User, Document) :- once(readable(User, Document)).
+may(User, Document) :- belongs(User, Group), grant(Group, Document), !.
 
 documents(User, Count) :- aggregate_all(count, readable(User, _), Count).
 
