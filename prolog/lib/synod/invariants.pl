@@ -20,7 +20,8 @@
 % Goal means what it means in this program, whichever agent writes: it has the arithmetic, term order and strings of the
 % program's engine, with `library(swi)` and `read_as` if the program has them. It may call only:
 %
-% - replicated predicates, also by ascending/2,3, descending/2,3 and count_facts/2;
+% - replicated predicates, also by count_facts/2, and by ascending/2,3 and descending/2,3 if the ordered key is declared
+%   before the invariant;
 % - the program's static, untabled predicates;
 % - `,`, `;`, `->`, `\+`, `!`, true, fail, false, call/N, once/1, forall/2, findall/3, maplist/2,3, foldl/4, and
 %   aggregate_all/3 with count, sum, max, min, bag or set, all with literal goals;

@@ -60,7 +60,7 @@ impl Source<'_> {
         }
         if let Some((of, n)) = analysis.ranges.difference(&self.ordered).next() {
             return Err(format!(
-                "it reads a range of {of}: declare `replicated({of}+ordered({n}))`"
+                "it reads a range of {of}: declare `replicated({of}+ordered({n}))` before the invariant"
             ));
         }
         let goal = self.in_file_of(&Indicator::new("invariant", 2), goal);
