@@ -1,11 +1,11 @@
 //! The clauses of a program, as instructions.
 
 use crate::dialect::Dialect;
-use crate::run::Primitive;
-use crate::solver::Printing;
+use crate::primitive::Primitive;
 use crate::stop::Beyond;
 use crate::store::{Cell, Store, Symbol};
 use crate::world::End;
+use crate::write::Printing;
 use std::collections::{HashMap, HashSet};
 
 /// Clauses of a predicate that are looked through one by one.

@@ -15,7 +15,6 @@ use crate::store::{Cell, EMPTY, Level, Reason, Saved, Store};
 use crate::world::{Answers, Facts, World};
 use exceptions::Ball;
 use lookups::Lookups;
-pub(crate) use primitives::Primitive;
 
 /// The most calls that wait for others, and the most alternatives.
 const MAX_FRAMES: usize = 1 << 21;

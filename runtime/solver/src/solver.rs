@@ -10,8 +10,9 @@ use crate::source::read_clauses;
 use crate::stop::Beyond;
 use crate::store::{Cell, Store};
 use crate::world::World;
-use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, LazyLock};
+use crate::write::Printing;
+use std::collections::HashMap;
+use std::sync::LazyLock;
 use synod_term::Term;
 
 /// Instructions that are few enough to be run again by the machine. What needs the machine later is tried less often.
@@ -30,17 +31,6 @@ pub struct Library<'a> {
     pub name: &'a str,
     /// Its clauses.
     pub clauses: &'a [Term],
-}
-
-/// What the solver has to know to write terms as the machine does.
-#[derive(Clone, Debug, Default)]
-pub struct Printing {
-    /// The names of the operators. None if the program declares its own, so that no compound can be written.
-    pub operators: Option<Arc<BTreeSet<String>>>,
-    /// Whether nothing in the machine depends on where the output goes, or on what was printed.
-    pub prints: bool,
-    /// Whether the program has lists such as `[a,b]`, which `library(swi)` tells from strings.
-    pub has_char_lists: bool,
 }
 
 /// What the names in a program's clauses mean.

@@ -1,9 +1,10 @@
 //! `write/1` and `format/2` for the terms and directives of everyday messages, as Scryer or its `library(swi)` writes them.
 //! Each function returns `None` for what needs spaces, brackets or escapes that only the machine knows.
 
-use crate::solver::Printing;
 use crate::store::{Cell, EMPTY, Store};
 use crate::text::MAX_TEXT_BYTES;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Levels of a term that is written.
 const MAX_LEVELS: usize = 100;
@@ -11,6 +12,17 @@ const MAX_LEVELS: usize = 100;
 const MAX_COUNT: usize = 100;
 /// The floats that `library(swi)` and Scryer both write without an exponent.
 const PLAIN_FLOATS: std::ops::Range<f64> = 1e-4..1e15;
+
+/// What the solver has to know to write terms as the machine does.
+#[derive(Clone, Debug, Default)]
+pub struct Printing {
+    /// The names of the operators. None if the program declares its own, so that no compound can be written.
+    pub operators: Option<Arc<BTreeSet<String>>>,
+    /// Whether nothing in the machine depends on where the output goes, or on what was printed.
+    pub prints: bool,
+    /// Whether the program has lists such as `[a,b]`, which `library(swi)` tells from strings.
+    pub has_char_lists: bool,
+}
 
 pub(crate) struct Writer<'a> {
     store: &'a mut Store,

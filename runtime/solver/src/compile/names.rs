@@ -2,8 +2,8 @@
 
 use super::{Compiler, Scope};
 use crate::dialect::Dialect;
+use crate::primitive::Primitive;
 use crate::program::{Builtin, Comparison, Instruction, Shape};
-use crate::run::Primitive;
 use crate::stop::Beyond;
 use crate::store::Cell;
 use crate::world::End;

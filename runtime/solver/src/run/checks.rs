@@ -1,29 +1,11 @@
 //! The primitives over which `solver/check/library.pl` defines its predicates. They take no memory for each item of a list.
 
 use crate::arithmetic;
+use crate::primitive::CheckPrimitive;
 use crate::stop::{Beyond, Stop};
 use crate::store::{Cell, EMPTY, Sorting, Store};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CheckPrimitive {
-    /// `'$fold'(+Function, +Expressions, -Value)` combines their values. It fails if there is none.
-    Fold,
-    /// `'$check_sorted'(+Which, +List, -Sorted)`, where `Which` is `set` or `all`.
-    Sorted,
-    /// `'$string_chars'(@String, -Chars)` fails for all but a string of SWI-Prolog.
-    StringChars,
-}
-
 impl CheckPrimitive {
-    pub(super) fn named(name: &str, arity: usize) -> Option<Self> {
-        Some(match (name, arity) {
-            ("$fold", 3) => Self::Fold,
-            ("$check_sorted", 3) => Self::Sorted,
-            ("$string_chars", 2) => Self::StringChars,
-            _ => return None,
-        })
-    }
-
     /// Whether it holds for the arguments at an address.
     pub(super) fn holds(self, store: &mut Store, arguments: u32) -> Result<bool, Stop> {
         let [first, second] = [0, 1].map(|n| store.value(store.at(arguments + n)));

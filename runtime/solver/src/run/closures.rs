@@ -1,6 +1,7 @@
 //! `call/N`: goals that are terms when they are reached.
 
-use super::{Primitive, Run};
+use super::Run;
+use crate::primitive::Primitive;
 use crate::program::{Builtin, Key, Program};
 use crate::stop::{Beyond, Stop};
 use crate::store::Cell;

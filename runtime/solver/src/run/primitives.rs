@@ -1,80 +1,16 @@
 //! Built-in predicates that need more than their arguments, and those over which libraries define theirs.
 
 use super::Run;
-use super::checks::CheckPrimitive;
 use crate::arithmetic;
 use crate::dialect::Dialect;
+use crate::primitive::Primitive;
 use crate::program::Program;
 use crate::stop::{Beyond, Stop};
 use crate::store::{Cell, EMPTY};
-use crate::text::{MAX_TEXT_BYTES, TextPrimitive};
+use crate::text::MAX_TEXT_BYTES;
 use crate::world::World;
 use crate::write::Writer;
 use synod_term::Term;
-
-/// A predicate with at most one solution.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Primitive {
-    Throw,
-    CopyTerm,
-    Ground,
-    TermVariables,
-    /// `host(+Request, -Answer)`.
-    Host,
-    /// `host_do(+Request)`.
-    HostDo,
-    /// `is_replicated(+Name, +Arity)`.
-    IsReplicated,
-    /// `'$body'(+Goal)`: see [`Run::check_body`].
-    Body,
-    /// `'$expression'(+Expression)`: gives up if its value depends on when `library(swi)` has expanded its goal.
-    Expression,
-    /// `'$no_terminal'(+Term)`: gives up if that library may have `=` match it with codes.
-    NoTerminal,
-    /// `'$is_text'(@Term)`: that library takes it for a string.
-    IsText,
-    /// `'$written'(+Dialect, +Quoted, +Term, -Chars)`. It fails for a term that only the machine can write.
-    Written,
-    /// `'$format'(+Dialect, +Format, +Arguments, -Chars)`. It fails for errors and for what only the machine can write.
-    Format,
-    /// `'$print'(+Chars)`.
-    Print,
-    Text(TextPrimitive),
-    Check(CheckPrimitive),
-}
-
-impl Primitive {
-    /// Returns one that a program may call.
-    pub(crate) fn named(name: &str, arity: usize) -> Option<Self> {
-        Some(match (name, arity) {
-            ("throw", 1) => Self::Throw,
-            ("copy_term", 2) => Self::CopyTerm,
-            ("ground", 1) => Self::Ground,
-            ("term_variables", 2) => Self::TermVariables,
-            _ => return None,
-        })
-    }
-
-    /// Returns one that only libraries call.
-    pub(crate) fn internal(name: &str, arity: usize) -> Option<Self> {
-        Some(match (name, arity) {
-            ("host", 2) => Self::Host,
-            ("host_do", 1) => Self::HostDo,
-            ("is_replicated", 2) => Self::IsReplicated,
-            ("$body", 1) => Self::Body,
-            ("$expression", 1) => Self::Expression,
-            ("$no_terminal", 1) => Self::NoTerminal,
-            ("$is_text", 1) => Self::IsText,
-            ("$written", 4) => Self::Written,
-            ("$format", 4) => Self::Format,
-            ("$print", 1) => Self::Print,
-            _ => match CheckPrimitive::named(name, arity) {
-                Some(primitive) => Self::Check(primitive),
-                None => Self::Text(TextPrimitive::named(name, arity)?),
-            },
-        })
-    }
-}
 
 impl Run {
     /// Whether a primitive holds for the arguments at an address.
