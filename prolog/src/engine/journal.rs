@@ -1,11 +1,7 @@
 //! What a member of a group writes and reads in a fork. The engine starts from the same view, so the same writes in the same
 //! order give it the same clause orders.
 
-use super::facts::Facts;
 use crate::frame::ForkedWrite;
-use crate::terms::arguments::decoded;
-use crate::terms::errors::Ball;
-use synod_core::kb::{End, Indicator};
 use synod_core::transaction::{Draft, Savepoint};
 
 /// The writes of this fork, or the reads of the engine's forks.
@@ -59,22 +55,6 @@ impl Journal {
             if !draft.ops.contains(range) {
                 draft.ops.push(range.clone());
             }
-        }
-    }
-}
-
-impl Facts {
-    /// Makes a write that a fork has made.
-    pub(super) fn repeat(&mut self, write: ForkedWrite) -> Result<(), Ball> {
-        match write {
-            ForkedWrite::Add { is_first, fact } => {
-                self.add(if is_first { End::First } else { End::Last }, &fact)
-            }
-            ForkedWrite::Retract { name, arity, order } => {
-                self.retract_found(&Indicator::new(&name, arity), order, None).map(drop)
-            }
-            ForkedWrite::Emit { event } => self.emit(&event),
-            ForkedWrite::Note { note } => self.note(&decoded(&note)?),
         }
     }
 }

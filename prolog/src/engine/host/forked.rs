@@ -6,11 +6,13 @@ use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::fork::{self, Process};
 use crate::engine::run::Mark;
-use crate::frame::{ForkedMember, Frame, FromEngine, MemberResult};
+use crate::frame::{ForkedMember, ForkedWrite, Frame, FromEngine, MemberResult};
+use crate::terms::arguments::decoded;
 use crate::terms::errors::{self, Ball};
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::time::Duration;
 use synod_core::command::{Op, RangeRead};
+use synod_core::kb::{End, Indicator};
 use synod_core::transaction::Draft;
 use synod_term::Term;
 use synod_term::cbor::Writer;
@@ -143,7 +145,7 @@ impl Host {
             self.facts.journal.set_reads_of_fork(reads);
             if !answers.is_empty() {
                 let before = self.facts.savepoint();
-                writes.into_iter().try_for_each(|write| self.facts.repeat(write))?;
+                writes.into_iter().try_for_each(|write| self.repeat_write(write))?;
                 // The engine vouches for the draft, so it has to know the invariants itself.
                 self.check_invariants(before)?;
             }
@@ -154,5 +156,18 @@ impl Host {
             running.of_fork = Some(result);
         }
         Ok(())
+    }
+
+    fn repeat_write(&mut self, write: ForkedWrite) -> Result<(), Ball> {
+        match write {
+            ForkedWrite::Add { is_first, fact } => {
+                self.facts.add(if is_first { End::First } else { End::Last }, &fact)
+            }
+            ForkedWrite::Retract { name, arity, order } => {
+                self.facts.retract_found(&Indicator::new(&name, arity), order, None).map(drop)
+            }
+            ForkedWrite::Emit { event } => self.facts.emit(&event),
+            ForkedWrite::Note { note } => self.facts.note(&decoded(&note)?),
+        }
     }
 }

@@ -2,13 +2,14 @@
 //! conflict all of them run again, in another *round*. A goal that runs alone is a group of one.
 
 use super::Host;
-use super::member::Running;
-use crate::engine::run::{Proposed, conflict, unexpected};
+use super::batch::thread_time;
+use crate::engine::run::{Mark, Proposed, conflict, unexpected};
 use crate::frame::{
     Answer, End, FromEngine, GoalKind, GoalText, Member, MemberResult, Run, ToEngine,
 };
-use crate::terms::errors::Ball;
+use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
+use std::io::PipeWriter;
 use std::time::{Duration, Instant};
 
 /// Bytes of answers and output after which the remaining members are left for the next group.
@@ -17,6 +18,12 @@ const MAX_ROUND_BYTES: usize = 1 << 20;
 const SLICES_PER_ROUND: u32 = 2;
 /// About how many instructions the evaluator runs in a millisecond.
 const STEPS_PER_MILLI: u64 = 10_000;
+/// Bytes of the answers and the output of one of several members.
+pub(super) const MAX_MEMBER_BYTES: usize = 256 << 10;
+/// The slices after which the engine ends, if the member cannot be interrupted.
+pub(super) const MAX_SLICES: u32 = 10;
+/// The machine is at least so many times slower than the evaluator.
+const MACHINE_FACTOR: u32 = 4;
 
 /// The goals that the node has sent together.
 #[derive(Debug, Default)]
@@ -47,6 +54,26 @@ struct Round {
     bytes: usize,
     /// From when on no further member begins.
     ends_at: Option<Instant>,
+}
+
+/// What is known of a member while it runs.
+#[derive(Debug)]
+pub(super) struct Running {
+    pub(super) mark: Mark,
+    pub(super) began: Instant,
+    /// The processor time of this thread by then, if the member has a slice.
+    pub(super) earlier_time: Duration,
+    pub(super) is_read_only: bool,
+    pub(super) answers: Vec<Answer>,
+    pub(super) bytes: usize,
+    pub(super) end: End,
+    pub(super) has_asked_node: bool,
+    /// Whether it has to run alone. It may catch the error that says so, but all that it does is thrown away.
+    pub(super) is_unfit: bool,
+    /// In a fork: the way to the engine that goes on with the group.
+    pub(super) to_parent: Option<PipeWriter>,
+    /// In that engine: what the fork has told.
+    pub(super) of_fork: Option<MemberResult>,
 }
 
 impl Group {
@@ -98,6 +125,54 @@ impl Group {
         let is_over = ends_at.is_some_and(|end| Instant::now() >= end);
         let is_full = !has_room || *bytes > MAX_ROUND_BYTES;
         (!results.is_empty() && (is_over || is_full)).then_some(MemberResult::Later)
+    }
+
+    /// Gives the running member up. Returns the error that stops it.
+    pub(super) fn give_up_member(&mut self) -> Ball {
+        self.running.iter_mut().for_each(|it| it.is_unfit = true);
+        errors::system("the goal has to run by itself")
+    }
+
+    /// Fails, and gives the running member up, if it has company.
+    pub(super) fn check_alone(&mut self) -> Result<(), Ball> {
+        if self.is_shared() { Err(self.give_up_member()) } else { Ok(()) }
+    }
+
+    /// Whether the running member is given up, by now at the latest because it has used its slice.
+    pub(super) fn has_to_stop(&mut self) -> bool {
+        self.gives_up_after(1)
+    }
+
+    /// The same for a member that the evaluator leaves to the machine, which would begin again and take longer.
+    pub(super) fn is_too_slow_for_machine(&mut self) -> bool {
+        self.gives_up_after(MACHINE_FACTOR)
+    }
+
+    fn gives_up_after(&mut self, factor: u32) -> bool {
+        if let (Some(running), Some(slice)) = (&mut self.running, self.slice) {
+            // On a busy machine the clock would send every member away, and each would then need its own commit. But
+            // one that can be stopped is stopped before the watchdog ends the engine.
+            let by_clock = running.began.elapsed();
+            let worked = || thread_time().saturating_sub(running.earlier_time);
+            running.is_unfit |= by_clock > slice * MAX_SLICES / 2
+                || by_clock * factor > slice && worked() * factor > slice;
+        }
+        self.running.as_ref().is_some_and(|it| it.is_unfit)
+    }
+
+    /// Keeps an answer of the running member, and what follows it, for the end of the round.
+    pub(super) fn collect(&mut self, answer: Option<Answer>, end: End) {
+        let is_shared = self.is_shared();
+        let Some(running) = &mut self.running else { return };
+        running.bytes += answer.as_ref().map_or(0, size_of_answer);
+        running.is_unfit |= is_shared && running.bytes > MAX_MEMBER_BYTES;
+        running.answers.extend(answer);
+        running.end = end;
+    }
+
+    /// Notes that the running member depends on more than facts.
+    pub(super) fn note_question(&mut self) {
+        self.running.iter_mut().for_each(|it| it.has_asked_node = true);
     }
 }
 
@@ -241,7 +316,7 @@ fn end_all(results: &mut [MemberResult], ball: &Ball, keeps_output: bool) {
 }
 
 /// Returns the bytes of an answer in a frame, roughly.
-pub(super) fn size_of_answer(answer: &Answer) -> usize {
+fn size_of_answer(answer: &Answer) -> usize {
     answer.size() + answer.term.as_ref().map_or(0, Vec::len)
 }
 

@@ -192,7 +192,7 @@ wire_enum! {
         /// The reply to a `Group` with several members or a slice.
         17 => Group {
             /// What came of each member, in their order.
-            results: Vec<super::MemberResult>,
+            results: Vec<MemberResult>,
             /// The version of the replica.
             at: u64,
         },
@@ -207,6 +207,29 @@ wire_enum! {
             /// Its place in the group.
             member: u32,
         },
+    }
+}
+
+wire_enum! {
+    /// What came of one of several members.
+    pub enum MemberResult {
+        /// It has run. The writes of a transaction with an answer are committed.
+        0 => Ended {
+            /// Its answers, in order.
+            answers: Vec<Answer>,
+            /// What follows them.
+            end: End,
+            /// What it has printed.
+            output: Vec<u8>,
+            /// What a goal of [`super::GoalKind::Live`] has read of each predicate.
+            reads: Vec<Reading>,
+            /// Whether it has asked the node something that can change while the facts stay the same.
+            has_asked_node: bool,
+        },
+        /// It has done nothing, and has to run in a group of one.
+        1 => Alone,
+        /// It has done nothing, because the group had used up its time or its room. It may join the next group.
+        2 => Later,
     }
 }
 

@@ -15,7 +15,17 @@
 //!                                              | Group (if it had several members)
 //!   -> Next …                               <- Group …
 //! ```
-//! `group.rs` has the rules for groups of goals.
+//!
+//! Goals reach a side engine in groups, whose members run one after the other.
+//!
+//! **A group of one** has the engine to itself. Its answers are streamed as [`FromEngine::Answers`], and it may call
+//! other agents and systems, wait for its client, and take all of its time.
+//!
+//! **Several members** are all transactions or all reads. Transactions share one `Propose`, and each sees the writes of
+//! those before it. The only reply is [`FromEngine::Group`]. Until then nothing leaves the engine but questions that can
+//! be asked again, so every member can be run again. One that is about to act outside gets [`MemberResult::Alone`].
+//!
+//! A single member with a slice is treated as one of several, since other goals wait for its engine.
 //!
 //! While a handler or a goal runs, the engine may also send `Pull`, `Ask`, `Call`, `CallMore` and, without a reply,
 //! `CallClose`. Before `Next` it may send `Renew` once, to be replaced before the next batch; before `Answers`, to get no further goal.
@@ -25,8 +35,8 @@
 
 mod effect;
 mod explanation;
+mod forked;
 mod from_engine;
-mod group;
 mod shared;
 mod to_engine;
 mod trigger;
@@ -34,15 +44,15 @@ mod wire;
 
 pub use effect::Effect;
 pub use explanation::{Explanation, Finding, Place, Port, Step, StepKind, StoredFact, Verdict};
+pub use forked::{ForkedMember, ForkedWrite};
 pub use from_engine::{
-    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, Mode, Problem,
-    Reading, Renewal, Run, Severity, Wanted,
+    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, MemberResult, Mode,
+    Problem, Reading, Renewal, Run, Severity, Wanted,
 };
-pub use group::{ForkedMember, ForkedWrite, GoalContext, Member, MemberResult};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
-    Alias, CallResult, Caller, GoalKind, Limits, Outcome, Predicate, Role, Sandbox, SealedFacts,
-    Start, Swi, ToEngine,
+    Alias, CallResult, Caller, GoalContext, GoalKind, Limits, Member, Outcome, Predicate, Role,
+    Sandbox, SealedFacts, Start, Swi, ToEngine,
 };
 pub use trigger::{Source, Trigger, What, trigger_term};
 
@@ -56,8 +66,8 @@ pub const VERSION: u64 = {
     let mut rest = concat!(
         include_str!("effect.rs"),
         include_str!("explanation.rs"),
+        include_str!("forked.rs"),
         include_str!("from_engine.rs"),
-        include_str!("group.rs"),
         include_str!("shared.rs"),
         include_str!("to_engine.rs"),
         include_str!("trigger.rs"),

@@ -1,7 +1,6 @@
 //! Frames from the node to an engine.
 
-use super::group::Member;
-use super::shared::Changes;
+use super::shared::{Changes, GoalText};
 use super::trigger::Trigger;
 use super::wire::{wire_enum, wire_struct};
 
@@ -102,6 +101,48 @@ wire_enum! {
         },
         /// In place of `Start`: copies of this process become engines.
         11 => Template,
+    }
+}
+
+wire_struct! {
+    /// A goal in a group.
+    pub struct Member {
+        /// Repeated in each `Answers`.
+        pub id: u64,
+        /// The goal.
+        pub goal: GoalText,
+        /// How to solve it.
+        pub kind: GoalKind,
+        /// The most answers before `More` is needed; at least 1. One of several members ends there, with [`super::End::More`].
+        pub chunk: u32,
+        /// For whom it runs, and on which facts.
+        pub context: GoalContext,
+    }
+}
+
+wire_struct! {
+    /// The part of a goal's context that its engine needs. The node keeps the rights and the deadline.
+    pub struct GoalContext {
+        /// Who calls, if it is from elsewhere and may only call what the program exports.
+        pub caller: Option<Caller>,
+        /// The version that the replica must reach first.
+        pub at_least: u64,
+        /// Whether the goal may change nothing. If it would, it is left out of a shared commit, so that the node can refuse it.
+        pub is_read_only: bool,
+    }
+}
+
+impl GoalContext {
+    /// Returns the context of a goal of this node, on facts that are at least as new as `at_least`.
+    pub const fn at(at_least: u64) -> Self {
+        Self { caller: None, at_least, is_read_only: false }
+    }
+}
+
+impl ToEngine {
+    /// Returns the frame for a group of one.
+    pub fn alone(member: Member) -> Self {
+        Self::Group { members: vec![member], is_fresh: false, slice_ms: 0 }
     }
 }
 
