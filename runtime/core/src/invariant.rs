@@ -5,6 +5,8 @@
 //! [`checked`]. Applying a transaction only looks for that note.
 
 use crate::command::Op;
+pub(crate) use crate::command::invariants::DECLARES;
+pub use crate::command::invariants::{DIALECT, STORED, is_in_dialect};
 use crate::kb::{Fact, Indicator, Kb};
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -15,13 +17,7 @@ pub const MAX_INVARIANTS: usize = 1024;
 /// The most bytes of all invariants of an agent, with their rules.
 pub const MAX_INVARIANT_BYTES: usize = 1_000_000;
 
-/// The name of the facts.
-pub const STORED: &str = "$invariant";
-/// The name of `'$dialect'(Dialect, Marks, Reading, Term)`. It stands around the goal of an invariant, or the clauses of a key rule,
-/// that mean what they do in their program's Prolog. Synod 0.3 does not know it, so it needs the third feature level.
-pub const DIALECT: &str = "$dialect";
 const CHECKED: &str = "$checked";
-pub(crate) const DECLARES: &str = "$declares";
 
 /// An invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,17 +84,6 @@ pub fn owner(fact: &[u8]) -> &str {
 /// Whether a fact is that of an agent, or of one of its instances.
 pub fn is_of(fact: &[u8], agent: &str) -> bool {
     owner(fact).strip_prefix(agent).is_some_and(|rest| rest.is_empty() || rest.starts_with('@'))
-}
-
-/// Whether an encoded term is in a [`DIALECT`].
-pub fn is_in_dialect(term: &[u8]) -> bool {
-    shape::predicate(term) == Some((DIALECT, 4))
-}
-
-/// Whether a fact is an invariant whose goal is in a [`DIALECT`].
-pub fn has_dialect(fact: &[u8]) -> bool {
-    shape::predicate(fact) == Some((STORED, 5))
-        && shape::argument(fact, 3).is_some_and(is_in_dialect)
 }
 
 /// The note of a transaction whose writer answers for the invariants that were declared up to an index.

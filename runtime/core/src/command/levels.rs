@@ -1,11 +1,11 @@
 //! The feature levels of commands.
 
 use super::codec::{RAISE, TRANSACT};
+use super::invariants::{DECLARES, has_dialect, is_in_dialect};
 use super::membership::SETTINGS_REGISTRY;
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
 use crate::agenda::needs_third_level;
-use crate::invariant::{DECLARES, has_dialect, is_in_dialect};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;

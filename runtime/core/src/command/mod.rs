@@ -8,6 +8,7 @@ mod checkpoint;
 pub(crate) mod codec;
 mod draft;
 mod history;
+pub(crate) mod invariants;
 mod layout;
 mod levels;
 mod membership;
