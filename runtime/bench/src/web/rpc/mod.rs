@@ -31,23 +31,23 @@ const WARM_UP: f64 = 0.5;
 enum Call {
     Add,
     Pay,
-    Settle,
     Balance,
 }
 
 /// The calls with their exports and their names in the report. The reads come last, and so check all writes.
-const CALLS: [(Call, &str, &str); 4] = [
+const CALLS: [(Call, &str, &str); 5] = [
     (Call::Add, "add", "best case"),
     (Call::Pay, "pay", "ordinary call"),
-    (Call::Settle, "settle", "with a constraint"),
+    (Call::Pay, "convert", "with a library"),
+    (Call::Pay, "settle", "with a constraint"),
     (Call::Balance, "balance", "read"),
 ];
 
 /// Measure typed calls over HTTP on each engine
 ///
-/// The best case adds to a wallet. The ordinary call also catches errors, rounds and stores a text. The third call
-/// adds a constraint, which needs a complete Prolog machine, and the fourth reads a wallet. Compares with Restate if
-/// NODE_PATH has npm's @restatedev/restate-server and @restatedev/restate-sdk.
+/// The best case adds to a wallet. The ordinary call also catches errors, rounds and stores a text. Two more calls
+/// add a library and a constraint, which need Scryer's machine, and the last one reads a wallet. Compares with Restate
+/// if NODE_PATH has npm's @restatedev/restate-server and @restatedev/restate-sdk.
 #[derive(Debug, Args)]
 pub(crate) struct Rpc {
     /// Number of clients, each of which makes one call at a time
@@ -172,7 +172,7 @@ impl Call {
         let payment = || json!({ "id": id, "cents": cents });
         match self {
             Self::Add => (payment(), cents),
-            Self::Pay | Self::Settle => (payment(), cents - (cents as f64 * FEE).round() as u64),
+            Self::Pay => (payment(), cents - (cents as f64 * FEE).round() as u64),
             Self::Balance => (json!({ "id": id }), 0),
         }
     }

@@ -31,6 +31,6 @@ const balance = restate.handlers.object.shared(
   async (wallet, _request) => ({ total: (await wallet.get('total')) ?? 0 }),
 );
 
-const wallets = restate.object({ name: 'wallet', handlers: { add, pay, settle: pay, balance } });
+const wallets = restate.object({ name: 'wallet', handlers: { add, pay, convert: pay, settle: pay, balance } });
 const server = createServer(restate.createEndpointHandler({ services: [wallets], logger: () => {} }));
 server.listen(0, '127.0.0.1', () => console.log(server.address().port));

@@ -1,5 +1,6 @@
 % The agent of `synod bench rpc`: wallets, with typed calls as people write them.
 
+:- use_module(library(assoc)).
 :- use_module(library(dif)).
 :- use_module(library(synod)).
 
@@ -7,6 +8,7 @@
 :- replicated(receipt/2).   % Id, Text of the last payment
 :- exported(add(+id:integer, +cents:integer, -total:integer), [writes]).
 :- exported(pay(+id:integer, +cents:integer, -note:atom), [writes]).
+:- exported(convert(+id:integer, +cents:integer, -note:atom), [writes]).
 :- exported(settle(+id:integer, +cents:integer, -note:atom), [writes]).
 :- exported(balance(+id:integer, -total:integer)).
 
@@ -29,7 +31,14 @@ pay(Id, Cents, Note) :-
     retractall(receipt(Id, _)),
     assertz(receipt(Id, Note)).
 
-% The same with a constraint, which only a complete Prolog machine can solve.
+% The same with a library that the evaluator lacks, so that Scryer's machine runs the call.
+convert(Id, Amount, Note) :-
+    list_to_assoc([cent-1, euro-100], Units),
+    get_assoc(cent, Units, Factor),
+    Cents is Amount * Factor,
+    pay(Id, Cents, Note).
+
+% The same with a constraint, which is woken twice.
 settle(Id, Cents, Note) :-
     dif(Method, cash),
     once(method(Method)),
