@@ -62,7 +62,7 @@ definition(M, Goal, Home, Kind) :-
     (   '$dynamic_property'(Home, Name, Arity) -> Kind = (dynamic)
     ;   kept(Name, Arity, Home, File, _),
         (   ( unclear(File) ; unclear(Name/Arity) ; synod_calls:is_expanded(goal, Goal) ) -> Kind = opaque
-        ;   '$module_exists'(synod_tabling), '$module_call'(synod_tabling, is_tabled(Name, Arity, Home)) -> Kind = tabled
+        ;   synod_program:is_tabled(Name, Arity, Home) -> Kind = tabled
         ;   Kind = static
         )
     ),

@@ -45,19 +45,15 @@ end_clauses :-
 
 % The host finds out from the clauses which tables it can keep, and which of these the evaluator can fill.
 send_tables :-
-    findall(Name/Arity, is_tabled(Name, Arity, _), Tabled),
+    findall(Name/Arity, synod_program:is_tabled(Name, Arity, _), Tabled),
     (   Tabled \== [], \+ lost(_), \+ synod_calls:expanded(_, _) ->
         synod_program:program_module(Module),
-        findall(Name/Arity, ( is_tabled(Name, Arity, Module), \+ synod_program:tabled_late(Name/Arity) ), Own),
+        findall(Name/Arity, ( synod_program:is_tabled(Name, Arity, Module), \+ synod_program:tabled_late(Name/Arity) ), Own),
         findall(PI, has_other_clauses(PI), Opaque),
         host_do(tabled(Module, Tabled, Own, Opaque)),
         assertz(synod_program:keeps_tables)
     ;   true
     ).
-
-is_tabled(Name, Arity, Module) :-
-    '$module_exists'(synod_tabling),
-    '$module_call'(synod_tabling, is_tabled(Name, Arity, Module)).
 
 has_other_clauses(Name/Arity) :-
     (   member(Directive, [dynamic(PIs), multifile(PIs), use_module(remote(_), PIs)]),
@@ -123,7 +119,7 @@ is_opaque(Name, Arity) :-
     \+ ( program_import(remote(_), PIs), member(Name/Arity, PIs) ).
 % The host knows which of these it can call.
 is_opaque(Name, Arity) :-
-    is_tabled(Name, Arity, _).
+    synod_program:is_tabled(Name, Arity, _).
 % Goal expansion passes the program's own predicate by.
 is_opaque(Name, Arity) :-
     member(Name/Arity, [assert/1, format/2, format/3]),

@@ -8,8 +8,6 @@ hides exceptions.
 
 :- use_module(library(synod_tables)).
 
-:- dynamic(is_tabled/3).        % Name, Arity, Module
-
 :- meta_predicate(start_tabling(?, :)).
 
 abolish_all_tables :-
@@ -36,7 +34,7 @@ wrappers(PIs, Module, Terms0, Terms) :-
         functor(Head, Name, Arity),
         renamed(Head, Clauses),
         functor(Clauses, Renamed, _),
-        assertz(is_tabled(Name, Arity, Module)),
+        assertz(synod_program:is_tabled(Name, Arity, Module)),
         Terms0 = [
             (Head :- synod_tables:tabled(Module:Head, Module:Clauses)),
             (:- discontiguous(Renamed/Arity))
@@ -60,7 +58,7 @@ clause_expansion(Clause, Renamed) :-
     ),
     callable(Head),
     functor(Head, Name, Arity),
-    is_tabled(Name, Arity, Of),
+    synod_program:is_tabled(Name, Arity, Of),
     loader:load_context(Loading),
     Loading == Of,
     renamed(Head, Other).
