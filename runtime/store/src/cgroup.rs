@@ -4,6 +4,9 @@ use std::fs::read_to_string;
 use std::path::Path;
 use std::sync::LazyLock;
 
+/// Version 1 of cgroups says "no limit" by a number just below 2^63.
+const UNLIMITED: u64 = 1 << 62;
+
 /// Returns the lowest limit of the cgroup and of those above it, in bytes.
 pub fn memory_limit() -> Option<u64> {
     static LIMIT: LazyLock<Option<u64>> = LazyLock::new(|| {
@@ -25,7 +28,7 @@ fn limit_in(root: &Path, own: &str) -> Option<u64> {
         };
         Path::new(group).ancestors().filter_map(read).min()
     };
-    own.lines().filter_map(of_line).min()
+    own.lines().filter_map(of_line).min().filter(|limit| *limit < UNLIMITED)
 }
 
 #[cfg(test)]
@@ -39,12 +42,13 @@ mod tests {
             ("a/b/memory.max", "max\n"),
             ("a/memory.max", "500\n"),
             ("memory/memory.limit_in_bytes", "700\n"),
+            ("open/memory.limit_in_bytes", "9223372036854771712\n"),
         ] {
             std::fs::create_dir_all(root.path().join(file).parent().unwrap()).unwrap();
             std::fs::write(root.path().join(file), text).unwrap();
         }
-        let found = ["0::/a/b\n", "3:cpu:/\n4:memory:/docker/x\n", "0::/\n"]
+        let found = ["0::/a/b\n", "3:cpu:/\n4:memory:/docker/x\n", "0::/\n", "4:open:/\n"]
             .map(|it| limit_in(root.path(), it));
-        assert_eq!(found, [Some(500), Some(700), None]);
+        assert_eq!(found, [Some(500), Some(700), None, None]);
     }
 }
