@@ -24,9 +24,9 @@ const PROGRAM: &str = concat!(include_str!("agent.pl"), include_str!("rules.pl")
 const RIVAL: &str = concat!(include_str!("swipl.pl"), include_str!("rules.pl"));
 /// Transactions at a time that write the facts.
 const IN_FLIGHT: usize = 4;
-/// A node is idle if it takes less than `IDLE_BUSY` of processor time within `IDLE_TIME`.
+/// A node is idle if it takes less than `IDLE_BUSY` of processor time within `IDLE_TIME`. Its timers take some, too.
 const IDLE_TIME: Duration = Duration::from_millis(20);
-const IDLE_BUSY: Duration = Duration::from_micros(200);
+const IDLE_BUSY: Duration = Duration::from_millis(2);
 /// How long a live goal may take to have its right answers, and the node to become idle.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// After a longer step the client connects again, since the node closes idle connections.
