@@ -24,9 +24,9 @@ const PROGRAM: &str = concat!(include_str!("agent.pl"), include_str!("rules.pl")
 const RIVAL: &str = concat!(include_str!("swipl.pl"), include_str!("rules.pl"));
 /// Transactions at a time that write the facts.
 const IN_FLIGHT: usize = 4;
-/// A node is idle if it takes less than `IDLE_BUSY` of processor time within `IDLE_TIME`. Its timers take some, too.
+/// A node is idle if it takes less than `IDLE_SHARE` of a processor for `IDLE_TIME`. Timers and open sockets take some.
 const IDLE_TIME: Duration = Duration::from_millis(20);
-const IDLE_BUSY: Duration = Duration::from_millis(2);
+const IDLE_SHARE: f64 = 0.25;
 /// How long a live goal may take to have its right answers, and the node to become idle.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// After a longer step the client connects again, since the node closes idle connections.
@@ -234,9 +234,10 @@ fn digest(answers: &Value) -> Digest {
 async fn until_idle(web: &WebNode) -> Result<(), Failure> {
     let idle = async {
         loop {
-            let before = family_time(&[web.node.pid()]);
+            let (start, before) = (Instant::now(), family_time(&[web.node.pid()]));
             sleep(IDLE_TIME).await;
-            if family_time(&[web.node.pid()]).saturating_sub(before) < IDLE_BUSY {
+            let busy = family_time(&[web.node.pid()]).saturating_sub(before);
+            if busy < start.elapsed().mul_f64(IDLE_SHARE) {
                 return;
             }
         }
