@@ -8,7 +8,9 @@ use super::node::{Node, Options, term};
 use super::oracle::{Random, seeds};
 use generator::{Generator, HELPERS, IMPORTS};
 use std::fmt::Write;
-use synod_prolog::frame::{Effect, End, GoalKind};
+use synod_core::command::Command;
+use synod_core::level::Level;
+use synod_prolog::frame::{Effect, End, FromEngine, GoalKind};
 use synod_term::Term;
 
 crate::tests! {
@@ -32,6 +34,20 @@ reset :-
     assertz(f(1)), assertz(f(\"ab\")), assertz(g(2, bb)), assertz(g(1, aa)), assertz(g(7, _)).
 ";
 
+/// Starts an engine, in a space that takes schedules and has the program's ordered keys.
+fn start(program: &str, options: Options) -> Node {
+    let mut node = Node::launch(program, options);
+    let declared = match node.next_frame() {
+        FromEngine::Loaded { declared, .. } => declared,
+        other => panic!("not loaded: {other:?}"),
+    };
+    node.state.apply(0, &Command::Raise { level: Level::SECOND, last_id: 0 }.encode());
+    for predicate in declared.iter().filter(|it| !it.keys.is_empty()) {
+        node.claim(&predicate.name, predicate.arity, &predicate.keys);
+    }
+    node
+}
+
 /// Returns a text without the addresses by which the machine writes variables.
 fn without_addresses(text: &str) -> String {
     let parts = text.split('_').map(|it| it.trim_start_matches(|c: char| c.is_ascii_digit()));
@@ -41,6 +57,7 @@ fn without_addresses(text: &str) -> String {
 /// Returns what a node has seen of its engine since the last call.
 fn outcome(node: &mut Node) -> String {
     let mut text = format!("{:?} {:?}", node.printed(), node.failures());
+    write!(text, " {:?}", std::mem::take(&mut node.reports)).unwrap();
     for (name, arity) in [("out", 1), ("f", 1), ("g", 2)] {
         write!(text, " {:?}", node.facts(name, arity)).unwrap();
     }
@@ -60,8 +77,8 @@ fn generated_handlers_and_transactions_do_what_the_machine_does() {
         }
         for options in [Options::agent, Options::side] {
             let is_agent = options().role == Options::agent().role;
-            let mut nodes = [true, false]
-                .map(|evaluates| Node::start(&text, Options { evaluates, ..options() }));
+            let mut nodes =
+                [true, false].map(|evaluates| start(&text, Options { evaluates, ..options() }));
             for (n, body) in bodies.iter().enumerate() {
                 let fallbacks = nodes[0].fallbacks.len();
                 let [found, wanted] = nodes.each_mut().map(|node| {
@@ -76,12 +93,12 @@ fn generated_handlers_and_transactions_do_what_the_machine_does() {
                     (outcome(node), end, node.changes_since(before).sequence)
                 });
                 assert_eq!((found.0, found.1), (wanted.0, wanted.1), "SEED={seed}: {body}");
-                // These also have the events, the replies and what was planned.
+                // These also have the events and what was planned.
                 let is_evaluated = nodes[0].fallbacks.len() == fallbacks;
                 assert!(!is_evaluated || found.2 == wanted.2, "SEED={seed}: {body}");
             }
-            let left = &nodes[0].fallbacks;
-            assert!(left.len() < CLAUSES * 2 / 3, "SEED={seed}: {left:?}");
+            let left: Vec<_> = nodes[0].fallbacks.iter().filter(|it| *it != "an error").collect();
+            assert!(left.len() < CLAUSES / 2, "SEED={seed}: {left:?}");
         }
     }
 }
@@ -135,17 +152,17 @@ const EXAMPLES: [[&str; 4]; 8] = [
 fn the_examples_need_no_machine() {
     for [program, facts, events, goals] in EXAMPLES {
         let parts = |text: &'static str| text.split(" | ").filter(|it| !it.is_empty());
-        let start = |options: Options| {
+        let with_facts = |options: Options| {
             let facts = parts(facts).map(term).collect();
-            Node::start(program, Options { facts, ..options })
+            start(program, Options { facts, ..options })
         };
         if !events.is_empty() {
-            let mut node = start(Options::agent());
+            let mut node = with_facts(Options::agent());
             node.events(&parts(events).collect::<Vec<_>>());
             assert_eq!((node.failures(), node.fallbacks), (vec![], vec![]), "{events}");
         }
         if !goals.is_empty() {
-            let mut node = start(Options::side());
+            let mut node = with_facts(Options::side());
             for goal in parts(goals) {
                 assert_eq!(node.transact(goal).1, End::Done, "{goal}");
                 assert_eq!(node.fallbacks, [""; 0], "{goal}");
@@ -166,7 +183,7 @@ fn each_use_of_the_machine_is_reported_with_its_reason() {
         stored :- \\+ local(_).
         error :- atom_length(_, _).
         refusal :- refuse(no).";
-    let mut node = Node::start(text, Options::agent());
+    let mut node = start(text, Options::agent());
     let events =
         ["plain", "operator", "plain", "refusal", "stored", "plain", "error", "plain", "fail"];
     node.events(&events);
@@ -175,7 +192,7 @@ fn each_use_of_the_machine_is_reported_with_its_reason() {
     assert_eq!(node.facts("f", 1).len(), 6);
     assert_eq!(node.proposals.len(), 1, "they are one transaction");
 
-    let mut node = Node::start(text, Options::side());
+    let mut node = start(text, Options::side());
     let refused = node.transact("assertz(f(1)), refusal").1;
     assert!(matches!(&refused, End::Error { text, .. } if text == "refused(no)"), "{refused:?}");
     assert_eq!(node.facts("f", 1), [""; 0]);
@@ -185,7 +202,7 @@ fn each_use_of_the_machine_is_reported_with_its_reason() {
     assert_eq!(node.fallbacks, ["output between answers", "current_op/3"]);
 
     let expanded = format!("{text}\ngoal_expansion(nothing, true).");
-    let mut node = Node::start(&expanded, Options::agent());
+    let mut node = start(&expanded, Options::agent());
     node.events(&["plain", "plain"]);
     assert_eq!(node.fallbacks, ["term or goal expansion"; 2]);
 }

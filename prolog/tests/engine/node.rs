@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use synod_core::apply::{self, Change, Refusal, State};
 use synod_core::command::{Claim, Command, Declaration, Mode, Op, Origin, Transaction};
 use synod_core::kb::{End as ClauseEnd, Indicator};
+use synod_core::replies::Report;
 use synod_core::snapshot::{Meta, Writer as SnapshotWriter};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::*;
@@ -57,6 +58,8 @@ pub(crate) struct Node {
     pub(crate) frames: Vec<FromEngine>,
     /// What has sent handlers and goals to Scryer, in order.
     pub(crate) fallbacks: Vec<String>,
+    /// The notes with replies and refusals. As a node does if nobody waits for them, it keeps them out of the space.
+    pub(crate) reports: Vec<Op>,
     pub(crate) proposals: Vec<(Run, Vec<Effect>)>,
     /// How many keys the last proposal had read.
     pub(crate) reads: usize,
@@ -193,6 +196,7 @@ impl Node {
             calls: VecDeque::new(),
             frames: vec![],
             fallbacks: vec![],
+            reports: vec![],
             proposals: vec![],
             reads: 0,
             watched: vec![],
@@ -354,7 +358,11 @@ impl Node {
             self.conflicts = self.conflicts.saturating_sub(1);
             return Outcome::Conflict { keys: vec!["a key".into()] };
         }
-        match self.commit(draft.version, draft.reads, draft.ops) {
+        let is_report =
+            |op: &Op| matches!(op, Op::Note { note } if Report::event_in(note).is_some());
+        let (reports, ops): (Vec<Op>, Vec<Op>) = draft.ops.into_iter().partition(is_report);
+        self.reports.extend(reports);
+        match self.commit(draft.version, draft.reads, ops) {
             apply::Outcome::Committed(index) => Outcome::Committed { index },
             apply::Outcome::Refused(_, Refusal::Conflict(keys)) => {
                 Outcome::Conflict { keys: keys.iter().map(u64::to_string).collect() }
@@ -378,7 +386,7 @@ impl Node {
         let predicate = Indicator::new(name, arity);
         let claim = Claim {
             layout: Default::default(),
-            agent: "a".into(),
+            agent: name.into(),
             node: "n1".into(),
             program: [1; 32],
             mode: Mode::One,
