@@ -130,8 +130,9 @@ changes_meaning(Directive) :-
 changes_meaning(meta_predicate(_)).
 changes_meaning(multifile(_)).
 changes_meaning(attribute(_)).
-changes_meaning(set_prolog_flag(Flag, _)) :-
-    Flag \== double_quotes.
+% The check pass has read all quoted text as characters.
+changes_meaning(set_prolog_flag(Flag, Value)) :-
+    Flag-Value \== double_quotes-chars.
 
 % The names of library predicates mean these. A file may export others.
 has_trait(libraries) :-
