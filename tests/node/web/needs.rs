@@ -237,6 +237,14 @@ on(event(_, _, save(File))) :- open(File, write, Stream), close(Stream)."
         c.broadcast(&format!("save('{}/saved')", folder.display()));
         wait_for("the handler's file", || folder.join("saved").exists());
 
+        // A program that declares nothing may use all its folders.
+        c.down();
+        edition(&worlds[2], "app.pl", 3);
+        let c = start(2, &["--allow-write", "out", "--allow-write", "more"]);
+        waits_for(&worlds[2], "more does not exist: create or mount it");
+        std::fs::create_dir(folder.with_file_name("more")).unwrap();
+        c.wait_agent("app", |it| it["state"] == "running");
+
         c.down();
         let _c = start(2, &["--allow-write", "out", "--min-free", "1000000GiB"]);
         waits_for(&worlds[2], "free");

@@ -16,6 +16,11 @@ pub(crate) async fn lacks(
     if loaded.needs.is_declared {
         return lacks_declared(context, handle, loaded);
     }
+    // It may use any folder that it was given, also at its first start, when nothing was claimed yet.
+    let absent = absent_folder(&context.options_with(handle, loaded.program));
+    if let Some(flag) = absent.filter(|_| does_work(context, handle)) {
+        return Some(format!("the folder of {flag} does not exist: create or mount it"));
+    }
     let why = lacks_as_claimed(context, handle, loaded.program).await?;
     Some(format!(
         "{why}. If the program needs less than it last ran with, declare that with `:- \
@@ -89,15 +94,18 @@ fn lacks_declared(context: &Context, handle: &AgentHandle, loaded: &Loaded) -> O
     explain(context, handle, loaded.program, &needs.all)
 }
 
+/// Neither a toplevel, a rebuild nor a test does the agent's work.
+fn does_work(context: &Context, handle: &AgentHandle) -> bool {
+    handle.definition.has_shapes() && !context.deployed.accept.is_for_tests
+}
+
 fn explain(
     context: &Context,
     handle: &AgentHandle,
     program: [u8; 32],
     needed: &[Need],
 ) -> Option<String> {
-    // Neither a toplevel, a rebuild nor a test does the agent's work.
-    if needed.is_empty() || !handle.definition.has_shapes() || context.deployed.accept.is_for_tests
-    {
+    if needed.is_empty() || !does_work(context, handle) {
         return None;
     }
     let options = context.options_with(handle, program);

@@ -101,6 +101,7 @@ async fn place(context: Arc<Context>, agent: AgentHandle, program: Program) {
             }
         }
         let lacks = fitness::lacks_as_claimed(&context, &agent, program.hash).await;
+        let lacks = lacks.or_else(|| agent.status.lacks());
         let obstacle = match () {
             () if !seats.are_for(&program) => Some(format!(
                 "its program files differ from the agent's: copy the agent's files to this node, \
