@@ -19,7 +19,7 @@ const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 const STALL_COMMITS: u32 = 10;
 /// Groups that the next one has stopped waiting for, at most. Each has an engine.
 pub const MAX_STALLED: usize = 8;
-/// How long an engine waits for a goal: one for each processor, and any others.
+/// How long an engine waits for a goal: one of [`Settings::warm_engines`](super::Settings::warm_engines), and any other.
 const WARM_TIMEOUT: Duration = Duration::from_secs(60);
 const SURPLUS_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -47,7 +47,7 @@ impl<R: PartialEq> Goals<R> {
         for agent in self.agents.values_mut() {
             agent.is_own_due = true;
             agent.watch_runs(now, &mut self.actions);
-            agent.end_old_engines(now, self.settings.processors, &mut self.actions);
+            agent.end_old_engines(now, self.settings.warm_engines(), &mut self.actions);
         }
         if now.since(self.swept) >= SLOW_TICK {
             self.swept = now;

@@ -35,6 +35,12 @@ impl Settings {
         Self { processors: processors.max(2), max_engines: 64, max_goals: 8192, max_memory }
     }
 
+    /// The engines that one write can need at once: its own, one for each processor for the live goals that it concerns, and
+    /// one for a slow goal. With fewer, each write would start an engine, which costs more than all these goals.
+    pub fn warm_engines(&self) -> usize {
+        self.processors + 2
+    }
+
     /// Each depth of calls has engines that its callers cannot take, so that the deepest goal always gets one.
     pub fn engines_at(&self, depth: u32) -> usize {
         self.max_engines + self.max_engines.div_ceil(4) * depth as usize

@@ -170,6 +170,18 @@ fn a_burst_shares_exchanges_and_commits() {
 }
 
 #[test]
+fn the_engines_that_a_write_and_its_readers_need_stay_for_the_next_write() {
+    let mut world = World::new(0, Settings::new(2, 0));
+    for at in (0..20).map(|n| n * 3 * SECOND) {
+        world.plan(at, job(BOB, Work::Add(0), Habit::Plain));
+        (0..150).for_each(|user| world.plan(at + 1, job(user, Work::Get(0), Habit::Plain)));
+    }
+    world.run();
+    longest(&world, |_| true);
+    assert_eq!(world.starts, 3);
+}
+
+#[test]
 fn on_a_slow_link_a_transaction_waits_for_no_commit_but_its_own() {
     // With modules, and to answer without a write, it also needs the leader's index.
     for (has_modules, rounds) in [(false, 1), (true, 2)] {

@@ -33,6 +33,7 @@ impl World {
         let sort = |goal| (job(goal).agent, self.rights_of(job(goal)));
         assert!(goals.len() <= MAX_GROUP && goals.iter().all(|it| sort(it) == sort(&goals[0])));
         let (id, engine) = (run.id, self.idle.remove(&run.engine).map(|(_, engine)| engine));
+        self.starts += usize::from(engine.is_none());
         let driver = Driver {
             run,
             first: goals[0],

@@ -69,6 +69,8 @@ pub(crate) struct World {
     /// The jobs whose message was sent.
     pub(crate) sent: BTreeSet<JobId>,
     pub(crate) exchanges: usize,
+    /// How many engines were started.
+    pub(crate) starts: usize,
     settings: Settings,
     machine: Goals<u64>,
     events: BTreeMap<(Time, u64), Event>,
@@ -96,6 +98,7 @@ impl World {
             idle: BTreeMap::new(),
             sent: BTreeSet::new(),
             exchanges: 0,
+            starts: 0,
             settings,
             machine: Goals::new(settings),
             events: BTreeMap::new(),
