@@ -2,7 +2,7 @@
 
 :- module(synod_answers, [answer/3, residuals/3, threw/1]).
 
-:- use_module(library(apply), [maplist/3]).
+:- use_module(library(apply), [maplist/3, maplist/4]).
 :- use_module(library(lists), [append/3, member/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_names), [visible_names/1]).
@@ -11,12 +11,20 @@
 
 %% answer(+Form, +IsOpen, -Word) is det.
 %
-% Form is goal(Goal) for another agent, and text(Names) or terms(Names) for a client. Word is k if another answer is wanted.
+% Form is goal(Goal) for another agent, text(Names) or terms(Names) for a client, and outputs(v(...)) for a typed call, whose
+% names the host knows. Word is k if another answer is wanted.
+answer(outputs(Values), IsOpen, Word) :-
+    Values =.. [_|Outputs],
+    (   are_simple(Outputs), residuals([], _, []) -> ( IsOpen == true -> host(Values, Word) ; host(last(Values), Word) )
+    ;   host(goal_names, names(_, Names)),
+        maplist(equation, Names, Outputs, Equations),
+        answer(terms(Equations), IsOpen, Word)
+    ).
 answer(goal(Goal), IsOpen, Word) :-
     residuals(Goal, Plain, Residuals),
     host(answer_term(IsOpen, answer(Plain, Residuals)), Word).
 answer(terms(Names), IsOpen, Word) :-
-    (   residuals(Names, _, []), ( are_simple(Names) -> true ; is_term(Names) ) -> host(answer_terms(IsOpen, Names), Word)
+    (   residuals(Names, _, []), is_term(Names) -> host(answer_terms(IsOpen, Names), Word)
     ;   answer(text(Names), IsOpen, Word)
     ).
 answer(text(Constrained), IsOpen, Word) :-
@@ -57,13 +65,15 @@ binding(Names, Name=Value, b(Name, Text, Term)) :-
 
 % The usual values, for which the host need not be asked whether they are terms.
 are_simple([]).
-are_simple([_=Value|Names]) :-
+are_simple([Value|Values]) :-
     ( integer(Value) -> abs(Value) < 1<<60 ; string(Value) -> string_length(Value, Length), Length < 4096 ; blob(Value, text) ),
-    are_simple(Names).
+    are_simple(Values).
 
 % Streams and cycles have a text only.
 is_term(Value) :-
     ( integer(Value), abs(Value) < 1<<60 -> true ; catch(host_do(is_term(Value)), error(_, _), fail) ).
+
+equation(Name, Value, Name=Value).
 
 equation_text(b(Name, Value, _), Text) :-
     atomics_to_string([Name, ' = ', Value], Text).

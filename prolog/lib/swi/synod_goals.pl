@@ -34,18 +34,16 @@ solve(typed(_, Kind, Asked, Values), Role, Inferences0) :-
     program_module(Module),
     synod:permitted(Asked, Goal, Inferences0, Inferences),
     ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
-    outputs(Values, Form),
-    answers(Kind, limited(Inferences, Module:Goal), Form).
+    answers(Kind, limited(Inferences, Module:Goal), outputs(Values)).
 solve(transaction(Goal, Values, Most), Role, Inferences0) :-
     program_module(Module),
-    outputs(Values, Form),
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
-    answers(transact, limited(Inferences, Module:Goal), Form).
+    answers(transact, limited(Inferences, Module:Goal), outputs(Values)).
 solve(call(Kind, Asked, Values, Most), Role, Inferences0) :-
     program_module(Module),
     ( Kind == call -> expand_goal(Asked, Goal) ; Goal = Asked ),
-    ( Kind == asked -> outputs(Values, Form) ; Form = goal(Asked) ),
+    ( Kind == asked -> Form = outputs(Values) ; Form = goal(Asked) ),
     solved_here(Role, Module, Goal),
     synod:least(Most, Inferences0, Inferences),
     answers(limited(Inferences, Module:Goal), Form).
@@ -61,16 +59,6 @@ attempted(Work, Goal, Inferences) :-
     !,
     copy_term(Work, Answer, _),
     host_do(attempted(Answer)).
-
-% The host knows the names of the outputs of a typed call.
-outputs(Values, terms(Equations)) :-
-    host(goal_names, names(_, Names)),
-    Values =.. [_|Outputs],
-    named(Names, Outputs, Equations).
-
-named([], [], []).
-named([Name|Names], [Value|Values], [Name=Value|Equations]) :-
-    named(Names, Values, Equations).
 
 % Only in a copy of the engine, which ends with it.
 explain(Given) :-

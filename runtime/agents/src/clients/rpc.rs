@@ -97,7 +97,8 @@ impl Goals {
             (None, Ok(done)) => Ok(done),
             (None, Err(Unanswered::Failed(why))) => Err(why),
             (None, Err(Unanswered::Threw(thrown))) => {
-                Err(thrown.report(&self.context, &agent, &goal).await)
+                // Boxed, since every call would otherwise be moved with room for it.
+                Err(Box::pin(thrown.report(&self.context, &agent, &goal)).await)
             }
         }
     }
