@@ -28,7 +28,7 @@ async function pay(wallet, { cents }) {
 // A shared handler does not wait for the writers of its object.
 const balance = restate.handlers.object.shared(
   /** @type {(wallet: Parameters<typeof add>[0], request: unknown) => Promise<{ total: number }>} */
-  async (wallet, _request) => ({ total: (await wallet.get('total')) ?? 0 }),
+  async (wallet) => ({ total: (await wallet.get('total')) ?? 0 }),
 );
 
 const wallets = restate.object({ name: 'wallet', handlers: { add, pay, convert: pay, settle: pay, balance } });
