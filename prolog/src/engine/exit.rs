@@ -1,7 +1,9 @@
 //! Ends an engine's process, with a status that tells the node why.
 
 use super::diagnostics;
-pub use synod_engine_api::death::{DAMAGED, FILES, INFERENCES, MEMORY, PANIC, SETUP, SOLVED, TIME};
+pub use synod_engine_api::death::{
+    CONFLICT, DAMAGED, FILES, INFERENCES, MEMORY, PANIC, RESERVED, SETUP, SOLVED, TIME,
+};
 
 /// Logs the reason and ends the process.
 pub(crate) fn fail(status: i32, why: &str) -> ! {

@@ -37,15 +37,37 @@ pub(super) fn fork(watchdog: &Watchdog) -> io::Result<Process> {
     }
 }
 
-/// Waits until a child has solved its goal. If the child dies, this process ends in the same way, so that the node learns why.
-pub(super) fn join(watchdog: &Watchdog, child: libc::pid_t) {
+/// How a child has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ending {
+    Solved,
+    /// Its transaction has to run again, which it would do with what the first run has left in the machine.
+    Conflict {
+        is_reserved: bool,
+    },
+}
+
+/// Ends a child.
+pub(super) fn end(ending: Ending) -> ! {
+    exit::with(match ending {
+        Ending::Solved => exit::SOLVED,
+        Ending::Conflict { is_reserved: false } => exit::CONFLICT,
+        Ending::Conflict { is_reserved: true } => exit::RESERVED,
+    })
+}
+
+/// Waits for the end of a child. If the child dies, this process ends in the same way, so that the node learns why.
+pub(super) fn join(watchdog: &Watchdog, child: libc::pid_t) -> Ending {
     let status = wait(child);
     watchdog.set_child(0);
     if !libc::WIFEXITED(status) {
         exit::by_signal(libc::WTERMSIG(status));
     }
-    if libc::WEXITSTATUS(status) != exit::SOLVED {
-        exit::with(libc::WEXITSTATUS(status));
+    match libc::WEXITSTATUS(status) {
+        exit::SOLVED => Ending::Solved,
+        exit::CONFLICT => Ending::Conflict { is_reserved: false },
+        exit::RESERVED => Ending::Conflict { is_reserved: true },
+        other => exit::with(other),
     }
 }
 

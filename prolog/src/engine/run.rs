@@ -127,6 +127,11 @@ impl RunState {
         self.backoff = Backoff::default();
     }
 
+    /// Counts a conflict that a fork has met, and has paused after.
+    pub(super) fn note_conflict(&mut self, is_reserved: bool) {
+        self.backoff.count(is_reserved);
+    }
+
     /// Adds an effect, or returns an error at the limit.
     pub(super) fn add_effect(&mut self, effect: Effect) -> Result<(), Ball> {
         if self.effects.len() >= MAX_EFFECTS || !self.reserve(size(&effect)) {
@@ -281,13 +286,21 @@ fn size(effect: &Effect) -> usize {
 }
 
 impl Backoff {
+    /// Returns when the first conflict was met.
+    fn count(&mut self, is_reserved: bool) -> Instant {
+        match is_reserved {
+            true => self.reserved_runs += 1,
+            false => self.pause = (self.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE),
+        }
+        *self.since.get_or_insert_with(Instant::now)
+    }
+
     fn after_conflict(
         &mut self,
         is_reserved: bool,
         keys: impl FnOnce() -> Vec<String>,
     ) -> Proposed {
-        let since = *self.since.get_or_insert_with(Instant::now);
-        self.reserved_runs += u32::from(is_reserved);
+        let since = self.count(is_reserved);
         let has_runs_left = is_reserved && self.reserved_runs <= MAX_RESERVED_RUNS;
         if since.elapsed() >= CONFLICT_TIMEOUT && !has_runs_left {
             *self = Self::default();
@@ -296,7 +309,6 @@ impl Backoff {
         if is_reserved {
             return Proposed::Reserved;
         }
-        self.pause = (self.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE);
         // There is no event to wait for: the other writers need time.
         std::thread::sleep(self.pause);
         Proposed::Conflict

@@ -15,6 +15,7 @@ crate::tests! {
     what_would_act_outside_is_left_out_before_it_acts
     each_member_has_its_own_caller_and_limits
     a_commit_conflicts_with_what_a_fork_or_a_failed_member_has_read
+    after_a_conflict_a_transaction_finds_no_clause_of_its_earlier_run
     each_live_goal_tells_its_own_reads
     a_slow_member_is_given_up_and_the_others_are_not_lost
 }
@@ -283,6 +284,19 @@ fn a_commit_conflicts_with_what_a_fork_or_a_failed_member_has_read() {
     node.unknown = Some("1-1".to_owned());
     let told = all_told(&run(&mut node, &transactions(&["add(1, 1, T), write(T)", "fail"])));
     assert!(told.iter().all(|it| it.starts_with("error(unknown(")), "{told:?}");
+}
+
+fn after_a_conflict_a_transaction_finds_no_clause_of_its_earlier_run() {
+    let mut node = start(Options::side());
+    for (key, others) in [(1, &[][..]), (2, &["true"])] {
+        let goal = format!("add({key}, 1, T), assertz(own(T)), findall(O, own(O), L)");
+        run(&mut node, &transactions(&["true"]));
+        send(&mut node, &transactions(&[&[&*goal], others].concat()), 0);
+        node.assert(&format!("p({key}, 5)"));
+        assert_eq!(told(&results(&mut node)[0]), "T = 6, L = [6]");
+        let after = format!("findall(N, p({key}, N), Ns), \\+ own(_)");
+        assert_eq!(all_told(&run(&mut node, &transactions(&[&after]))), ["Ns = [6]"]);
+    }
 }
 
 fn each_live_goal_tells_its_own_reads() {

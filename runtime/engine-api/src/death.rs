@@ -17,6 +17,10 @@ pub const FILES: i32 = 75;
 pub const SOLVED: i32 = 76;
 /// A file with facts is damaged or missing.
 pub const DAMAGED: i32 = 77;
+/// The transaction of a forked child has met a conflict. Only its parent sees this status, and runs it again.
+pub const CONFLICT: i32 = 78;
+/// The same, and others wait for that run.
+pub const RESERVED: i32 = 79;
 /// The machine panicked: Rust's own status.
 pub const PANIC: i32 = 101;
 

@@ -4,7 +4,7 @@
 use super::goals::seed;
 use super::{Host, Reply};
 use crate::engine::exit;
-use crate::engine::fork::{self, Process};
+use crate::engine::fork::{self, Ending, Process};
 use crate::engine::run::Mark;
 use crate::frame::{ForkedMember, ForkedWrite, Frame, FromEngine, MemberResult};
 use crate::terms::arguments::decoded;
@@ -32,7 +32,7 @@ impl Host {
     /// Forks the process. The reply is a seed for random numbers in the fork, which solves the goal, and `solved` in the
     /// engine when the fork has done so.
     pub(super) fn fork(&mut self) -> Result<Reply, Ball> {
-        // After a conflict a transaction runs again in the fork that it has.
+        // A fork needs no further one.
         if self.goals.is_child || self.may_act_itself() && self.split() {
             // Otherwise all forks would draw the same numbers.
             return Ok(Reply::Term(Term::Integer(i64::from(seed()?))));
@@ -77,24 +77,25 @@ impl Host {
                     self.group.give_up_member();
                 }
             }
-            Ok((Process::Parent(child), None)) => {
-                self.join(child, tables);
-                self.drop_group();
-            }
+            Ok((Process::Parent(child), None)) => match self.join(child, tables) {
+                Ending::Solved => self.drop_group(),
+                Ending::Conflict { is_reserved } => self.repeat_group(is_reserved),
+            },
             Err(error) => exit::fail(exit::SETUP, &format!("no process for the goal: {error}")),
         }
         false
     }
 
     /// Waits for the end of a fork, and keeps the tables that it hands over.
-    fn join(&mut self, child: libc::pid_t, tables: Option<PipeReader>) {
+    fn join(&mut self, child: libc::pid_t, tables: Option<PipeReader>) -> Ending {
         let mut bytes = Vec::new();
         // Tables that do not arrive are filled again.
         let is_read = tables.is_some_and(|mut pipe| pipe.read_to_end(&mut bytes).is_ok());
-        fork::join(&self.watchdog, child);
+        let ending = fork::join(&self.watchdog, child);
         if is_read {
             self.facts.take_over_tables(&bytes);
         }
+        ending
     }
 
     /// Ends this fork, whose goal is solved.
@@ -104,7 +105,7 @@ impl Host {
             self.watchdog.stop_timer();
             drop(handover.pipe.write_all(&self.facts.tables.hand_over(handover.mark)));
         }
-        exit::with(exit::SOLVED)
+        fork::end(Ending::Solved)
     }
 
     /// Tells the engine what the member that began at `mark` has done, and ends this fork.

@@ -3,6 +3,7 @@
 
 use super::Host;
 use super::batch::thread_time;
+use crate::engine::fork::{self, Ending};
 use crate::engine::run::{Mark, Proposed, conflict, unexpected};
 use crate::frame::{
     Answer, End, FromEngine, GoalKind, GoalText, Member, MemberResult, Run, ToEngine,
@@ -257,6 +258,9 @@ impl Host {
         let keeps_output = !must_commit && !is_shared;
         match proposed {
             Proposed::Committed => {}
+            Proposed::Conflict | Proposed::Reserved if self.goals.is_child => {
+                fork::end(Ending::Conflict { is_reserved: matches!(proposed, Proposed::Reserved) })
+            }
             Proposed::Conflict | Proposed::Reserved => {
                 self.pull_if_behind();
                 return false;
@@ -285,6 +289,14 @@ impl Host {
     pub(super) fn drop_group(&mut self) {
         self.group = Group::default();
         self.facts.earlier_reads = None;
+    }
+
+    /// Begins another round after the conflict of a fork, which alone has got the changes that came with it.
+    pub(super) fn repeat_group(&mut self, is_reserved: bool) {
+        self.run.note_conflict(is_reserved);
+        self.group.running = None;
+        self.pull(0);
+        self.begin_round();
     }
 
     /// Returns the time that the running member may take, in milliseconds; 0 if nobody waits for it.
