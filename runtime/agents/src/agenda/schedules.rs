@@ -5,6 +5,7 @@ use super::sealing::seal_rest;
 use super::writer::{RETRY_INTERVAL, Writer, sleep_towards};
 use std::time::Duration;
 use synod_agent_core::agenda::{due_schedules, fire};
+use synod_api::Code;
 use synod_core::agenda::SCHEDULES;
 use synod_space::{Space, Summaries};
 use tokio::time::sleep;
@@ -22,6 +23,7 @@ pub async fn fire_schedules(space: Space) {
             let Some(space) = upgrade() else { return };
             if space.leader().role == "leader"
                 && let Err(why) = seal_rest(&space).await.and(settle(&space, None).await)
+                && why.code != Code::Stopping
                 && told.replace(why.message.clone()).as_ref() != Some(&why.message)
             {
                 tracing::warn!("space {}: {}", space.name(), why.message);
