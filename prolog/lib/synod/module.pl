@@ -32,7 +32,8 @@ regardless of module. Declare them in each module that uses them.
    `permission_error(store, repeated_id, Id)`. Handlers are not checked.
 5. **Goals run in separate engines.** These are queries, client transactions, calls from other agents and tests. They
    use the handlers' program, but see only those dynamic clauses that directives and `on(engine)` assert. Their changes
-   to local state are discarded.
+   to local state are discarded, also before a client transaction is retried. On Scryer, `transaction/1` does not roll
+   these back.
 6. **A reload takes effect between two events.** Use `synod agent reload NAME` or `synod run --watch`. No event is lost
    or handled twice. Timers, watches, subscriptions and queued messages are kept, and `on(start)` does not run again. If
    the new program does not load, the old one keeps running. A replaced or crashed engine also loads the current file.
