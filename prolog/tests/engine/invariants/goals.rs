@@ -10,6 +10,7 @@ R is -7 // 2
 R is -7 mod 2 + 7 rem -2
 R is 2**3
 R is 2** -1
+A is 0.0, R is \(A) + A
 R is 2^3
 R is 2.0^0
 R is 9007199254740993/3

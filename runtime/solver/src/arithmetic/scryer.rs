@@ -162,6 +162,8 @@ pub(super) fn context<'a>(
         _ if is_composed => return None,
         ("^", [x, _], Fault::Undefined) if x.sign() < 0 => (name, 2),
         ("div", ..) => ("mod", 2),
+        // The machine may name it with two arguments.
+        ("\\", ..) => return None,
         ("min" | "max", ..) | (.., Fault::ZeroDivisor | Fault::Type(..)) => {
             (name, args.len() as u32)
         }

@@ -46,8 +46,9 @@ fn extreme(is_max: bool, x: &Number, y: &Number) -> Value {
         |x: &Number| matches!(x, Number::Float(f) if *f == 0.0 && f.is_sign_negative());
     let takes_x = match x.compare(y) {
         Some(Ordering::Equal) if is_minus_zero(x) || is_minus_zero(y) => is_minus_zero(x) != is_max,
+        // Version 9.0 throws for `max(inf, inf)`.
         Some(Ordering::Equal) if !(x.is_finite() && y.is_finite()) => {
-            return x.is_same(y).then(|| x.clone()).ok_or(Fault::Uncertain("infinity"));
+            return Err(Fault::Uncertain("infinity"));
         }
         Some(Ordering::Equal) => x.is_float(),
         order => order.is_some_and(Ordering::is_gt) == is_max,

@@ -65,3 +65,9 @@ fn an_error_is_scryers_own_or_left_to_it() {
         assert_eq!(value(Dialect::Scryer, false, text), wanted, "{text}");
     }
 }
+
+#[test]
+fn what_versions_of_swi_prolog_differ_in_is_undecided() {
+    assert_eq!(value(Dialect::Swi, true, "max(inf, inf)"), "?");
+    assert_eq!(value(Dialect::Swi, true, "min(inf, 1)"), "1");
+}

@@ -177,7 +177,10 @@ aggregate_all(set(X), Goal, Set) :- findall(X, Goal, Xs), '$check_sorted'(set, X
 
 % Without a solution, SWI-Prolog answers with the expression, unless that is a variable.
 extreme_of([], _, X, X) :- dialect(swi), nonvar(X).
-extreme_of([X|Xs], Function, _, Extreme) :- '$fold'(Function, [X|Xs], Extreme).
+% It compares the first one with itself.
+extreme_of([X|Xs], Function, _, Extreme) :-
+    ( dialect(swi) -> All = [X, X|Xs] ; All = [X|Xs] ),
+    '$fold'(Function, All, Extreme).
 
 %%%% What the host of a check answers.
 
