@@ -66,6 +66,7 @@ pub(crate) enum Command {
     Listeners(Reply<Vec<Listener>>),
     Identified(Reply<Vec<Identified>>),
     OpenRaw(PeerId, StreamProtocol, raw::streams::Reply),
+    TryOnce(PeerId, Vec<Multiaddr>),
     Learn(Vec<(PeerId, Multiaddr)>),
     /// The author of a message, its topic, and what is wrong with it.
     Reject(PeerId, String, String),
@@ -320,6 +321,16 @@ impl Bridge {
         carried: impl Fn(PeerId, IpAddr) -> Option<Carried> + Send + 'static,
     ) {
         self.overlays.set(name, Box::new(carried));
+    }
+
+    /// Whether an overlay says that an address is an [alias](Carried::Alias).
+    pub fn is_alias(&self, peer: PeerId, ip: IpAddr) -> bool {
+        self.overlays.is_alias(peer, ip)
+    }
+
+    /// Dials a peer that is not connected, beside any other attempts. The addresses stay out of the address book.
+    pub async fn try_once(&self, peer: PeerId, addresses: Vec<Multiaddr>) {
+        drop(self.commands.send(Command::TryOnce(peer, addresses)).await);
     }
 
     /// Returns a reader of the journal of connections.

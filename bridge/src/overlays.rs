@@ -60,6 +60,10 @@ impl Overlays {
         all.first().copied().filter(|_| source_for(ip).is_some_and(self.is_hidden))
     }
 
+    pub(crate) fn is_alias(&self, peer: PeerId, ip: IpAddr) -> bool {
+        lock(&self.by_name).values().any(|overlay| overlay(peer, ip) == Some(Carried::Alias))
+    }
+
     pub(crate) fn refuses_dial(&self, to: &Multiaddr) -> bool {
         match split_peer_id(to).1.and_then(|peer| self.carried(peer, to)) {
             Some(Carried::Alias) => true,

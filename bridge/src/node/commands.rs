@@ -71,6 +71,7 @@ impl Node {
             Command::OpenRaw(peer, protocol, reply) => {
                 self.swarm.behaviour_mut().raw.open(peer, protocol, reply);
             }
+            Command::TryOnce(peer, addresses) => self.try_once(peer, addresses),
             Command::Learn(addresses) => {
                 addresses.iter().for_each(|(peer, address)| self.learn_address(*peer, address));
             }

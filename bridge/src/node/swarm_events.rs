@@ -33,11 +33,13 @@ impl Node {
     pub(super) fn handle_swarm_event(&mut self, event: SwarmEvent<BehaviourEvent>) {
         match event {
             SwarmEvent::Behaviour(event) => self.handle_behaviour_event(event),
-            SwarmEvent::ConnectionEstablished { peer_id, endpoint, .. } => {
+            SwarmEvent::ConnectionEstablished { peer_id, endpoint, connection_id, .. } => {
                 self.counters.add(&self.counters.connected, 1);
                 let who = if endpoint.is_dialer() { "this node dialed" } else { "the peer dialed" };
                 self.add_to_journal(journal::Kind::Connected, peer_id, &endpoint, who);
-                if let ConnectedPoint::Dialer { address, .. } = &endpoint {
+                if let ConnectedPoint::Dialer { address, .. } = &endpoint
+                    && !self.direct_dials.is_once(connection_id)
+                {
                     self.book.record_success(peer_id, Some(address), unix_time());
                     self.save_soon();
                 }
@@ -224,6 +226,7 @@ impl Node {
             Report::BeaconAck => self.gossip_liveness.acknowledge(&conn.peer),
             Report::Peers(bytes) => match peer_exchange::decode(&bytes) {
                 Some(peers) => {
+                    self.direct_dials.note_offer(conn.peer, &peers);
                     for (peer, address) in peers {
                         self.learn_address(peer, &address);
                     }
@@ -294,13 +297,14 @@ impl Node {
         for dial in self.take_waiting(conn.peer) {
             self.complete_dial(dial, conn.peer);
         }
-        if !conn.inbound {
+        if !conn.inbound && !self.direct_dials.is_once(conn.id) {
             self.swarm.behaviour_mut().kad.add_address(&conn.peer, split_peer_id(&address).0);
         }
         self.send_peers(conn);
         self.close_redundant(conn.peer);
         if conn.relay.get().is_some() {
             self.direct_dials.begin(conn.peer, now);
+            self.offer_outside(conn);
         }
     }
 
