@@ -46,7 +46,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     ("synod-bridge", "bridge", ""),
     ("synod-calendar", "runtime/calendar", "term"),
-    ("synod-capability", "runtime/capability", "api cli core net space term udp-shim"),
+    ("synod-capability", "runtime/capability", "api bridge cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api http store"),
     ("synod-core", "runtime/core", "term"),
     ("synod-engine-api", "runtime/engine-api", "core solver term"),

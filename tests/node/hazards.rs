@@ -124,7 +124,7 @@ fn a_host_that_is_reached_is_heard_and_answered_at_its_new_address() {
 fn a_host_that_loses_an_address_gives_up_only_the_connections_from_it() {
     let test = "hazards::a_host_that_loses_an_address_gives_up_only_the_connections_from_it";
     let Some(mut hosts) = hosts(test, 2) else { return };
-    hosts.add_everywhere(&json!({"capture": "redirect"}));
+    hosts.add_everywhere(&json!({"capture": "redirect", "carry": "streams"}));
     hosts.take(0).down();
     hosts.start_on(0, "/ip4/0.0.0.0/tcp/4001");
     hosts.wait_open(0);

@@ -152,6 +152,8 @@ mod together;
 mod tunnel_broadcast;
 #[cfg(feature = "tunnels")]
 mod tunnel_tcp;
+#[cfg(all(feature = "mesh", feature = "tunnels"))]
+mod tunnel_udp;
 #[cfg(feature = "tunnels")]
 mod tunnels;
 mod upgrade;

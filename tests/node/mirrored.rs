@@ -296,7 +296,10 @@ fn a_peer_that_cannot_be_dialed_hears_again_as_soon_as_it_has_connected() {
 #[test]
 fn a_path_that_drops_large_packets_is_named_until_it_carries_them() {
     let test = "mirrored::a_path_that_drops_large_packets_is_named_until_it_carries_them";
-    let Some((hosts, member, sender)) = two_hosts(test) else { return };
+    let Some(hosts) = hosts(test, 2) else { return };
+    // UDP would get through in smaller packets.
+    hosts.add_everywhere(&json!({ "carry": "streams" }));
+    let (member, sender) = (hosts.member(1), hosts.socket(0, "0.0.0.0:0"));
     let rules = "table inet filter { chain forward { type filter hook forward priority 0;
                      meta length > 1300 drop; }; }";
     hosts.sites.filter(2, rules);

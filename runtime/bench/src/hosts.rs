@@ -1,6 +1,7 @@
 //! Network namespaces that act as hosts on one network segment. They are removed when [`Hosts`] is dropped.
 
 use super::node::{BenchNode, Folder};
+use crate::{Impairment, LossyLink};
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd;
@@ -131,6 +132,23 @@ impl Hosts {
             self.change(host, &format!("link set {interface} up"))?;
         }
         self.change(n, "route add 239.0.0.0/8 dev eth")
+    }
+
+    /// Leads what two hosts send each other through a third, which delays and loses packets.
+    pub fn impair(
+        &self,
+        [a, b]: [usize; 2],
+        router: usize,
+        how: Impairment,
+    ) -> Result<LossyLink, Failure> {
+        self.on(router, || std::fs::write("/proc/sys/net/ipv4/ip_forward", "1"))?;
+        let link = LossyLink::start(&self.name(router), &["eth"], how).map_err(Failure::of)?;
+        for (from, to) in [(a, b), (b, a)] {
+            let [to, by] = [to, router].map(Self::address);
+            // Linux's default. BBR would hide what loss does to most hosts' TCP.
+            self.change(from, &format!("route add {to} via {by} congctl cubic"))?;
+        }
+        Ok(link)
     }
 
     fn name(&self, n: usize) -> String {

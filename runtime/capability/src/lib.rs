@@ -7,6 +7,7 @@
 mod arrival;
 mod body;
 mod connection;
+mod courier;
 mod error;
 mod flags;
 mod in_space;
@@ -21,6 +22,7 @@ mod threads;
 pub use arrival::ARRIVAL_TIME;
 pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES, RawBody};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
+pub use courier::{Courier, MAX_MESSAGE_BYTES, Message, Recipient};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};
 use futures_util::future::BoxFuture;
@@ -119,6 +121,11 @@ pub trait Part: Service {
         None
     }
 
+    /// Its answer to [`Host::courier`], if it provides one.
+    fn courier(&self) -> Option<Arc<dyn Courier>> {
+        None
+    }
+
     /// Returns its warnings for `status`.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
@@ -167,6 +174,9 @@ pub trait Host: Send + Sync {
 
     /// Returns the first by name of the private networks that are open: of those of a space, or of all.
     fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork>;
+
+    /// Returns what carries messages by UDP, unless the node is built without private networks.
+    fn courier(&self) -> Option<Arc<dyn Courier>>;
 
     /// Creates a space of several nodes whose folder `prepare` fills, and of which this node is the only member.
     fn add_space(

@@ -9,7 +9,9 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
-use synod_capability::{Call, Host, Part, PrepareSpace, PrivateNetwork, SolveResult, SolvedGoal};
+use synod_capability::{
+    Call, Courier, Host, Part, PrepareSpace, PrivateNetwork, SolveResult, SolvedGoal,
+};
 use synod_net::Net;
 use synod_space::Space;
 use synod_term::Term;
@@ -104,6 +106,10 @@ impl Host for Handle {
 
     fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork> {
         self.node().ok()?.parts.iter().find_map(|part| part.private_network(space))
+    }
+
+    fn courier(&self) -> Option<Arc<dyn Courier>> {
+        self.node().ok()?.parts.iter().find_map(|part| part.courier())
     }
 
     fn add_space(

@@ -64,6 +64,16 @@ impl Places {
         add.is_ok_and(|status| status.success()) && self.sh(host, "ip link set lo up").is_empty()
     }
 
+    /// Has both routers give each connection of TCP a random port, which defeats its hole punching.
+    pub(super) fn change_tcp_ports(&self) {
+        for site in ["a", "b"] {
+            self.sh(
+                site,
+                "nft insert rule ip nat out oifname wan meta l4proto tcp masquerade fully-random",
+            );
+        }
+    }
+
     /// Connects a host with the bridge of another.
     pub(super) fn plug(&self, host: &str, interface: &str, switch: &str, address: &str) {
         let (port, name) = (format!("{host}{interface}"), self.name(host));

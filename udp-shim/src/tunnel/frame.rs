@@ -177,6 +177,30 @@ pub fn without_ttl(bytes: &[u8]) -> Result<Vec<u8>, FrameError> {
     Ok(writer.into_vec())
 }
 
+/// Splits a frame into frames of at most `most` bytes. A datagram that is too large for that gets a frame of its own.
+pub fn split_frame(bytes: &[u8], most: usize) -> Result<Vec<FrameWriter>, FrameError> {
+    let Frame { head, datagrams } = read_frame(bytes)?;
+    let mut parts: Vec<FrameWriter> = Vec::new();
+    for (carried, sequence) in datagrams.iter().zip(head.sequence..) {
+        let last = parts.pop_if(|last| last.has_room(sequence, carried, most));
+        let mut part = last.unwrap_or_else(|| FrameWriter::new(&Head { sequence, ..head }));
+        part.push(carried);
+        parts.push(part);
+    }
+    Ok(parts)
+}
+
+impl Frame<'_> {
+    /// Whether another frame continues this one, so that their datagrams can be delivered together.
+    pub fn is_continued_by(&self, next: &Frame<'_>) -> bool {
+        let is_ipv6 = |frame: &Frame<'_>| frame.datagrams.first().map(|first| first.to.is_ipv6());
+        let sequence = self.head.sequence + self.datagrams.len() as u64;
+        next.head == Head { sequence, ..self.head }
+            && is_ipv6(self) == is_ipv6(next)
+            && self.datagrams.len() + next.datagrams.len() <= MAX_FRAME_DATAGRAMS
+    }
+}
+
 /// The time-to-live that a datagram most likely had: that of mDNS, or the default of sockets.
 fn usual_ttl(source: SocketAddr, to: SocketAddr) -> u8 {
     match to.ip().is_multicast() {

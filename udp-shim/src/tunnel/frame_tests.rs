@@ -215,3 +215,24 @@ proptest! {
         }
     }
 }
+
+proptest! {
+    #[test]
+    fn the_parts_of_a_split_frame_fit_and_continue_each_other(
+        lens in prop::collection::vec(prop_oneof![0..200_usize, 0..3000_usize], 1..40),
+    ) {
+        let (source, to) = (at([10, 0, 0, 1], 1), at([239, 0, 0, 2], 2));
+        let one = |len: &usize| Carried { source, to, bytes: &[7; 3000][..*len], ttl: 3 };
+        let whole = write(&head("t"), &lens.iter().map(one).collect::<Vec<_>>());
+        let parts = split_frame(&whole, 1200).unwrap().into_iter().map(FrameWriter::into_vec);
+        let parts: Vec<_> = parts.collect();
+        let mut joined = read_frame(&parts[0]).unwrap();
+        for (n, bytes) in parts.iter().enumerate() {
+            let part = read_frame(bytes).unwrap();
+            prop_assert!(bytes.len() <= 1200 || part.datagrams.len() == 1);
+            prop_assert_eq!(joined.is_continued_by(&part), n > 0);
+            joined.datagrams.extend(part.datagrams.iter().filter(|_| n > 0));
+        }
+        prop_assert_eq!(joined, read_frame(&whole).unwrap());
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use synod_api::NodeRecord;
 use synod_bridge::PeerId;
+use synod_bridge::book::Book;
 use synod_net::Net;
 use synod_udp_shim::network::Prefix;
 
@@ -12,10 +13,28 @@ const MAX_CANDIDATES: usize = 8;
 /// Addresses at which this node says that it is seen, at most.
 const MAX_OUTSIDE: usize = 2;
 
-/// Returns them, the likeliest first. Those inside a private network are none: its packets would travel in themselves.
+/// What the node knows of the addresses of others.
+pub(crate) struct Known {
+    records: Vec<NodeRecord>,
+    /// It outlasts a restart, after which no introducer may be there.
+    book: Book,
+}
+
+impl Known {
+    pub(crate) async fn of(net: &Net) -> Self {
+        let book = match net.bridge() {
+            Some(bridge) => bridge.address_book().await,
+            None => Book::default(),
+        };
+        Self { records: net.records(), book }
+    }
+}
+
+/// Returns them, the likeliest first. Those inside a private network, and the aliases of a box, are none: packets would
+/// travel in themselves.
 pub(crate) fn candidates(
     net: &Net,
-    records: &[NodeRecord],
+    Known { records, book }: &Known,
     peer: PeerId,
     port: u16,
     inside: &[Prefix],
@@ -25,7 +44,10 @@ pub(crate) fn candidates(
     let record = records.iter().find(|record| record.peer == id);
     let recorded =
         record.into_iter().flat_map(|record| &record.addresses).filter_map(|it| host(it));
-    places(connected.chain(recorded), port, inside).take(MAX_CANDIDATES).collect()
+    let stored = if record.is_none() { book.addresses(&peer) } else { Vec::new() };
+    let hosts = connected.chain(recorded).chain(stored.iter().filter_map(synod_bridge::host));
+    let hosts = hosts.filter(|ip| !net.bridge().is_some_and(|bridge| bridge.is_alias(peer, *ip)));
+    places(hosts, port, inside).take(MAX_CANDIDATES).collect()
 }
 
 /// Returns where this node may be reached, if its router keeps the port: at the addresses at which it is seen by the peers

@@ -8,10 +8,13 @@
 //!
 //! Packets travel by WireGuard's protocol, directly between the hosts (`plane`). The space says who takes part, and
 //! with which key and address; without a quorum packets go on, and changes of the members wait.
+//!
+//! The same paths carry the datagrams of tunnels (`channel`), also between nodes that share no network (`pairs`).
 
 mod addresses;
 mod admission;
 mod candidates;
+mod channel;
 mod claim;
 mod config;
 mod device;
@@ -23,14 +26,17 @@ mod join;
 mod metrics;
 mod networks;
 pub mod offload;
+mod pairs;
 mod part;
 pub mod plane;
 mod ports;
+mod post;
 mod reach;
 mod rotation;
 mod routes;
 mod running;
 mod socket;
+mod sockets;
 mod types;
 mod verbs;
 mod worker;

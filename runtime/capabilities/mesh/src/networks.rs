@@ -4,6 +4,7 @@ use super::config::{Config, File, check_among, check_device, check_name, read_ra
 use super::epochs::Epoch;
 use super::info::{guest, info};
 use super::join::{Wanted, claim, networks_of_others, read_wanted, withdraw};
+use super::pairs::Pairs;
 use super::plane::Plane;
 use super::ports::{choose_port, read_ports};
 use super::running::Running;
@@ -41,6 +42,7 @@ pub(crate) struct Networks {
     /// The process that holds the privileges; none if this process has its own.
     monitor: Option<Arc<Monitor>>,
     siblings: Siblings,
+    pub(crate) pairs: Arc<Pairs>,
     /// Each network, or why it is not open.
     all: Mutex<BTreeMap<String, Entry>>,
     /// Held while a network is added, changed or removed.
@@ -51,8 +53,17 @@ type Entry = Result<Arc<Running>, (Config, String)>;
 
 impl Networks {
     pub(crate) fn new(folder: &Path, monitor: Option<Arc<Monitor>>) -> Self {
-        let (all, changing, siblings) = Default::default();
-        Self { folder: folder.to_owned(), file: File::of(folder), monitor, siblings, all, changing }
+        let ((all, changing), siblings) = (Default::default(), Siblings::default());
+        let pairs = Arc::new(Pairs::new(siblings.clone()));
+        Self {
+            folder: folder.to_owned(),
+            file: File::of(folder),
+            monitor,
+            siblings,
+            pairs,
+            all,
+            changing,
+        }
     }
 
     pub(crate) fn are_configured(&self) -> bool {

@@ -2,12 +2,12 @@
 
 use super::networks::Networks;
 use super::running::streams;
-use super::{doctor, metrics, rotation, routes, verbs};
+use super::{doctor, metrics, pairs, rotation, routes, verbs};
 use futures_util::future::BoxFuture;
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Capability, Host, Metrics, Part, PrivateNetwork, Routes, Tab};
+use synod_capability::{Capability, Courier, Host, Metrics, Part, PrivateNetwork, Routes, Tab};
 use synod_net::{Net, Service, Serving};
 
 /// Private networks, for the node's list of capabilities.
@@ -20,7 +20,7 @@ pub static CAPABILITY: Capability = Capability {
 
 impl Service for Networks {
     fn protocols(&self) -> &'static [&'static str] {
-        &[rotation::STREAM, streams::STREAM]
+        &[rotation::STREAM, streams::STREAM, pairs::STREAM]
     }
 
     fn serve(
@@ -38,6 +38,7 @@ impl Service for Networks {
             };
             match protocol {
                 streams::STREAM => streams::serve(&net, peer, stream, find).await,
+                pairs::STREAM => self.pairs.serve(&net, peer, stream).await,
                 _ => rotation::serve(&net, peer, stream, find).await,
             }
         })
@@ -70,6 +71,10 @@ impl Part for Networks {
     fn private_network(&self, space: Option<&str>) -> Option<PrivateNetwork> {
         let all = self.open_ones(None);
         all.iter().find(|it| space.is_none_or(|space| it.config.space == space))?.lease()
+    }
+
+    fn courier(&self) -> Option<Arc<dyn Courier>> {
+        Some(self.pairs.clone())
     }
 
     fn warnings(&self) -> Vec<String> {

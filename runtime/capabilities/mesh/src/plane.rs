@@ -10,6 +10,7 @@ mod drops;
 mod fragments;
 mod header;
 mod help;
+mod messages;
 mod names;
 mod paths;
 mod peer;
@@ -67,6 +68,8 @@ pub trait Output {
     fn send_by_stream(&mut self, to: &Key, datagram: &[u8]);
     /// Writes a packet to the device.
     fn write(&mut self, packet: &[u8]);
+    /// Takes a packet of the channel with a peer.
+    fn receive_on_channel(&mut self, _from: &Key, _packet: &[u8]) {}
 }
 
 /// The sessions with all peers.

@@ -2,6 +2,7 @@
 
 mod catching_up;
 mod following;
+mod rescue;
 pub(super) mod streams;
 mod transit;
 
@@ -12,7 +13,7 @@ use super::device::Device;
 use super::plane::{Key, Plane};
 use super::rotation::Rotation;
 use super::socket::{Batch, bind};
-use super::worker::{Outgoing, Siblings, Worker};
+use super::worker::{Interface, Outgoing, Siblings, Worker};
 use catching_up::catch_up;
 use following::follow;
 use std::collections::BTreeSet;
@@ -137,9 +138,9 @@ impl Running {
             error(Code::Net, format!("port {}: {e}: {how}", config.port))
         };
         let batch = bind(config.port).and_then(|socket| Batch::new(socket, plane.drops()));
-        let batch = (batch.map_err(no_socket)?, config.port);
+        let batch = batch.map_err(no_socket)?;
         let (sender, streamed) = queue();
-        let worker = Worker::start(plane, device, batch, sender, siblings)
+        let worker = Worker::start(plane, Some(Interface::new(device, sender)), batch, siblings)
             .map_err(|e| failed(e.to_string()))?;
         let (members, relay_only, trouble, task, connections) = Default::default();
         let guests = Mutex::new(config.guests.clone());
@@ -174,6 +175,7 @@ impl Running {
             tokio::spawn(carry(Arc::downgrade(self), Arc::clone(net), streamed));
         }
         tokio::spawn(catch_up(Arc::downgrade(self), Arc::clone(net)));
+        tokio::spawn(rescue::rescue(Arc::downgrade(self), Arc::clone(net)));
         *lock(&self.task) = Some(tokio::spawn(task).abort_handle());
     }
 

@@ -6,13 +6,16 @@ use quinn_udp::{RecvMeta, Transmit, UdpSocketState};
 use socket2::{Domain, Protocol, Type};
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::AsFd;
+use std::sync::Arc;
 use synod_udp_shim::{allow_fragments, drop_count};
 
 /// The kernel's buffers for a socket. An unprivileged process gets less.
 const BUFFER_BYTES: usize = 8 << 20;
 /// Bytes of the headers that the kernel adds to a batch, at most.
 const HEADERS: usize = 64;
+/// What the kernel charges to a socket's buffer for a full packet.
+const PACKET_COST: usize = 2304;
 
 /// Returns a port if nobody uses it, and for 0 any such port.
 pub(crate) fn free_port(port: u16) -> io::Result<u16> {
@@ -23,6 +26,11 @@ pub(crate) fn free_port(port: u16) -> io::Result<u16> {
 /// Binds a socket to a port of all addresses, which it shares with others of this node.
 pub(crate) fn bind(port: u16) -> io::Result<UdpSocket> {
     open(port, true)
+}
+
+/// Binds a socket to a free port, which it shares with nobody.
+pub(crate) fn bind_any() -> io::Result<UdpSocket> {
+    open(0, false)
 }
 
 fn open(port: u16, is_shared: bool) -> io::Result<UdpSocket> {
@@ -48,7 +56,8 @@ fn open(port: u16, is_shared: bool) -> io::Result<UdpSocket> {
 /// Datagrams of one length to one address, which are sent together, and the socket.
 #[derive(Debug)]
 pub(crate) struct Batch {
-    socket: UdpSocket,
+    socket: Arc<UdpSocket>,
+    port: u16,
     state: UdpSocketState,
     is_ipv6: bool,
     /// Datagrams that the kernel takes at once. The library lowers its own number for good when one path refuses a batch.
@@ -75,7 +84,34 @@ impl Batch {
         allow_fragments(socket.as_fd(), is_ipv6)?;
         let max_count = state.max_gso_segments();
         let (overflowed, to, size, count, bytes) = Default::default();
-        Ok(Self { socket, state, is_ipv6, max_count, drops, overflowed, to, size, count, bytes })
+        let (port, socket) = (socket.local_addr()?.port(), Arc::new(socket));
+        Ok(Self {
+            socket,
+            port,
+            state,
+            is_ipv6,
+            max_count,
+            drops,
+            overflowed,
+            to,
+            size,
+            count,
+            bytes,
+        })
+    }
+
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
+    pub(crate) fn socket(&self) -> Arc<UdpSocket> {
+        Arc::clone(&self.socket)
+    }
+
+    /// The packets of one peer that may wait in the socket: half of what fits, since others send, too.
+    pub(crate) fn capacity(&self) -> u32 {
+        let bytes = self.state.recv_buffer_size((&self.socket).into()).unwrap_or_default();
+        (bytes / PACKET_COST / 2) as u32
     }
 
     /// Counts what the kernel has dropped at the socket since the last time.
@@ -140,11 +176,5 @@ impl Batch {
         let transmit = Transmit { destination, ecn: None, contents, segment_size, src_ip: None };
         let sent = self.state.try_send((&self.socket).into(), &transmit);
         sent.inspect_err(|e| tracing::trace!("datagrams to {to} are not sent: {e}")).is_ok()
-    }
-}
-
-impl AsFd for Batch {
-    fn as_fd(&self) -> BorrowedFd<'_> {
-        self.socket.as_fd()
     }
 }

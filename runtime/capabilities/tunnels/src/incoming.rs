@@ -1,13 +1,16 @@
-//! Frames of peers, over streams and by gossip.
+//! Frames of peers, by UDP, over streams and by gossip.
 
 use super::Tunnels;
 use super::lan::Lans;
 use super::link::EXCLUDED;
 use super::running::Shared;
+use super::signal::{MARKER, Signal};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
+use synod_capability::Recipient;
+use synod_net::Place;
 use synod_udp_shim::tunnel::{Frame, MAX_FRAME_BYTES, read_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
@@ -19,6 +22,33 @@ const EXCLUDED_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_BYTES: usize = 128 << 10;
 
 const NOT_ALLOWED: &str = "it is not among the peers of the tunnel";
+
+impl Recipient for Tunnels {
+    fn receive(&self, from: &Place, messages: &[Vec<u8>]) {
+        let find = |name: &str| self.find(name).filter(|shared| shared.allows(from.peer));
+        // Frames that were split for the path are joined, since the kernel takes many datagrams faster than each by itself.
+        let mut frames: Vec<Frame<'_>> = Vec::new();
+        for bytes in messages {
+            if let Some(signal) = Signal::read(bytes) {
+                find(signal.tunnel).inspect(|shared| shared.receive_signal(from, signal));
+            } else if let Ok(frame) = read_frame(bytes) {
+                match frames.last_mut().filter(|last| last.is_continued_by(&frame)) {
+                    Some(last) => last.datagrams.extend(frame.datagrams),
+                    None => frames.push(frame),
+                }
+            }
+        }
+        for frame in &frames {
+            let Some(shared) = find(frame.head.tunnel) else { continue };
+            // Stand-ins start their tasks there.
+            let _runtime = shared.bridge_runtime().enter();
+            match self.lans_of(shared.name()) {
+                Some(lans) => lans.deliver(from.peer, frame),
+                None => shared.deliver(from.peer, frame),
+            }
+        }
+    }
+}
 
 impl Tunnels {
     /// Receives a peer's frames. The first one names the tunnel, and a malformed one ends the stream.
@@ -55,6 +85,9 @@ impl Tunnels {
                     return Err(io::Error::other("invalid frame"));
                 };
                 deliver(&frame);
+                if frame.datagrams.is_empty() && frame.head.sequence == MARKER {
+                    shared.confirm_marker(peer);
+                }
                 if !shared.has_peer(peer) {
                     return Err(io::Error::other("its record does not name the tunnel"));
                 }

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A peer takes part in a tunnel if its record in the directory names it. Frames (`udp-shim/frame.cddl`) are sent to it
-//! over a stream, or gossiped to all peers.
+//! by UDP or over a stream, or gossiped to all peers.
 
 mod admitted;
 mod beacons;
@@ -34,12 +34,15 @@ mod running;
 mod scan;
 mod scan_verb;
 mod service;
+mod signal;
 mod tcp;
 mod transport;
 mod types;
+mod udp;
 mod upkeep;
 mod verbs;
 mod waiting;
+mod way;
 
 use admitted::Admitted;
 use carried::Carried;
@@ -67,7 +70,7 @@ use synod_udp_shim::site::Slots;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::timeout;
-use transport::{IPV6, TTL};
+use transport::{IPV6, TTL, UDP};
 pub use types::{
     Scan, ScanRequest, Scanned, TunnelAlias, TunnelInfo, TunnelLan, TunnelOrder, TunnelPeer,
     TunnelRequest, TunnelTraffic,
@@ -330,7 +333,7 @@ impl Tunnels {
     }
 
     /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, [`TTL`],
-    /// and what the tunnels carry.
+    /// [`UDP`], and what the tunnels carry.
     fn record_items(&self) -> Vec<String> {
         // A peer drops what it has queued for a node whose record lacks the tunnel.
         let requests: Vec<TunnelRequest> = if *self.is_resumed.borrow() {
@@ -346,7 +349,7 @@ impl Tunnels {
         let boxes = requests.iter().filter(|request| !request.lans.is_empty());
         items.extend(boxes.map(|request| lan::box_item(&request.name)));
         // After the names, which matter more if the record is full.
-        items.extend((!requests.is_empty()).then(|| TTL.to_owned()));
+        items.extend([TTL, UDP].into_iter().filter(|_| !requests.is_empty()).map(str::to_owned));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
         items.extend(carried.take(MAX_ITEMS.saturating_sub(items.len())));
         items

@@ -1,8 +1,13 @@
-//! The stream to one peer of a tunnel, and the queue of frames for it, which is bounded in bytes and in time. If the
+//! The sender to one peer of a tunnel, and its queue of frames, which is bounded in bytes and in time. If the
 //! peer is too slow, or away, the oldest frames are dropped, since applications need the newest datagrams most.
+
+mod by_udp;
 
 use super::latency::Latency;
 use super::reachability::round_trip;
+use super::signal::MARKER;
+use super::udp::UdpPath;
+use super::way::Way;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -13,7 +18,7 @@ use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_capability::lock;
 use synod_net::{Net, Place};
-use synod_udp_shim::tunnel::without_ttl;
+use synod_udp_shim::tunnel::{FrameWriter, Head, without_ttl};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
@@ -45,6 +50,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Link {
     pub(super) place: Place,
     queue: Arc<Queue>,
+    latency: Arc<Latency>,
     writer: AbortHandle,
 }
 
@@ -63,13 +69,18 @@ struct Queue {
     /// When the peer has last sent [`EXCLUDED`].
     excluded: Mutex<Option<Instant>>,
     /// Dropped datagrams that are not yet counted by the tunnel.
-    dropped: AtomicU64,
+    dropped: Arc<AtomicU64>,
+    /// The frame that ends those of the stream when UDP takes over.
+    marker: Bytes,
 }
 
 #[derive(Debug, Default)]
 struct Waiting {
     frames: VecDeque<Queued>,
     bytes: usize,
+    way: Way,
+    /// Set if both nodes may use UDP.
+    path: Option<UdpPath>,
 }
 
 /// A waiting frame.
@@ -82,21 +93,26 @@ pub(super) struct Queued {
 }
 
 impl Link {
-    /// Starts the writing task. Each stream begins with the frame `first`, which names the tunnel.
+    /// Starts the writing task. Each stream begins with a frame of only `head`, which names the tunnel.
     pub(super) fn start(
         runtime: &Handle,
         net: Weak<Net>,
         place: Place,
         latency: Arc<Latency>,
-        first: Bytes,
+        head: &Head<'_>,
     ) -> Self {
-        let queue =
-            Arc::new(Queue { closed: Mutex::new(Some(Instant::now())), ..Queue::default() });
-        let task = write(net, place.clone(), Arc::clone(&queue), latency, first);
-        Self { place, queue, writer: runtime.spawn(task).abort_handle() }
+        let [first, marker] = [0, MARKER]
+            .map(|sequence| Bytes::from(FrameWriter::new(&Head { sequence, ..*head }).into_vec()));
+        let queue = Arc::new(Queue {
+            closed: Mutex::new(Some(Instant::now())),
+            marker,
+            ..Queue::default()
+        });
+        let task = write(net, place.clone(), Arc::clone(&queue), Arc::clone(&latency), first);
+        Self { place, queue, latency, writer: runtime.spawn(task).abort_handle() }
     }
 
-    /// Queues a frame.
+    /// Sends a frame, or queues it.
     pub(super) fn send(&self, frame: Queued) {
         let mut waiting = lock(&self.queue.waiting);
         waiting.bytes += frame.bytes.len();
@@ -106,9 +122,7 @@ impl Link {
             waiting.bytes -= oldest.bytes.len();
             self.queue.dropped.fetch_add(oldest.datagrams, Ordering::Relaxed);
         }
-        drop(waiting);
-        self.queue.is_used.store(true, Ordering::Relaxed);
-        self.queue.changed.notify_one();
+        self.pass_on(waiting);
     }
 
     /// Sets whether the peer's record says that it [knows frames with a time-to-live](super::transport::TTL).
@@ -122,17 +136,18 @@ impl Link {
     }
 
     pub(super) fn is_open(&self) -> bool {
-        self.queue.closed().is_none()
+        self.is_by_udp() || self.queue.closed().is_none()
     }
 
-    /// Whether frames are lost: the peer refuses them, or has had no stream for longer than they wait.
+    /// Whether frames are lost: the peer refuses them, or has had no way for longer than they wait.
     pub(super) fn is_away(&self) -> bool {
-        self.is_excluded() || self.queue.closed().is_some_and(|since| since.elapsed() >= MAX_AGE)
+        let is_closed = self.queue.closed().is_some_and(|since| since.elapsed() >= MAX_AGE);
+        self.is_excluded() || is_closed && !self.is_by_udp()
     }
 
     /// Whether what is written reaches the peer late, or not at all.
     pub(super) fn is_stalled(&self) -> bool {
-        self.queue.is_stalled.load(Ordering::Relaxed)
+        self.queue.is_stalled.load(Ordering::Relaxed) && !self.is_by_udp()
     }
 
     /// Whether the peer says that its tunnel is for other nodes only.
@@ -161,9 +176,17 @@ impl Queue {
         lock(&self.excluded)
     }
 
-    /// Returns the next frame that is not too old, if one is waiting.
+    /// Returns the next frame for the stream.
     fn pop(&self) -> Option<Queued> {
         let mut waiting = lock(&self.waiting);
+        if waiting.way.take_marker() {
+            return Some(Queued { bytes: self.marker.clone(), datagrams: 0, at: Instant::now() });
+        }
+        if waiting.way == Way::Stream { self.pop_from(&mut waiting) } else { None }
+    }
+
+    /// Returns the next frame that is not too old, if one is waiting.
+    fn pop_from(&self, waiting: &mut Waiting) -> Option<Queued> {
         while let Some(frame) = waiting.frames.pop_front() {
             waiting.bytes -= frame.bytes.len();
             if frame.at.elapsed() < MAX_AGE {
@@ -200,6 +223,7 @@ async fn write(
                     never = watch(&net, place.peer, &queue) => match never {},
                 };
                 *queue.closed() = Some(Instant::now());
+                queue.doubt_udp();
                 ended.err().map(|e| e.to_string())
             }
             Err(e) => Some(e),
@@ -291,7 +315,7 @@ fn append(to: &mut Vec<u8>, frame: &[u8]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_udp_shim::tunnel::{Carried, FrameWriter, Head};
+    use synod_udp_shim::tunnel::Carried;
 
     #[tokio::test]
     async fn a_peer_gets_frames_of_the_version_that_it_knows() {
@@ -304,7 +328,8 @@ mod tests {
             let queue = Queue { knows_ttl: knows_ttl.into(), ..Queue::default() };
             let at = Instant::now() + Duration::from_secs(3600);
             let frame = Queued { bytes: bytes.clone(), datagrams: 1, at };
-            *lock(&queue.waiting) = Waiting { frames: [frame].into(), bytes: bytes.len() };
+            *lock(&queue.waiting) =
+                Waiting { frames: [frame].into(), bytes: bytes.len(), ..Waiting::default() };
             let ((stream, mut peer), latency) = (tokio::io::duplex(1024), Latency::default());
             // Two lengths, the head of an array, and the version.
             let mut start = [0; 10];
@@ -323,7 +348,8 @@ mod tests {
         // These do not grow too old, however slowly the test runs.
         let at = Instant::now() + Duration::from_secs(3600);
         let frame = Queued { bytes: vec![0; WRITE_BYTES].into(), datagrams: 1, at };
-        *lock(&queue.waiting) = Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES };
+        *lock(&queue.waiting) =
+            Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES, ..Waiting::default() };
         let (stream, mut slow) = tokio::io::duplex(1024);
         let mut half = vec![0; 2 * WRITE_BYTES];
         tokio::select! {

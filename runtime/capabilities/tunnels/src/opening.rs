@@ -5,6 +5,7 @@ use super::ordering::Ordering;
 use super::request::{check, idle_timeout, short_hash, tcp_ports, transport};
 use super::running::{self, Shared};
 use super::transport::Topic;
+use super::udp::Udp;
 use super::{File, Open, Tunnels, beacons, lan, monitor, tcp, upkeep};
 use crate::types::TunnelRequest;
 use std::io;
@@ -126,7 +127,10 @@ impl Tunnels {
         let topic = Topic::new(&request.name, has_ipv6, transport(request)?, net.bridge());
         let ordering = request.order.as_deref().map(|space| Arc::new(Ordering::new(space)));
         let shared = Shared::new(&request.name, admitted, injector, ordering, topic, net, tunnel);
-        Ok(shared.with_reachability(&self.reachability))
+        let is_auto = matches!(request.carry.as_deref(), None | Some("auto"));
+        let (tunnel, is_box) = (request.name.clone(), !request.lans.is_empty());
+        let udp = host.courier().filter(|_| is_auto).map(|courier| Udp { courier, tunnel, is_box });
+        Ok(shared.with_reachability(&self.reachability).with_udp(udp))
     }
 
     /// Starts the tasks that follow the peers, and that order what is captured.

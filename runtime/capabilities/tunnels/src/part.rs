@@ -21,6 +21,9 @@ impl Part for Tunnels {
     fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.watch_monitor();
+            if let Some(courier) = host.courier() {
+                courier.deliver_to(Arc::<Self>::downgrade(&self));
+            }
             if let Err(e) = self.read() {
                 tracing::error!("no tunnel is opened: {}", e.message);
             }

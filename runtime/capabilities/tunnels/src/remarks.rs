@@ -166,6 +166,7 @@ mod tests {
     #[test]
     fn a_relay_is_advised_for_peers_that_are_away() {
         let peer = |(node, open, refuses): (&str, bool, bool)| TunnelPeer {
+            by_udp: false,
             peer: String::new(),
             node: node.to_owned(),
             address: [127, 64, 0, 1].into(),

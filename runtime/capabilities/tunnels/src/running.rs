@@ -5,6 +5,7 @@ mod boxes;
 mod near;
 mod peers;
 mod receive;
+mod signals;
 
 use super::admitted::Admitted;
 use super::latency::Latency;
@@ -14,6 +15,7 @@ use super::provisional::ProvisionalPeers;
 use super::reachability::Reachability;
 use super::remarks;
 use super::transport::Topic;
+use super::udp::{Udp, UdpPath};
 use crate::types::TunnelPeer;
 use near::{is_beacon, is_for_all};
 pub(super) use peers::update_peers;
@@ -46,6 +48,8 @@ pub(super) struct Shared {
     /// Set if captured datagrams also become events of a space.
     pub(super) ordering: Option<Arc<Ordering>>,
     topic: Topic,
+    /// Set if frames may travel by UDP.
+    udp: Option<Udp>,
     net: Weak<Net>,
     /// Datagrams are read and written on the bridge's thread, so that none is woken between a socket and the network.
     bridge_runtime: Handle,
@@ -62,12 +66,14 @@ pub(super) struct Shared {
 struct State {
     tunnel: Tunnel,
     sockets: BTreeMap<StandIn, StandInSocket>,
-    /// The streams to peers, by the peers' virtual addresses.
+    /// The senders to peers, by the peers' virtual addresses.
     links: BTreeMap<Ipv4Addr, Link>,
     /// The peers that accept frames with IPv6.
     ipv6: BTreeSet<PeerId>,
-    /// The peers that have opened a stream to this node.
+    /// The peers that have opened a stream to this node, or signalled it.
     inbound: BTreeSet<PeerId>,
+    /// The peers that have lately sent signals by UDP.
+    heard: BTreeMap<PeerId, signals::Heard>,
     provisional: ProvisionalPeers,
     /// Why a peer that has the tunnel does not take part.
     refused: BTreeMap<PeerId, String>,
@@ -82,6 +88,8 @@ struct Lost {
     since: Instant,
     /// A path that drops large packets also keeps the peer's record away, so this outlasts the link.
     was_stalled: bool,
+    /// UDP may get through again although the nodes find no connection.
+    path: Option<UdpPath>,
 }
 
 /// The socket of a stand-in, and the task that receives what applications send to it.
@@ -127,6 +135,7 @@ impl Shared {
             links: BTreeMap::new(),
             ipv6: BTreeSet::new(),
             inbound: BTreeSet::new(),
+            heard: BTreeMap::new(),
             provisional: ProvisionalPeers::default(),
             refused: BTreeMap::new(),
             lost: BTreeMap::new(),
@@ -139,6 +148,7 @@ impl Shared {
             reachability: Arc::default(),
             ordering,
             topic,
+            udp: None,
             net: Arc::downgrade(net),
             bridge_runtime,
             started: Instant::now(),
@@ -210,6 +220,7 @@ impl Shared {
             node: link.place.node.clone(),
             address: *address,
             open: link.is_open() && !link.is_excluded(),
+            by_udp: link.is_by_udp(),
             refuses: link.is_excluded(),
             near: segment.neighbour(now, &link.place.peer.to_bytes()).is_some(),
             direct: self.reachability.last(link.place.peer),

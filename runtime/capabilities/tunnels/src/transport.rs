@@ -1,5 +1,5 @@
-//! How a tunnel's frames are sent to its peers: over a stream to each, which is fastest, or by gossip, which goes to a
-//! few peers that forward it.
+//! How a tunnel's frames are sent to its peers: to each by itself, [by UDP or a stream](super::way), or by gossip, which
+//! goes to a few peers that forward it.
 
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -25,11 +25,13 @@ const PREFIXES: [&str; 2] = ["synod/tunnel/1/", "synod/tunnel/2/"];
 pub(crate) const IPV6: &str = "/ipv6";
 /// Another such item: the node accepts frames with a time-to-live.
 pub(crate) const TTL: &str = "/ttl";
+/// And another: the node knows frames by UDP.
+pub(crate) const UDP: &str = "/udp";
 
 /// The `carry` option of a tunnel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Transport {
-    /// Streams to few peers, gossip to many.
+    /// UDP or streams to few peers, gossip to many.
     #[default]
     Auto,
     Streams,

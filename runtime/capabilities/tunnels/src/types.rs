@@ -147,6 +147,9 @@ pub struct TunnelPeer {
     pub address: Ipv4Addr,
     /// Whether datagrams can be sent to it now.
     pub open: bool,
+    /// Whether they travel by UDP, and not in the connection between the nodes.
+    #[serde(default)]
+    pub by_udp: bool,
     /// Whether its tunnel is for other nodes only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refuses: bool,

@@ -129,8 +129,8 @@ pub(crate) struct Add {
           hide_default_value = true, value_parser = capture)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     capture: String,
-    /// How to send datagrams: streams (one to each peer) or gossip (peers forward them) [default: gossip if there are
-    /// more than 16 peers]
+    /// How to send datagrams: streams (one to each peer) or gossip (peers forward them) [default: UDP where it gets
+    /// through, else streams; gossip if there are more than 16 peers]
     #[arg(long, env = "SYNOD_CARRY", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = ["auto", "streams", "gossip"])]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
@@ -344,6 +344,7 @@ fn print_lans(tunnels: &[TunnelInfo], out: &mut Out) -> Result<(), Failure> {
 
 fn row(tunnel: &TunnelInfo) -> [String; 12] {
     let peer = |peer: &TunnelPeer| match peer.open {
+        true if peer.by_udp && !tunnel.by_gossip => format!("{} (udp)", peer.node),
         true => peer.node.clone(),
         false if peer.refuses => format!("{} (refuses)", peer.node),
         false => format!("{} (away)", peer.node),

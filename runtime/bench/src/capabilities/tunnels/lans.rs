@@ -1,7 +1,7 @@
 //! Datagrams between two devices without nodes, each on a LAN that a box serves.
 
 use super::load::Load;
-use super::{RATE, READY_TIMEOUT, SMALL, TO, added, carried};
+use super::{RATE, READY_TIMEOUT, SMALL, TO, added, carried, connected};
 use crate::{Folder, Hosts, Report};
 
 use std::time::{Duration, Instant};
@@ -41,10 +41,11 @@ pub(super) async fn run(
         nodes.push(node);
     }
     let (lans, aliases) = (vec!["lan".to_owned()], vec!["192.168.1.224/28".to_owned()]);
-    let request = TunnelRequest { lans, aliases, peers: ids, ..carried("lans", TO, "streams") };
+    let request = TunnelRequest { lans, aliases, peers: ids, ..carried("lans", TO, "auto") };
     for node in &nodes {
         let _: TunnelInfo = node.client.post("/v1/tunnels", &request).await?;
     }
+    connected(&nodes, true).await?;
     let (sender, member) = (hosts.sender(DEVICES[0])?, hosts.member(DEVICES[1], TO)?);
     let (load, started) = (Load { sender: &sender, member: &member, to: TO }, Instant::now());
     while load.burst(SMALL, 1)?.arrived == 0 {

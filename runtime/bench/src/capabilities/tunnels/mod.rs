@@ -2,6 +2,7 @@
 
 mod lans;
 mod load;
+mod lossy;
 mod rivals;
 
 use crate::{BenchNode, Folder, Hosts, Latencies, Report, is_installed};
@@ -32,8 +33,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Measure a tunnel (needs root)
 ///
 /// Measures the highest datagram rate without loss, compared with a socat relay; the added latency; a burst;
-/// library(paxos) on unmodified SWI-Prolog; and the rate and latency between two LANs. The hosts are network
-/// namespaces, which the benchmark creates and then removes.
+/// library(paxos) on unmodified SWI-Prolog; a stream over a lossy link; and the rate and latency between two LANs. The
+/// hosts are network namespaces, which the benchmark creates and then removes.
 #[derive(Debug, Args)]
 pub(crate) struct Tunnel {
     /// How long to sustain each rate
@@ -45,6 +46,7 @@ pub(crate) struct Tunnel {
 impl Tunnel {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         self.between_hosts(folder, report).await?;
+        lossy::run(Duration::from_millis(self.time), folder, report).await?;
         lans::run(Duration::from_millis(self.time), folder, report).await
     }
 
@@ -221,18 +223,26 @@ async fn open(
     hosts: &Hosts,
     folder: &Folder,
 ) -> Result<(), Failure> {
-    let request = carried("bench", TO, "streams");
+    let request = carried("bench", TO, "auto");
     for n in nodes.len()..count {
         let node = hosts.node(folder, n)?;
         let _: TunnelInfo = node.client.post("/v1/tunnels", &request).await?;
         nodes.push(node);
     }
-    let started = Instant::now();
-    for node in nodes.iter() {
+    connected(nodes, true).await
+}
+
+/// Waits until the nodes' tunnels are connected, by UDP if that is `wanted` and built in.
+async fn connected(nodes: &[BenchNode], wanted: bool) -> Result<(), Failure> {
+    let (started, by_udp) = (Instant::now(), wanted && cfg!(feature = "mesh"));
+    for node in nodes {
         loop {
             let tunnels: Vec<TunnelInfo> = node.client.get("/v1/tunnels").await?;
-            let open = tunnels.iter().flat_map(|tunnel| &tunnel.peers).filter(|peer| peer.open);
-            if open.count() + 1 == count {
+            let open = tunnels
+                .iter()
+                .flat_map(|tunnel| &tunnel.peers)
+                .filter(|peer| peer.open && peer.by_udp == by_udp);
+            if open.count() + 1 == nodes.len() {
                 break;
             }
             if started.elapsed() > READY_TIMEOUT {

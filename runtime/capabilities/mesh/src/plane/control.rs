@@ -7,6 +7,7 @@
 //!   1 relayed it is from this member
 //!   2 look    where is this member?
 //!   3 seen    this member is heard of at the address that follows: port, 4 or 16 bytes
+//!   4 channel a packet of the channel between the two nodes follows; the member is the sender
 //! ```
 
 use super::probe::set_ip_checksum;
@@ -15,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 const HEADER: usize = 20;
 const MARK: [u8; 6] = *b"synod\0";
 /// Where the content begins: after the header, the mark, the kind and the member.
-const CONTENT: usize = HEADER + MARK.len() + 1 + 4;
+pub(super) const CONTENT: usize = HEADER + MARK.len() + 1 + 4;
 /// For experiments (RFC 3692). Packets of this protocol that do not begin with the mark are somebody else's.
 const PROTOCOL: u8 = 253;
 
@@ -33,6 +34,7 @@ pub(super) enum Kind<'a> {
     Relayed(&'a [u8]),
     Look,
     Seen(SocketAddr),
+    Channel(&'a [u8]),
 }
 
 impl<'a> Control<'a> {
@@ -56,6 +58,7 @@ impl<'a> Control<'a> {
                 };
                 Kind::Seen(SocketAddr::new(ip, u16::from_be_bytes(*port)))
             }
+            4 => Kind::Channel(content),
             _ => return None,
         };
         Some(Self { member: Ipv4Addr::new(a, b, c, d), kind })
@@ -70,10 +73,13 @@ impl<'a> Control<'a> {
             Kind::Relayed(_) => 1,
             Kind::Look => 2,
             Kind::Seen(_) => 3,
+            Kind::Channel(_) => 4,
         });
         packet.extend(self.member.octets());
         match self.kind {
-            Kind::Relay(datagram) | Kind::Relayed(datagram) => packet.extend(datagram),
+            Kind::Relay(datagram) | Kind::Relayed(datagram) | Kind::Channel(datagram) => {
+                packet.extend(datagram)
+            }
             Kind::Look => {}
             Kind::Seen(at) => {
                 packet.extend(at.port().to_be_bytes());
@@ -115,6 +121,7 @@ mod tests {
             Kind::Look,
             Kind::Seen(v4),
             Kind::Seen(v6),
+            Kind::Channel(b"a packet"),
         ];
         for kind in kinds {
             let control = Control { member: MEMBER, kind };

@@ -35,6 +35,16 @@ impl Plane {
         !self.is_relay_only && !peer.config.is_relay_only
     }
 
+    /// Whether a direct path to a peer works both ways.
+    pub(crate) fn is_direct(&self, key: &Key) -> bool {
+        matches!(self.peers.get(key).and_then(|peer| peer.paths.proven()), Some(Path::Direct(_)))
+    }
+
+    /// Whether a direct path to a peer is looked for.
+    pub(crate) fn seeks_direct(&self, key: &Key) -> bool {
+        self.peers.get(key).is_some_and(|peer| self.goes_direct(peer)) && !self.is_direct(key)
+    }
+
     /// The nearest members, to which this node has a direct path.
     fn helpers(&self, of: &Key) -> Vec<Key> {
         let is_direct =
@@ -235,6 +245,7 @@ impl Plane {
             return true;
         };
         match (kind, by) {
+            (Kind::Channel(packet), _) => output.receive_on_channel(from, packet),
             (Kind::Seen(at), _) => {
                 if let Some(peer) = self.peers.get_mut(&about) {
                     peer.paths.may_be_at(at);

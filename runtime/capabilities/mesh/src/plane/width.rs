@@ -25,6 +25,8 @@ pub(super) struct Width {
     /// Whether one of them has come back. The padded one may still follow the other.
     is_answered: bool,
     misses: u8,
+    /// The path on which a padded probe has last come back.
+    wide: Option<Path>,
     /// Whether a large packet was sent since.
     is_used: bool,
 }
@@ -32,6 +34,16 @@ pub(super) struct Width {
 impl Width {
     pub(super) fn is_narrow(&self) -> bool {
         self.misses >= MAX_MISSES
+    }
+
+    /// Whether a path is known to carry packets of full size.
+    pub(super) fn is_wide(&self, path: Path) -> bool {
+        self.wide == Some(path) && !self.is_narrow()
+    }
+
+    /// Has the path measured again in time, for a sender that sizes its packets by it.
+    pub(super) fn note_use(&mut self) {
+        self.is_used = true;
     }
 
     /// Notes that a packet is sent. Returns whether it has to be split.
@@ -56,7 +68,9 @@ impl Width {
     /// Notes that a probe has come back.
     pub(super) fn answered(&mut self, token: u64) {
         match self.asked {
-            Some([padded, _]) if token == padded => self.misses = 0,
+            Some([padded, _]) if token == padded => {
+                (self.misses, self.wide) = (0, self.measured.map(|(path, _)| path));
+            }
             Some([_, small]) if token == small && !self.is_answered => {
                 self.misses = MAX_MISSES.min(self.misses + 1);
             }

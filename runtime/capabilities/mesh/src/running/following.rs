@@ -3,7 +3,7 @@
 use super::Running;
 use super::transit::block;
 use crate::addresses::{network, resolver};
-use crate::candidates::{candidates, outside};
+use crate::candidates::{Known, candidates, outside};
 use crate::claim::{Claim, read_claims};
 use crate::config::Guest;
 use crate::join::claim;
@@ -16,7 +16,7 @@ use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::PeerId;
 use synod_capability::{Host, lock};
-use synod_net::Net;
+use synod_net::{Net, Place};
 use synod_space::Space;
 use synod_udp_shim::network::Prefix;
 use tokio::task::spawn_blocking;
@@ -89,8 +89,14 @@ impl Running {
     pub(crate) async fn learn_members(&self, net: &Net, host: &dyn Host) {
         let Ok(space) = self.config.space_on(host) else { return };
         if let Ok(Some(view)) = timeout(MEMBERS_TIMEOUT, self.view(net, &space)).await {
+            self.set_nodes(&view.members);
             *lock(&self.members) = view.members;
         }
+    }
+
+    fn set_nodes(&self, members: &[Claim]) {
+        let node = |it: &Claim| (it.key, Place { peer: it.peer, node: it.node.clone() });
+        self.worker.set_nodes(members.iter().map(node).collect());
     }
 
     /// Takes over what the space says now.
@@ -192,11 +198,15 @@ impl Running {
     async fn configure(&self, net: &Net, members: &[Claim], keys: &[Key]) {
         let inside = [network(self.address), self.ipv6];
         let outside = outside(net, self.config.port, &inside).await;
-        let records = net.records();
+        let connected = members.iter().filter(|it| net.is_connected(&it.peer.to_bytes()));
+        let connected: Vec<Key> = connected.map(|it| it.key).collect();
+        let outside = self.worker.with_spare(outside, &connected);
+        self.set_nodes(members);
+        let known = Known::of(net).await;
         let peer = |claim: &Claim| {
             let mut addresses = [claim.ip(), self.ipv6_of(claim.peer)].map(Prefix::of).to_vec();
             addresses.extend(claim.routes.iter().copied().chain(block(claim.ip())));
-            let candidates = candidates(net, &records, claim.peer, claim.port, &inside);
+            let candidates = candidates(net, &known, claim.peer, claim.port, &inside);
             (
                 claim.key,
                 PeerConfig {

@@ -97,7 +97,10 @@ impl Lans {
 
     /// Whether a peer serves LANs in this tunnel. None while its record does not name the tunnel.
     pub(super) fn is_box(&self, peer: PeerId) -> Option<bool> {
-        let (record, name) = (self.shared.net()?.record_of(peer)?, self.shared.name());
+        let Some(record) = self.shared.net()?.record_of(peer) else {
+            return self.shared.signals_box(peer);
+        };
+        let name = self.shared.name();
         record
             .tunnels
             .iter()

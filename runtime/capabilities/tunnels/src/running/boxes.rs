@@ -1,4 +1,4 @@
-//! The peers of a tunnel that serves LANs, as its tasks use them. It has no stand-ins, and sends by streams only.
+//! The peers of a tunnel that serves LANs, as its tasks use them. It has no stand-ins, and never gossips.
 
 use super::{Shared, State};
 use crate::link::{Link, Queued};
@@ -107,6 +107,10 @@ impl Shared {
     /// Sends this box's notice to another.
     pub(crate) fn send_notice(&self, at: Instant, peer: Ipv4Addr, bytes: &[u8]) {
         let source = (self.lock().tunnel.address(), 1).into();
-        self.send_to_one(at, peer, &Carried { source, to: NOTICE, bytes, ttl: 1 });
+        // The datagrams that follow depend on it, so it goes twice where it may be lost.
+        let is_by_udp = self.lock().links.get(&peer).is_some_and(Link::is_by_udp);
+        for _ in 0..=u8::from(is_by_udp) {
+            self.send_to_one(at, peer, &Carried { source, to: NOTICE, bytes, ttl: 1 });
+        }
     }
 }

@@ -1,10 +1,12 @@
-//! The peers of a tunnel: those whose records in the directory name it, and provisional ones.
+//! The peers of a tunnel: those whose records in the directory name it, those that signal by UDP, and provisional ones.
 
 use super::{Shared, State, Tunnel};
 use crate::carried::Carried;
 use crate::detours;
 use crate::link::Link;
-use crate::transport::{IPV6, TTL};
+use crate::transport::{IPV6, TTL, UDP};
+use crate::udp::UdpPath;
+use crate::way::SILENCE;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
 use synod_udp_shim::network::LocalAddresses;
-use synod_udp_shim::tunnel::{FrameWriter, Reason};
+use synod_udp_shim::tunnel::Reason;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -86,9 +88,11 @@ impl Shared {
         })
     }
 
-    /// The peers that may take part and whose records name the tunnel.
+    /// The peers that may take part and whose records name the tunnel. Signals stand in for a missing record.
     fn named_peers(&self, net: &Net) -> Vec<Place> {
         let mut peers = net.nodes_where(|record| record.tunnels.contains(&self.name));
+        let heard: Vec<Place> = self.lock().heard.values().map(|it| it.place.clone()).collect();
+        peers.extend(heard.into_iter().filter(|place| net.record_of(place.peer).is_none()));
         let allows = self.admitted.now();
         peers.retain(|place| allows(place.peer));
         peers
@@ -130,12 +134,11 @@ impl Shared {
 
     fn update(&self, net: &Arc<Net>) {
         let named = self.named_peers(net);
-        let accept_ipv6 = net.nodes_where(|record| record.tunnels.iter().any(|name| name == IPV6));
         let (now, allows) = (self.now(), self.admitted.now());
         let mut state = self.lock();
-        let State { tunnel, links, ipv6, inbound, provisional, refused, lost, sockets } =
+        let State { tunnel, links, ipv6, inbound, heard, provisional, refused, lost, sockets } =
             &mut *state;
-        *ipv6 = accept_ipv6.into_iter().map(|place| place.peer).collect();
+        heard.retain(|_, it| it.at.elapsed() < SILENCE);
         let is_named = |peer: &PeerId| named.iter().any(|place| place.peer == *peer);
         // Gossip may be late, so an open stream is kept: a peer that no longer has the tunnel ends it.
         let gone = links.extract_if(.., |_, link| {
@@ -143,34 +146,51 @@ impl Shared {
         });
         for (_, link) in gone {
             tunnel.remove_peer(&link.place.peer.to_bytes());
+            ipv6.remove(&link.place.peer);
             tunnel.count_drops(Reason::Queue, link.take_dropped());
             // The record of one that was never heard may have outlasted its tunnel.
             if inbound.contains(&link.place.peer) || link.is_stalled() {
                 let (node, was_stalled) = (link.place.node.clone(), link.is_stalled());
                 lost.insert(
                     link.place.peer,
-                    super::Lost { node, since: Instant::now(), was_stalled },
+                    super::Lost { node, since: Instant::now(), was_stalled, path: link.path() },
                 );
             }
         }
-        // A record says that the peer is back, or has given the tunnel up.
+        // A record without the tunnel says that the peer has given it up.
         lost.retain(|peer, it| {
-            allows(*peer) && net.record_of(*peer).is_none() && it.since.elapsed() < LOST_TIME
+            let may_return = net.record_of(*peer).is_none() || is_named(peer);
+            allows(*peer) && may_return && it.since.elapsed() < LOST_TIME
         });
         refused.retain(|peer, _| is_named(peer));
         for place in named {
+            // Its path is kept until the link has taken it over.
+            let _returned = lost.remove(&place.peer);
             match tunnel.add_peer(now, &place.peer.to_bytes()) {
                 Ok(address) => {
                     provisional.remove(place.peer);
                     let record = net.record_of(place.peer);
+                    // A node that signals knows all of these.
+                    let knows = |item: &str| match &record {
+                        Some(record) => record.tunnels.iter().any(|it| it == item),
+                        None => heard.contains_key(&place.peer),
+                    };
                     let link = links.entry(address).or_insert_with(|| {
-                        let first = FrameWriter::new(&self.head(tunnel, 0)).into_vec().into();
-                        let latency = Arc::clone(&self.latency);
-                        Link::start(&self.bridge_runtime, self.net.clone(), place, latency, first)
+                        let (net, latency) = (self.net.clone(), Arc::clone(&self.latency));
+                        Link::start(
+                            &self.bridge_runtime,
+                            net,
+                            place.clone(),
+                            latency,
+                            &self.head(tunnel, 0),
+                        )
                     });
-                    link.set_knows_ttl(
-                        record.is_some_and(|it| it.tunnels.iter().any(|it| it == TTL)),
-                    );
+                    link.set_knows_ttl(knows(TTL));
+                    link.set_udp(self.udp.as_ref().filter(|_| knows(UDP)), net);
+                    match knows(IPV6) {
+                        true => ipv6.insert(place.peer),
+                        false => ipv6.remove(&place.peer),
+                    };
                 }
                 Err(why) => {
                     let text = format!("{} does not take part: {why}", place.node);
@@ -178,6 +198,8 @@ impl Shared {
                 }
             }
         }
+        links.values().for_each(Link::tick);
+        lost.values().filter_map(|it| it.path.as_ref()).for_each(UdpPath::ask);
         self.update_reachability(tunnel, links.values().map(|link| link.place.peer));
         self.topic.set_peers(links.len());
         for peer in provisional.expire(now) {
