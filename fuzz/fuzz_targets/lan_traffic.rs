@@ -6,8 +6,8 @@ use libfuzzer_sys::fuzz_target;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 use synod_udp_shim::site::{
-    AddressRange, Frame, LanInterface, Notice, Packet, Parser, Site, SiteBeacon, SiteSpec, Slots,
-    Translation,
+    AddressRange, Exchange, Frame, LanInterface, Notice, Packet, Parser, Policy, Site, SiteBeacon,
+    SiteSpec, Slots, Translation,
 };
 use synod_udp_shim::tunnel::{Carried, Groups, virtual_address};
 
@@ -19,8 +19,15 @@ fuzz_target!(|bytes: &[u8]| {
     let groups =
         Groups::new(vec![GROUP.into()], vec!["any".parse().expect("ports")]).expect("groups");
     let lans = vec![("eth0".to_owned(), Some(range))];
-    let mut site =
-        Site::new(SiteSpec { groups, me: b"me".to_vec(), lans, listed: [].into(), idle: 60 * NOW });
+    let mut site = Site::new(SiteSpec {
+        groups,
+        me: b"me".to_vec(),
+        lans,
+        listed: [].into(),
+        idle: 60 * NOW,
+        reserved: 60 * NOW,
+        policy: Policy::default(),
+    });
     let subnets = vec!["192.168.1.2/24".parse().expect("a subnet")];
     site.set_interface(Duration::ZERO, 0, Some(LanInterface { index: 2, mac: [2; 6], subnets }));
     site.tick(NOW, 0, false);
@@ -33,7 +40,7 @@ fuzz_target!(|bytes: &[u8]| {
         }
     });
     if let Some(notice) = Notice::read(bytes) {
-        site.noticed(NOW, b"peer", notice);
+        site.noticed(NOW, b"peer", (1, 1), notice);
     }
     let mut deliveries = Vec::new();
     for port in [1900, 5353] {
@@ -50,6 +57,8 @@ fuzz_target!(|bytes: &[u8]| {
             .iter()
             .all(|one| matches!(one.source.ip(), IpAddr::V4(ip) if range.contains(ip)))
     );
+    Exchange::Call.is_document(bytes);
+    site.dictionary(range.first()).reversed().translate(bytes);
     if let Some((beacon, _, _)) = SiteBeacon::read(bytes) {
         site.heard_beacon(NOW, 0, beacon);
     }

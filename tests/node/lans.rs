@@ -1,8 +1,10 @@
 //! Tunnels that serve whole LANs, for devices that run no node.
 
+mod devices;
 mod paths;
 mod places;
 mod stock;
+mod upnp;
 
 use crate::hosts::{GROUP, LARGEST, TO, is_silent, pattern, receive};
 use crate::world::{TIMEOUT, wait_for};

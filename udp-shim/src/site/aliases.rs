@@ -1,36 +1,69 @@
 //! The aliases of one LAN: the addresses that far devices have there.
 //!
-//! An alias stays with its device until the range is used up, since other devices keep addresses in their caches.
+//! People save addresses, as that of a printer. So an alias follows its device to a new lease, and leads nowhere while
+//! another device has the old address. An alias is given away only if the range is used up and its device is long gone.
 
-use super::messages::{Alias, Far};
+use super::devices::{DeviceId, Usage};
+use super::messages::{Alias, Far, SiteId};
 use super::packet::Mac;
 use super::range::AddressRange;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 /// Addresses in the ranges of a tunnel, at most.
 pub const MAX_ALIASES: u64 = 1024;
-/// HTTP servers of one device, at most. A further one replaces the oldest.
-const MAX_PORTS: usize = 8;
+/// How long the alias of an absent device is reserved, by default.
+pub const RESERVED: Duration = Duration::from_secs(30 * 24 * 3600);
+/// A shorter absence may be that of a few lost notices.
+const MIN_ABSENCE: Duration = Duration::from_secs(5);
+/// HTTP servers of one device, and descriptions that they serve, at most. A further one replaces the oldest.
+const MAX_SERVERS: usize = 8;
+const MAX_DESCRIPTIONS: usize = 32;
+
+/// A device of another site, with its alias.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FarDevice {
+    /// The alias.
+    pub alias: Alias,
+    /// What the device calls itself; empty if that is not known.
+    pub name: String,
+    /// How long this box has forwarded since the alias was used, or the device's box named the device.
+    pub absence: Duration,
+    /// Its traffic with this LAN.
+    pub usage: Usage,
+}
+
+impl From<Alias> for FarDevice {
+    fn from(alias: Alias) -> Self {
+        Self { alias, name: String::new(), absence: Duration::ZERO, usage: Usage::default() }
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct Aliases {
     pub(super) range: AddressRange,
+    all: BTreeMap<Ipv4Addr, FarDevice>,
     of_far: BTreeMap<Far, Ipv4Addr>,
-    /// Each with its last use; none if it has had none since the node's start.
-    all: BTreeMap<Ipv4Addr, (Alias, Option<Duration>)>,
+    of_id: BTreeMap<(SiteId, DeviceId), Ipv4Addr>,
     /// Addresses of the range that belong to devices of the LAN.
     taken: BTreeMap<Ipv4Addr, Mac>,
+    pub(super) is_changed: bool,
 }
 
 impl Aliases {
     pub(super) fn new(range: AddressRange) -> Self {
-        Self { range, of_far: BTreeMap::new(), all: BTreeMap::new(), taken: BTreeMap::new() }
+        let (all, of_far, of_id, taken) = Default::default();
+        Self { range, all, of_far, of_id, taken, is_changed: false }
+    }
+
+    pub(super) fn devices(&self) -> impl Iterator<Item = &FarDevice> + Clone {
+        self.all.values()
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Alias> + Clone {
-        self.all.values().map(|(alias, _)| alias)
+        self.devices().map(|device| &device.alias)
     }
 
     pub(super) fn of(&self, far: Far) -> Option<Ipv4Addr> {
@@ -38,18 +71,35 @@ impl Aliases {
     }
 
     pub(super) fn get(&self, address: Ipv4Addr) -> Option<&Alias> {
-        self.all.get(&address).map(|(alias, _)| alias)
+        self.all.get(&address).map(|device| &device.alias)
     }
 
     pub(super) fn may_have(&self, address: Ipv4Addr) -> bool {
         self.range.contains(address) && !self.taken.contains_key(&address)
     }
 
-    /// The device that has an alias, which counts as used.
-    pub(super) fn device_at(&mut self, now: Duration, address: Ipv4Addr) -> Option<Far> {
-        let (alias, used) = self.all.get_mut(&address)?;
-        *used = Some(now);
-        Some(alias.far)
+    /// Counts a use of an alias. Returns the device, if the alias leads to one.
+    pub(super) fn used(&mut self, address: Ipv4Addr, usage: Usage) -> Option<Far> {
+        let device = self.all.get_mut(&address)?;
+        device.usage += usage;
+        device.absence = Duration::ZERO;
+        self.is_changed |= std::mem::take(&mut device.alias.is_offer);
+        Some(device.alias.far).filter(|far| !far.device.is_unspecified())
+    }
+
+    /// Notes that the box of a device has named the device in a notice.
+    pub(super) fn is_present(&mut self, address: Ipv4Addr, name: &str) {
+        let Some(device) = self.all.get_mut(&address) else { return };
+        device.absence = Duration::ZERO;
+        if !name.is_empty() && device.name != name {
+            (device.name, self.is_changed) = (name.to_owned(), true);
+        }
+    }
+
+    pub(super) fn age(&mut self, time: Duration) {
+        self.all
+            .values_mut()
+            .for_each(|device| device.absence = device.absence.saturating_add(time));
     }
 
     /// An address that nobody has. A device keeps its own if the range has that: then all addresses that it tells are right
@@ -66,55 +116,121 @@ impl Aliases {
         own.into_iter().chain(self.range.addresses()).find(is_free)
     }
 
-    /// The alias that has been unused for longest, if that is at least `idle`.
-    pub(super) fn unused(&self, now: Duration, idle: Duration) -> Option<Ipv4Addr> {
-        let (oldest, used) = self.all.values().min_by_key(|(_, used)| *used)?;
-        used.is_none_or(|used| now.saturating_sub(used) >= idle).then_some(oldest.address)
+    /// An alias that is only on offer, or else the one whose device has been absent for longest, and at least `reserved`.
+    pub(super) fn abandoned(&self, reserved: Duration) -> Option<Ipv4Addr> {
+        let FarDevice { alias, absence, .. } =
+            self.devices().min_by_key(|it| (!it.alias.is_offer, Reverse(it.absence)))?;
+        (alias.is_offer || *absence >= reserved.max(MIN_ABSENCE)).then_some(alias.address)
     }
 
-    /// Takes over an alias of the forwarder, or of an earlier run. Returns whether it is new.
-    pub(super) fn adopt(&mut self, mut alias: Alias, used: Option<Duration>) -> bool {
-        alias.ports.truncate(MAX_PORTS);
-        let is_new = self.may_have(alias.address)
-            && self.all.get(&alias.address).is_none_or(|(known, _)| *known != alias);
-        if is_new {
-            self.set(alias, used);
+    /// Has the alias of a device lead to the address that its box tells. Returns the alias, if the device has one.
+    pub(super) fn follow(&mut self, far: Far, id: DeviceId) -> Option<Ipv4Addr> {
+        let mut own = self.of_id.get(&(far.site, id)).copied();
+        if own.is_some() && own == self.of(far) {
+            return own;
         }
-        is_new
-    }
-
-    pub(super) fn set(&mut self, alias: Alias, used: Option<Duration>) {
-        self.remove(alias.address);
-        if let Some(before) = self.of_far.insert(alias.far, alias.address) {
-            self.all.remove(&before);
+        // Where sites share out one subnet, an alias is the device's own address, and changes with its lease.
+        let is_verbatim = |alias: &Alias| alias.address == alias.far.device;
+        if self.range.contains(far.device)
+            && let Some(old) = own.take_if(|own| self.get(*own).is_some_and(is_verbatim))
+        {
+            self.remove(old);
         }
-        self.all.insert(alias.address, (alias, used));
+        // The alias may be from before ids were told, or the far box has lost its table and numbers anew.
+        let is_same =
+            |alias: &&Alias| alias.id.is_none_or(|it| it.mac == id.mac) || is_verbatim(alias);
+        let address = own.or_else(|| Some(self.get(self.of(far)?).filter(is_same)?.address));
+        self.vacate(far, address);
+        let device = self.remove(address?)?;
+        self.set(FarDevice {
+            alias: Alias { far, id: Some(id), is_offer: false, ..device.alias },
+            ..device
+        });
+        address
     }
 
-    fn remove(&mut self, address: Ipv4Addr) {
-        if let Some((alias, _)) = self.all.remove(&address) {
-            self.of_far.remove(&alias.far);
+    /// Has the alias that a host without `--lan` has stopped using lead to its new address, as in another Wi-Fi.
+    pub(super) fn follow_host(&mut self, far: Far) -> Option<Ipv4Addr> {
+        let is_left = |it: &&FarDevice| {
+            let Far { site, device } = it.alias.far;
+            site == far.site
+                && device.is_loopback() == far.device.is_loopback()
+                && it.absence >= MIN_ABSENCE
+        };
+        let address = self.devices().find(is_left)?.alias.address;
+        let device = self.remove(address)?;
+        self.set(FarDevice { alias: Alias { far, ..device.alias }, ..device });
+        Some(address)
+    }
+
+    /// Takes over an alias of the forwarder.
+    pub(super) fn adopt(&mut self, mut alias: Alias) {
+        let known = self.all.get(&alias.address).filter(|known| match alias.id {
+            Some(_) => known.alias.id == alias.id,
+            None => known.alias.far == alias.far,
+        });
+        // A beacon of version 3 has neither ids nor descriptions.
+        if let Some(known) = known {
+            alias.id = known.alias.id;
+            if alias.descriptions.is_empty() {
+                alias.descriptions.clone_from(&known.alias.descriptions);
+            }
+        }
+        match known {
+            Some(known) if known.alias == alias => {}
+            Some(known) => self.set(FarDevice { alias, ..known.clone() }),
+            None => self.set(alias.into()),
         }
     }
 
-    /// Notes that the device with an alias has an HTTP server. Returns whether that is new.
-    pub(super) fn add_port(&mut self, address: Ipv4Addr, port: u16) -> bool {
-        let known = self.all.get_mut(&address).map(|(alias, _)| &mut alias.ports);
-        let Some(ports) = known.filter(|ports| !ports.contains(&port)) else { return false };
-        if ports.len() >= MAX_PORTS {
-            ports.remove(0);
+    pub(super) fn set(&mut self, mut device: FarDevice) {
+        let Alias { far, address, id, .. } = device.alias;
+        if !self.may_have(address) {
+            return;
         }
-        ports.push(port);
-        true
+        device.alias.ports.truncate(MAX_SERVERS);
+        device.alias.descriptions.truncate(MAX_DESCRIPTIONS);
+        self.remove(address);
+        if let Some(before) = id.and_then(|id| self.of_id.get(&(far.site, id))) {
+            self.remove(*before);
+        }
+        self.vacate(far, None);
+        self.of_far.extend((!far.device.is_unspecified()).then_some((far, address)));
+        self.of_id.extend(id.map(|id| ((far.site, id), address)));
+        self.all.insert(address, device);
+        self.is_changed = true;
     }
 
-    /// Leaves an address to the device of the LAN that has used it. Returns whether that is new.
-    pub(super) fn leave_to(&mut self, address: Ipv4Addr, mac: Mac) -> bool {
-        let is_new = self.range.contains(address) && self.taken.insert(address, mac).is_none();
-        if is_new {
+    /// Has no alias but one lead to a far address. A device with an id keeps its alias for its return.
+    fn vacate(&mut self, far: Far, but: Option<Ipv4Addr>) {
+        let removed = self.of(far).filter(|it| Some(*it) != but).and_then(|it| self.remove(it));
+        if let Some(mut device) = removed.filter(|device| device.alias.id.is_some()) {
+            device.alias.far.device = Ipv4Addr::UNSPECIFIED;
+            self.set(device);
+        }
+    }
+
+    pub(super) fn remove(&mut self, address: Ipv4Addr) -> Option<FarDevice> {
+        let device = self.all.remove(&address)?;
+        self.of_far.remove(&device.alias.far);
+        device.alias.id.and_then(|id| self.of_id.remove(&(device.alias.far.site, id)));
+        self.is_changed = true;
+        Some(device)
+    }
+
+    /// Notes that the device with an alias has an HTTP server, and the digest of the place that it has announced there.
+    pub(super) fn add_server(&mut self, address: Ipv4Addr, port: u16, description: u32) {
+        let Some(FarDevice { alias, .. }) = self.all.get_mut(&address) else { return };
+        self.is_changed |= add(&mut alias.ports, port, MAX_SERVERS);
+        self.is_changed |= add(&mut alias.descriptions, description, MAX_DESCRIPTIONS);
+    }
+
+    /// Leaves an address to the device of the LAN that has used it.
+    pub(super) fn leave_to(&mut self, address: Ipv4Addr, mac: Mac) {
+        if self.range.contains(address) && self.taken.insert(address, mac).is_none() {
             self.remove(address);
+            self.is_changed = true;
         }
-        is_new
     }
 
     /// Forgets what an interface seemed to have taken: it is that of another box, which spoke for aliases.
@@ -125,4 +241,14 @@ impl Aliases {
     pub(super) fn taken(&self) -> impl Iterator<Item = Ipv4Addr> {
         self.taken.keys().copied()
     }
+}
+
+/// Adds an item to a short list, in the place of the oldest if the list is full. Returns whether the item is new.
+pub(super) fn add<T: PartialEq>(all: &mut Vec<T>, item: T, most: usize) -> bool {
+    let is_new = !all.contains(&item);
+    if is_new {
+        all.drain(..(all.len() + 1).saturating_sub(most));
+        all.push(item);
+    }
+    is_new
 }

@@ -1,19 +1,23 @@
-//! One LAN of a box: its election, the devices that have spoken there, and the ARP for its aliases.
+//! One LAN of a box: its election, and the ARP for its devices and its aliases.
 
+use super::SiteSpec;
 use super::aliases::Aliases;
+use super::devices::{Devices, Entry, MAX_DEVICES, Sign, Usage};
 use super::election::{COMPANY, Election, MAX_BOXES};
-use super::messages::{Alias, Far, SiteBeacon, SiteId};
+use super::messages::{Alias, Far, NoticedLan, SiteBeacon, SiteId, Spoken};
 use super::packet::{Arp, EVERYONE, Mac};
 use super::range::AddressRange;
+use super::waiting::Waiting;
+use crate::tunnel::{Carried, Reason};
 use ipnet::Ipv4Net;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-/// Devices of one LAN that can be reached, at most.
-pub const MAX_DEVICES: usize = 2048;
 /// Aliases, and devices, in one beacon, which has to fit into a frame.
-const BEACON_ITEMS: usize = 24;
+const BEACON_ITEMS: usize = 12;
+/// Likewise the descriptions of all its aliases.
+const BEACON_DESCRIPTIONS: usize = 96;
 /// How often ARP is sent that nobody has asked for, since some may be lost.
 const REPEATS: u8 = 3;
 
@@ -39,6 +43,13 @@ impl LanInterface {
         self.subnets.iter().any(|net| net.contains(&range.first()) && net.contains(&range.last()))
     }
 
+    /// Whether a range has an address of one of its subnets.
+    pub fn overlaps(&self, range: AddressRange) -> bool {
+        self.subnets
+            .iter()
+            .any(|net| net.network() <= range.last() && range.first() <= net.broadcast())
+    }
+
     /// Whether an address is the broadcast address of one of its subnets.
     pub fn is_broadcast(&self, address: Ipv4Addr) -> bool {
         self.subnets.iter().any(|net| is_broadcast_of(net, address))
@@ -50,6 +61,11 @@ impl LanInterface {
 
     fn address(&self) -> Ipv4Addr {
         self.subnets.first().map_or(Ipv4Addr::UNSPECIFIED, Ipv4Net::addr)
+    }
+
+    fn question(&self, target: Ipv4Addr) -> Arp {
+        let sender = self.subnet_of(target).map_or(self.address(), Ipv4Net::addr);
+        Arp { is_request: true, mac: self.mac, sender, target }
     }
 
     fn can_be_alias(&self, address: Ipv4Addr) -> bool {
@@ -72,20 +88,25 @@ pub(super) struct Lan {
     pub(super) aliases: Option<Aliases>,
     /// Since when this box has forwarded.
     pub(super) forwarding: Option<Duration>,
-    /// The devices that have spoken, each with its interface and the time until which it can be reached.
-    pub(super) spoken: BTreeMap<Ipv4Addr, (Mac, Duration)>,
+    pub(super) devices: Devices,
+    /// The datagrams of interfaces and addresses that are in doubt.
+    pub(super) waiting: Waiting<(Mac, Ipv4Addr)>,
+    /// The address of the box that has last told other rules than this box has, and when.
+    pub(super) dissenter: Option<(Ipv4Addr, Duration)>,
     /// The boxes that are no peers, such as those of other tunnels, each with its address and the time of its last beacon.
     strangers: BTreeMap<Mac, (Ipv4Addr, Duration)>,
     /// Frames to be sent.
     pub(super) frames: Vec<Vec<u8>>,
     /// Whether there is news for the peers, or for the kernel.
     pub(super) is_changed: bool,
-    idle: Duration,
+    reserved: Duration,
+    /// Up to when the absence of far devices is counted.
+    aged: Duration,
     /// How many of the next beacons go with a probe of the range, and with an announcement of all aliases.
     probes: u8,
     announcements: u8,
     /// Where in the aliases and the devices the next beacon begins.
-    cursor: usize,
+    cursors: (usize, usize),
 }
 
 impl Lan {
@@ -93,7 +114,7 @@ impl Lan {
         name: String,
         site: SiteId,
         range: Option<AddressRange>,
-        idle: Duration,
+        spec: &SiteSpec,
     ) -> Self {
         Self {
             name,
@@ -102,14 +123,17 @@ impl Lan {
             election: Election::new(Duration::ZERO, &[]),
             aliases: range.map(Aliases::new),
             forwarding: None,
-            spoken: BTreeMap::new(),
+            devices: Devices::new(spec.idle),
+            waiting: Waiting::default(),
+            dissenter: None,
             strangers: BTreeMap::new(),
             frames: Vec::new(),
             is_changed: false,
-            idle,
+            reserved: spec.reserved,
+            aged: Duration::ZERO,
             probes: 0,
             announcements: 0,
-            cursor: 0,
+            cursors: (0, 0),
         }
     }
 
@@ -119,11 +143,8 @@ impl Lan {
         me: &[u8],
         interface: Option<LanInterface>,
     ) {
-        let subnets = |of: &LanInterface| of.subnets.iter().map(Ipv4Net::trunc).collect::<Vec<_>>();
-        if self.interface.as_ref().map(subnets) != interface.as_ref().map(subnets) {
-            // It may be another place, whose devices have not spoken.
-            self.spoken.clear();
-        }
+        self.devices.resume(now);
+        self.waiting = Waiting::default();
         (self.interface, self.election) = (interface, Election::new(now, me));
         (self.forwarding, self.probes, self.is_changed) = (None, REPEATS, true);
     }
@@ -133,20 +154,43 @@ impl Lan {
         self.interface.as_ref().filter(|_| self.election.is_forwarder(now))
     }
 
-    /// Notes that a device has spoken on the tunnel, as long ago as `silence`.
-    pub(super) fn has_spoken(
+    pub(super) fn take_changed(&mut self) -> bool {
+        let of_aliases = self.aliases.as_mut().is_some_and(|it| std::mem::take(&mut it.is_changed));
+        of_aliases
+            | std::mem::take(&mut self.devices.is_changed)
+            | std::mem::take(&mut self.is_changed)
+    }
+
+    /// Notes traffic of a device. Returns false while it is not known which device that is.
+    pub(super) fn heard(&mut self, now: Duration, mac: Mac, address: Ipv4Addr, sign: Sign) -> bool {
+        self.devices.heard(now, mac, address, sign) || {
+            self.ask_devices(now);
+            self.devices.at(address).is_some_and(|entry| entry.device.id.mac == mac)
+        }
+    }
+
+    /// Keeps a datagram until the doubt about its source has ended.
+    pub(super) fn put_off(
         &mut self,
-        now: Duration,
-        device: Ipv4Addr,
         mac: Mac,
-        silence: Duration,
-    ) {
-        let until = now + self.idle.saturating_sub(silence);
-        if let Some(known) = self.spoken.get_mut(&device) {
-            *known = (mac, until.max(known.1));
-        } else if self.spoken.len() < MAX_DEVICES && until > now {
-            self.spoken.insert(device, (mac, until));
-            self.is_changed = true;
+        source: Ipv4Addr,
+        datagram: &Carried<'_>,
+    ) -> Result<(), Reason> {
+        match self.devices.is_in_doubt(mac, source) {
+            true => self.waiting.push((mac, source), datagram),
+            false => Err(Reason::FlowsFull),
+        }
+    }
+
+    /// Asks whether devices in doubt are still at their addresses.
+    fn ask_devices(&mut self, now: Duration) {
+        let Some(interface) = &self.interface else { return };
+        for (mac, address) in self.devices.questions(now) {
+            if mac != interface.mac {
+                self.frames.push(interface.question(address).frame(mac));
+            } else if interface.is_own(address) {
+                self.devices.heard(now, mac, address, Sign::Reply);
+            }
         }
     }
 
@@ -162,7 +206,7 @@ impl Lan {
         if let Some(own) = self.election.box_with(mac) {
             return own == address;
         }
-        self.is_changed |= self.aliases.as_mut().is_some_and(|it| it.leave_to(address, mac));
+        self.aliases.iter_mut().for_each(|it| it.leave_to(address, mac));
         self.strangers.get(&mac).is_none_or(|(own, _)| *own == address)
     }
 
@@ -179,58 +223,79 @@ impl Lan {
         }
     }
 
-    /// Returns a far device's alias, which is made if it has none.
-    pub(super) fn alias_of(&mut self, now: Duration, far: Far) -> Option<Ipv4Addr> {
-        let (aliases, interface) = (self.aliases.as_mut()?, self.interface.as_ref()?);
-        if let Some(alias) = aliases.of(far) {
-            aliases.device_at(now, alias);
-            return Some(alias);
-        }
-        let free = aliases.free(far.device, |it| interface.can_be_alias(it));
-        let address = free.or_else(|| aliases.unused(now, self.idle))?;
-        self.assign(far, address, Some(now))
+    /// Returns the alias of a far device that has sent some bytes. The alias is made if the device has none.
+    pub(super) fn alias_of(&mut self, far: Far, sent: usize) -> Option<Ipv4Addr> {
+        let aliases = self.aliases.as_mut()?;
+        let known = aliases
+            .of(far)
+            .or_else(|| super::host_of(far.site).and_then(|_| aliases.follow_host(far)));
+        let address = known.or_else(|| self.assign(Alias::new(far, Ipv4Addr::UNSPECIFIED)))?;
+        self.aliases.as_mut()?.used(address, Usage { sent: sent as u64, received: 0 });
+        Some(address)
     }
 
-    /// Gives free addresses to devices that can be reached, and may never speak. They yield to those that do.
-    pub(super) fn offer_aliases(&mut self, devices: impl Iterator<Item = Far>) -> Option<()> {
-        for far in devices {
-            let (aliases, interface) = (self.aliases.as_ref()?, self.interface.as_ref()?);
-            if aliases.of(far).is_none() {
-                self.assign(far, aliases.free(far.device, |it| interface.can_be_alias(it))?, None);
+    /// Has the aliases follow the devices of a notice, and gives aliases to new ones.
+    pub(super) fn give_aliases(&mut self, theirs: &NoticedLan) -> Option<()> {
+        let (aliases, mut new) = (self.aliases.as_mut()?, Vec::new());
+        for device in
+            theirs.devices.iter().take(MAX_DEVICES).filter(|it| !it.address.is_unspecified())
+        {
+            let far = Far { site: theirs.site, device: device.address };
+            match device.id.map_or(aliases.of(far), |id| aliases.follow(far, id)) {
+                Some(alias) => aliases.is_present(alias, &device.name),
+                None => new.push((far, device)),
             }
+        }
+        // The first that finds no alias ends the search, and devices with an id find more than offers do.
+        new.sort_by_key(|(_, device)| device.id.is_none());
+        for (far, device) in new {
+            let (id, is_offer) = (device.id, device.id.is_none());
+            let alias =
+                self.assign(Alias { id, is_offer, ..Alias::new(far, Ipv4Addr::UNSPECIFIED) })?;
+            self.aliases.as_mut()?.is_present(alias, &device.name);
         }
         Some(())
     }
 
-    fn assign(&mut self, far: Far, address: Ipv4Addr, used: Option<Duration>) -> Option<Ipv4Addr> {
-        self.aliases.as_mut()?.set(Alias { far, address, ports: Vec::new() }, used);
-        self.frames.push(announcement(self.interface.as_ref()?.mac, address));
-        self.is_changed = true;
+    /// Chooses the address of a new alias.
+    fn assign(&mut self, alias: Alias) -> Option<Ipv4Addr> {
+        let (aliases, interface) = (self.aliases.as_mut()?, self.interface.as_ref()?);
+        let free = aliases.free(alias.far.device, |it| interface.can_be_alias(it));
+        let address =
+            free.or_else(|| aliases.abandoned(self.reserved).filter(|_| !alias.is_offer))?;
+        aliases.set(Alias { address, ..alias }.into());
+        self.frames.push(announcement(interface.mac, address));
         Some(address)
     }
 
     pub(super) fn heard_arp(&mut self, now: Duration, arp: Arp) {
-        self.is_device(arp.mac, arp.sender);
-        // Another device has got the address. Replies do not tell: a host with two interfaces sends them from both.
-        if arp.is_request && self.spoken.get(&arp.sender).is_some_and(|(mac, _)| *mac != arp.mac) {
-            self.spoken.remove(&arp.sender);
-            self.is_changed = true;
+        if self.is_device(arp.mac, arp.sender) {
+            self.heard(
+                now,
+                arp.mac,
+                arp.sender,
+                if arp.is_request { Sign::Use } else { Sign::Reply },
+            );
         }
         let Some(mac) = self.served(now).map(|interface| interface.mac) else { return };
         let is_question = arp.is_request && arp.sender != arp.target && arp.mac != mac;
         if is_question
-            && self.aliases.as_mut().and_then(|it| it.device_at(now, arp.target)).is_some()
+            && self.aliases.as_mut().and_then(|it| it.used(arp.target, Usage::default())).is_some()
         {
             let reply = Arp { is_request: false, mac, sender: arp.target, target: arp.sender };
             self.frames.push(reply.frame(arp.mac));
         }
     }
 
-    pub(super) fn heard_beacon(&mut self, now: Duration, beacon: SiteBeacon) {
+    pub(super) fn heard_beacon(&mut self, now: Duration, beacon: SiteBeacon, rules: u32) {
         if !self.election.heard(now, &beacon) {
             return;
         }
         self.aliases.iter_mut().for_each(|aliases| aliases.belongs_to_box(beacon.mac));
+        self.devices.belongs_to_box(beacon.mac, beacon.address);
+        if beacon.rules.unwrap_or_default() != rules {
+            self.dissenter = Some((beacon.address, now));
+        }
         if !beacon.is_forwarder {
             return;
         }
@@ -240,38 +305,43 @@ impl Lan {
             return;
         }
         self.is_changed |= std::mem::replace(&mut self.site, beacon.site) != beacon.site;
-        for alias in beacon.aliases {
-            self.is_changed |= self.aliases.as_mut().is_some_and(|it| it.adopt(alias, Some(now)));
+        if let Some(aliases) = &mut self.aliases {
+            beacon.aliases.into_iter().for_each(|alias| aliases.adopt(alias));
         }
-        for (device, mac, silence) in beacon.devices {
-            self.has_spoken(now, device, mac, Duration::from_secs(silence.into()));
-        }
+        beacon.devices.iter().for_each(|spoken| self.devices.adopt(now, spoken));
     }
 
     /// Returns a beacon if one is due. The caller fills in what names the node.
     pub(super) fn tick(&mut self, now: Duration, is_cut_off: bool) -> Option<SiteBeacon> {
         let (mac, address) = self.interface.as_ref().map(|it| (it.mac, it.address()))?;
+        self.ask_devices(now);
         if !self.election.tick(now, is_cut_off) {
             return None;
         }
-        let before = self.spoken.len();
-        self.spoken.retain(|_, (_, until)| *until > now);
+        self.devices.expire(now);
+        let passed = now.saturating_sub(std::mem::replace(&mut self.aged, now));
+        self.aliases.iter_mut().filter(|_| self.forwarding.is_some()).for_each(|it| it.age(passed));
         self.strangers.retain(|_, (_, at)| now.saturating_sub(*at) < COMPANY);
         let is_forwarder = self.election.is_forwarder(now);
-        self.is_changed |= before != self.spoken.len();
         if is_forwarder != self.forwarding.is_some() {
             (self.forwarding, self.is_changed) = (is_forwarder.then_some(now), true);
             self.announcements = REPEATS;
         }
         self.send_arp(mac, is_forwarder);
-        let (skip, take) = (self.cursor, if is_forwarder { BEACON_ITEMS } else { 0 });
-        self.cursor = self.cursor.wrapping_add(take);
+        let (skip, take) = (self.cursors, if is_forwarder { BEACON_ITEMS } else { 0 });
         let aliases: Vec<_> = self.aliases.iter().flat_map(Aliases::all).collect();
-        let silence = |until: &Duration| self.idle.saturating_sub(until.saturating_sub(now));
-        let devices = self
-            .spoken
-            .iter()
-            .map(|(device, (mac, until))| (*device, *mac, silence(until).as_secs() as u32));
+        let aliases = window(&aliases, skip.0, take).scan(BEACON_DESCRIPTIONS, |room, alias| {
+            *room = room.checked_sub(alias.descriptions.len())?;
+            Some((*alias).clone())
+        });
+        let aliases: Vec<_> = aliases.collect();
+        self.cursors = (skip.0.wrapping_add(aliases.len()), skip.1.wrapping_add(take));
+        let devices = self.devices.all().filter_map(|Entry { device, until, .. }| {
+            let address = device.address.filter(|_| device.has_spoken)?;
+            let silence = self.devices.idle.saturating_sub(until.saturating_sub(now));
+            let silence = if device.is_awake { silence.as_secs() as u32 } else { u32::MAX };
+            Some(Spoken { address, mac: device.id.mac, silence, number: Some(device.id.number) })
+        });
         Some(SiteBeacon {
             tunnel: String::new(),
             id: Vec::new(),
@@ -281,16 +351,25 @@ impl Lan {
             mac,
             address,
             site: self.site,
-            aliases: window(&aliases, skip, take).map(|alias| (*alias).clone()).collect(),
-            devices: window(&devices.collect::<Vec<_>>(), skip, take).copied().collect(),
+            aliases,
+            devices: window(&devices.collect::<Vec<_>>(), skip.1, take).copied().collect(),
+            rules: None,
         })
     }
 
     /// Asks who has the addresses of the range (RFC 5227), and tells devices where the aliases are now.
     fn send_arp(&mut self, mac: Mac, is_forwarder: bool) {
+        let is_probing = self.probes > 0;
+        self.probes = self.probes.saturating_sub(1);
+        if let Some(interface) = self.interface.as_ref().filter(|_| is_probing) {
+            // While the box could not listen, other devices may have got the addresses that it remembers.
+            let reached =
+                self.devices.all().map(|it| &it.device).filter(|it| it.has_spoken && it.is_awake);
+            let reached = reached.filter_map(|it| it.address).filter(|it| !interface.is_own(*it));
+            self.frames.extend(reached.map(|it| interface.question(it).frame(EVERYONE)));
+        }
         let Some(aliases) = &self.aliases else { return };
-        if self.probes > 0 {
-            self.probes -= 1;
+        if is_probing {
             let probe =
                 |target| Arp { is_request: true, mac, sender: Ipv4Addr::UNSPECIFIED, target };
             self.frames.extend(aliases.range.addresses().map(|it| probe(it).frame(EVERYONE)));

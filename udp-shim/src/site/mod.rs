@@ -1,44 +1,58 @@
 //! The decisions of a *box*: a node that carries a tunnel for all devices of its LANs. It has no socket and no clock.
 //!
 //! - One box of a LAN forwards, and the others stand by (`election`).
-//! - It carries what devices send to the tunnel's groups, and delivers what other sites send. It never holds a datagram
-//!   back. It carries only sources of the LAN's own subnets, and none that another box has delivered, so nothing circles.
+//! - It carries what devices send to the tunnel's groups, and delivers what other sites send.
+//!   It carries only sources of the LAN's own subnets, and none that another box has delivered, so nothing circles.
 //! - A far device is heard from its *alias*, an address of the LAN for which the box answers ARP. Addresses in the messages
 //!   of discovery are translated (`names`, `urls`). Without a range of aliases it is heard from its own address.
 //! - UDP to an alias travels in the tunnel's frames, too: the answer to a question may be the first that its sender says.
 //!   All else is translated by the kernel, and crosses a private network (`translation`).
-//! - Other sites reach only devices that have spoken on the tunnel, or are listed.
+//! - The box knows its devices by their hardware addresses (`devices`), and tells other boxes of them (`notices`). Other sites
+//!   reach only devices that have spoken on the tunnel, or are listed, as far as the owner's rules allow (`reach`).
 
+mod access;
 mod aliases;
+mod devices;
+mod documents;
 mod election;
 mod lan;
 mod messages;
 mod names;
+mod notices;
 mod packet;
 mod range;
+mod reach;
 mod report;
 mod transit;
 mod translation;
 mod urls;
+mod visitors;
+mod waiting;
 
-pub use aliases::MAX_ALIASES;
+pub use access::{Access, MAX_RULES, OpenPorts, Policy, Selector, mac_text, read_mac};
+pub use aliases::{FarDevice, MAX_ALIASES, RESERVED};
+pub use devices::{Device, DeviceId, MAX_DEVICES, Usage};
+pub use documents::{Dictionary, Exchange};
 pub use election::BOX_TIMEOUT;
 pub use ipnet::Ipv4Net;
-pub use lan::{LanInterface, MAX_DEVICES};
-pub use messages::{Alias, Far, Notice, SiteBeacon, SiteId};
+pub use lan::LanInterface;
+pub use messages::{Alias, Far, Format, Notice, SiteBeacon, SiteId};
+pub use notices::Number;
 pub use packet::{Arp, Frame, Mac, Packet, Parser, segment_frame};
 pub use range::{AddressRange, ParseRangeError};
-pub use report::{Connection, LanReport, Overlay, Role};
+pub use reach::Standing;
+pub use report::{Connection, DeviceReport, FarReport, LanReport, Overlay, Role};
 pub use transit::{BLOCK_BITS, Slots, is_transit, transit_address};
-pub use translation::{LOUD, MAX_TRANSLATED, QUIET, Served, TAKEN, Translation};
-pub use urls::rewrite_urls;
+pub use translation::{LOUD, Limit, MAX_TRANSLATED, QUIET, Served, TAKEN, Translation};
+pub use waiting::{Waited, Waiting};
 
 use crate::tunnel::{Carried, Groups, Reason, SUBNET_BROADCAST, is_broadcast, virtual_address};
+use devices::Sign;
 use lan::Lan;
 use names::Fate;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
 /// LANs of a tunnel on one box, at most.
@@ -57,8 +71,12 @@ pub struct SiteSpec {
     pub lans: Vec<(String, Option<AddressRange>)>,
     /// Devices that can be reached without having spoken.
     pub listed: BTreeSet<Ipv4Addr>,
-    /// How long a device can be reached after it has spoken.
+    /// How long a device can be reached after it was last heard.
     pub idle: Duration,
+    /// How long the alias of an absent device is given to no other.
+    pub reserved: Duration,
+    /// The owner's rules.
+    pub policy: Policy,
 }
 
 /// A box.
@@ -67,9 +85,13 @@ pub struct Site {
     spec: SiteSpec,
     lans: Vec<Lan>,
     /// The last notice of each box, by its virtual address.
-    notices: BTreeMap<Ipv4Addr, Notice>,
+    notices: BTreeMap<Ipv4Addr, (Number, Notice)>,
     /// The box that has last said that it forwards for a site.
     forwarders: BTreeMap<SiteId, Ipv4Addr>,
+    /// The peers without `--lan` that can be visitors, by their virtual addresses.
+    hosts: BTreeSet<Ipv4Addr>,
+    /// The far callbacks that the kernel leads to the proxy.
+    proxied: Vec<SocketAddrV4>,
     overlay: Option<Overlay>,
     is_changed: bool,
 }
@@ -104,19 +126,20 @@ impl Site {
     /// Creates a box whose interfaces are not [known](Self::set_interface) yet.
     pub fn new(spec: SiteSpec) -> Self {
         let lan = |(n, (name, range)): (usize, &(String, _))| {
-            Lan::new(name.clone(), own_site(&spec.me, n), *range, spec.idle)
+            Lan::new(name.clone(), own_site(&spec.me, n), *range, &spec)
         };
         let lans = spec.lans.iter().enumerate().map(lan).collect();
-        let (notices, forwarders) = Default::default();
-        Self { spec, lans, notices, forwarders, overlay: None, is_changed: false }
+        let (notices, forwarders, hosts, proxied) = Default::default();
+        Self { spec, lans, notices, forwarders, hosts, proxied, overlay: None, is_changed: false }
     }
 
-    /// Takes over the id and the aliases that a LAN had in an earlier run.
-    pub fn remember(&mut self, lan: usize, site: SiteId, aliases: impl Iterator<Item = Alias>) {
+    /// Takes over the id, the devices and the aliases that a LAN had in an earlier run.
+    pub fn remember(&mut self, lan: usize, site: SiteId, near: Vec<Device>, far: Vec<FarDevice>) {
         let lan = &mut self.lans[lan];
         lan.site = site;
-        if let Some(known) = &mut lan.aliases {
-            aliases.for_each(|alias| _ = known.adopt(alias, None));
+        near.into_iter().for_each(|device| lan.devices.remember(device));
+        if let Some(aliases) = &mut lan.aliases {
+            far.into_iter().for_each(|device| aliases.set(device));
         }
     }
 
@@ -142,9 +165,22 @@ impl Site {
     /// Whether the [notice](Self::notice), the [translation](Self::translation) or the aliases may have changed since the
     /// last call.
     pub fn take_changed(&mut self) -> bool {
-        let flags =
-            self.lans.iter_mut().map(|lan| &mut lan.is_changed).chain([&mut self.is_changed]);
-        flags.map(std::mem::take).fold(false, |any, one| any | one)
+        let mut is_changed = std::mem::take(&mut self.is_changed);
+        for lan in &mut self.lans {
+            if lan.devices.is_changed {
+                lan.devices.tie_rules(self.spec.policy.addresses());
+            }
+            is_changed |= lan.take_changed();
+        }
+        is_changed
+    }
+
+    /// Takes the datagrams of a LAN that have waited until their devices were known. They are to be
+    /// [captured](Self::captured) again.
+    pub fn take_waited(&mut self, lan: usize) -> Vec<(Mac, Waited)> {
+        let Lan { devices, waiting, .. } = &mut self.lans[lan];
+        let taken = waiting.take(|(mac, source), _| !devices.is_in_doubt(*mac, *source));
+        taken.into_iter().map(|((mac, _), datagram)| (mac, datagram)).collect()
     }
 
     /// Takes the frames that are to be sent on a LAN.
@@ -155,12 +191,22 @@ impl Site {
     /// To be called every 50 ms or more often. Returns a beacon if one is due, whose tunnel, id and number are left to
     /// the caller.
     pub fn tick(&mut self, now: Duration, lan: usize, is_cut_off: bool) -> Option<SiteBeacon> {
-        self.lans[lan].tick(now, is_cut_off)
+        let had_forwarded = self.lans[lan].forwarding.is_some();
+        let beacon = self.lans[lan].tick(now, is_cut_off)?;
+        if beacon.is_forwarder && !had_forwarded {
+            self.catch_up(lan);
+        }
+        Some(SiteBeacon { rules: Some(self.spec.policy.digest()), ..beacon })
+    }
+
+    /// Whether a LAN has another box of this tunnel.
+    pub fn has_company(&self, now: Duration, lan: usize) -> bool {
+        self.lans[lan].election.others(now).next().is_some()
     }
 
     /// Handles a beacon that a peer of the tunnel has signed.
     pub fn heard_beacon(&mut self, now: Duration, lan: usize, beacon: SiteBeacon) {
-        self.lans[lan].heard_beacon(now, beacon);
+        self.lans[lan].heard_beacon(now, beacon, self.spec.policy.digest());
     }
 
     /// Handles a beacon of a box that is no peer. What that delivers is not carried, or two tunnels would pass it to and fro.
@@ -213,15 +259,19 @@ impl Site {
         let is_dhcp = is_broadcast(to.ip()) && DHCP.contains(&to.port());
         // The box's programs send by each interface themselves, if they want to.
         if !self.spec.groups.contains(to) || is_dhcp || (is_own && n > 0) {
+            if let IpAddr::V4(source) = datagram.source.ip()
+                && lan.is_device(mac, source)
+            {
+                lan.heard(now, mac, source, Sign::Use);
+            }
             return Ok(None);
         }
         if !self.is_device(n, mac, datagram) {
             return Err(Reason::OtherSubnet);
         }
-        if let IpAddr::V4(device) = datagram.source.ip() {
-            self.lans[n].has_spoken(now, device, mac, Duration::ZERO);
-        }
-        Ok(Some(Way::Everywhere(to)))
+        Ok(self.lans[n]
+            .lets_out(&self.spec.policy, now, mac, datagram)?
+            .then_some(Way::Everywhere(to)))
     }
 
     /// Handles a datagram of the box's own programs that the [rules](Translation) have taken from a LAN.
@@ -263,20 +313,25 @@ impl Site {
         datagram: &Carried<'_>,
     ) -> Result<Option<Way>, Reason> {
         let lan = &mut self.lans[n];
-        let Some(far) = lan.aliases.as_mut().and_then(|it| it.device_at(now, alias)) else {
+        let datagram = &Carried { to: (alias, datagram.to.port()).into(), ..*datagram };
+        if lan.aliases.as_ref().and_then(|it| it.get(alias)).is_none()
+            || !lan.lets_out(&self.spec.policy, now, mac, datagram)?
+        {
             return Ok(None);
-        };
-        if let IpAddr::V4(device) = datagram.source.ip() {
-            lan.has_spoken(now, device, mac, Duration::ZERO);
         }
+        let usage = Usage { sent: 0, received: datagram.bytes.len() as u64 };
+        let far = lan
+            .aliases
+            .as_mut()
+            .and_then(|it| it.used(alias, usage))
+            .ok_or(Reason::NotReachable)?;
         let peer = self.peer_of(far.site).ok_or(Reason::NoFlow)?;
         Ok(Some(Way::Peer(peer, (far.device, datagram.to.port()).into())))
     }
 
     /// The peer that forwards for a site.
     fn peer_of(&self, site: SiteId) -> Option<Ipv4Addr> {
-        let host = Ipv4Addr::from_bits((site >> 32) as u32);
-        if site == host_site(host) { Some(host) } else { self.forwarders.get(&site).copied() }
+        host_of(site).or_else(|| self.forwarders.get(&site).copied())
     }
 
     /// The copies for the box's other LANs of a datagram that goes [everywhere](Way::Everywhere), and has that destination.
@@ -296,50 +351,6 @@ impl Site {
         })
     }
 
-    /// Handles the notice of the box with this id.
-    pub fn noticed(&mut self, now: Duration, id: &[u8], notice: Notice) {
-        let peer = virtual_address(id);
-        let is_claimed =
-            |site: &SiteId| notice.lans.iter().any(|it| it.site == *site && it.is_forwarder);
-        self.forwarders.retain(|site, of| *of != peer || is_claimed(site));
-        for theirs in notice.lans.iter().take(MAX_LANS).filter(|lan| lan.is_forwarder) {
-            self.is_changed |= self.forwarders.insert(theirs.site, peer) != Some(peer);
-            for (n, lan) in
-                self.lans.iter_mut().enumerate().filter(|(_, lan)| lan.served(now).is_some())
-            {
-                if lan.site != theirs.site {
-                    let devices = theirs.devices.iter().take(MAX_DEVICES);
-                    lan.offer_aliases(
-                        devices.map(|(device, _)| Far { site: theirs.site, device: *device }),
-                    );
-                } else if lan
-                    .forwarding
-                    .is_some_and(|since| now.saturating_sub(since) > 2 * BOX_TIMEOUT)
-                    && !lan.election.others(now).any(|(other, _)| other == id)
-                {
-                    // One of the two has moved, or the LAN is split.
-                    (lan.site, lan.is_changed) = (own_site(&self.spec.me, n), true);
-                }
-            }
-        }
-        self.is_changed |= self.notices.get(&peer) != Some(&notice);
-        self.notices.insert(peer, notice);
-    }
-
-    /// The virtual addresses of the boxes that forward for no LAN, and so need no datagrams.
-    pub fn idle_boxes(&self) -> Vec<Ipv4Addr> {
-        let idle = self
-            .notices
-            .iter()
-            .filter(|(_, notice)| !notice.lans.iter().any(|lan| lan.is_forwarder));
-        idle.map(|(peer, _)| *peer).collect()
-    }
-
-    /// Whether a peer is known as a box, by its virtual address.
-    pub fn has_notice(&self, peer: Ipv4Addr) -> bool {
-        self.notices.contains_key(&peer)
-    }
-
     /// Handles a peer's datagram, and adds what is to be sent to `deliveries`. A peer without a notice counts as a host.
     pub fn received<'a>(
         &mut self,
@@ -353,7 +364,7 @@ impl Site {
         if !is_for_all && (to.ip().is_multicast() || is_broadcast(to.ip())) {
             return Err(Reason::NotCarried);
         }
-        let theirs = self.notices.get(&peer).map(|notice| notice.lans.as_slice());
+        let theirs = self.notices.get(&peer).map(|(_, notice)| notice.lans.as_slice());
         let site = match (theirs, source.ip()) {
             (Some(lans), IpAddr::V4(ip)) => {
                 let found = lans.iter().find(|lan| lan.subnets.iter().any(|net| net.contains(&ip)));
@@ -366,15 +377,20 @@ impl Site {
         let mut result = if is_for_all { Ok(()) } else { Err(Reason::NotReachable) };
         for (n, lan) in self.lans.iter_mut().enumerate() {
             let Some(interface) = lan.served(now) else { continue };
-            let has_device = matches!(to.ip(), IpAddr::V4(ip) if interface.subnet_of(ip).is_some()
-                && (lan.spoken.contains_key(&ip) || self.spec.listed.contains(&ip)));
+            let has_device = matches!(to.ip(), IpAddr::V4(ip) if interface.subnet_of(ip).is_some());
             let is_rival =
                 theirs.into_iter().flatten().any(|it| it.site == lan.site && it.is_forwarder);
             if site == lan.site || (is_rival && source.is_ipv6()) || !(is_for_all || has_device) {
                 continue;
             }
-            match translate(lan, now, site, datagram) {
+            let admitted = if is_for_all { Ok(()) } else { lan.lets_in(&self.spec, now, to) };
+            match admitted.and_then(|()| translate(lan, site, datagram)) {
                 Ok(delivery) => {
+                    if let IpAddr::V4(ip) = to.ip()
+                        && let Some(entry) = lan.devices.at_mut(ip)
+                    {
+                        entry.usage.received += datagram.bytes.len() as u64;
+                    }
                     deliveries.push(Delivery { lan: n, is_quiet: is_for_all && n > 0, ..delivery });
                     result = if is_for_all { result } else { Ok(()) };
                 }
@@ -383,27 +399,19 @@ impl Site {
         }
         result
     }
-
-    /// Replaces the far addresses in the URLs of a document that the device with an alias has served.
-    pub fn rewrite_document<'a>(&self, alias: Ipv4Addr, text: &'a [u8]) -> Cow<'a, [u8]> {
-        let mut all = self.lans.iter().filter_map(|lan| lan.aliases.as_ref());
-        let found = all.find_map(|aliases| Some((aliases, aliases.get(alias)?.far.site)));
-        let Some((aliases, site)) = found else { return Cow::Borrowed(text) };
-        rewrite_urls(text, |device, _| aliases.of(Far { site, device }))
-    }
 }
 
 /// A datagram of a site, as the devices of a LAN are to see it.
 fn translate<'a>(
     lan: &mut Lan,
-    now: Duration,
     site: SiteId,
     datagram: &Carried<'a>,
 ) -> Result<Delivery<'a>, Reason> {
     let Carried { mut source, to, ttl, bytes } = *datagram;
     let mut bytes = Cow::Borrowed(bytes);
     if let (IpAddr::V4(device), true) = (source.ip(), lan.aliases.is_some()) {
-        source.set_ip(lan.alias_of(now, Far { site, device }).ok_or(Reason::NoAlias)?.into());
+        source
+            .set_ip(lan.alias_of(Far { site, device }, bytes.len()).ok_or(Reason::NoAlias)?.into());
     }
     let interface = lan.interface.as_ref().ok_or(Reason::Undelivered)?;
     match &mut lan.aliases {
@@ -411,9 +419,7 @@ fn translate<'a>(
             return Err(Reason::NoAlias);
         }
         None => {}
-        Some(aliases)
-            if [source.port(), to.port()].iter().any(|port| names::PORTS.contains(port)) =>
-        {
+        Some(aliases) if names::is_about_names(datagram) => {
             let fate = |device| match aliases.of(Far { site, device }) {
                 Some(alias) => Fate::Replaced(alias),
                 None if interface.subnet_of(device).is_some() => Fate::Removed,
@@ -422,9 +428,11 @@ fn translate<'a>(
             bytes = names::rewrite(datagram.bytes, fate).map_or(bytes, Cow::Owned);
         }
         Some(aliases) if urls::is_discovery(datagram.bytes) => {
-            bytes = rewrite_urls(datagram.bytes, |device, port| {
+            bytes = urls::rewrite_urls(datagram.bytes, |device, place| {
                 let alias = aliases.of(Far { site, device }).filter(|alias| *alias != device)?;
-                lan.is_changed |= port.is_some_and(|port| aliases.add_port(alias, port));
+                if let Some(place) = place {
+                    aliases.add_server(alias, place.port, place.digest());
+                }
                 Some(alias)
             });
         }
@@ -449,6 +457,11 @@ fn local_destination(interface: &LanInterface, source: IpAddr, to: SocketAddr) -
 
 fn host_site(peer: Ipv4Addr) -> SiteId {
     u64::from(peer.to_bits()) << 32
+}
+
+/// The virtual address of the host without `--lan` that is a site.
+fn host_of(site: SiteId) -> Option<Ipv4Addr> {
+    Some(Ipv4Addr::from_bits((site >> 32) as u32)).filter(|host| host_site(*host) == site)
 }
 
 fn own_site(me: &[u8], lan: usize) -> SiteId {

@@ -5,6 +5,8 @@
 //! point into each other, so the message is written anew. `hickory-proto` would keep the data of records that it does not
 //! know, such as NSEC, with pointers that are then wrong.
 
+use super::messages::plain_name;
+use crate::tunnel::Carried;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -29,6 +31,27 @@ pub(super) enum Fate {
 }
 
 type Name = Vec<Vec<u8>>;
+
+pub(super) fn is_about_names(datagram: &Carried<'_>) -> bool {
+    PORTS.contains(&datagram.source.port()) || PORTS.contains(&datagram.to.port())
+}
+
+/// The name that a message gives to an address.
+pub(super) fn host_name(bytes: &[u8], address: Ipv4Addr) -> Option<String> {
+    let header = bytes.get(..HEADER_BYTES).filter(|_| bytes.len() <= MAX_MESSAGE_BYTES)?;
+    let mut r = Reader { bytes, at: HEADER_BYTES };
+    for _ in 0..u16::from_be_bytes([header[4], header[5]]) {
+        r.name()?;
+        r.take(4)?;
+    }
+    loop {
+        let (name, fields) = (r.name()?, r.take(10)?);
+        let data = r.take(u16::from_be_bytes([fields[8], fields[9]]).into())?;
+        if fields[..2] == A.to_be_bytes() && data == address.octets() {
+            return Some(plain_name(&name.join(&b'.')));
+        }
+    }
+}
 
 /// Returns a message with its addresses translated, and without link-local ones of IPv6, which lead nowhere here. None if
 /// it is no valid message, or stays as it is.
@@ -258,6 +281,7 @@ mod tests {
             let len = bytes.len();
             changes.iter().take(3).for_each(|(at, byte)| bytes[usize::from(*at) % len] = *byte);
             drop(rewrite(&bytes, fate));
+            drop(host_name(&bytes, [192, 168, 1, 10].into()));
         }
     }
 }

@@ -1,12 +1,15 @@
-//! What a box derives from its state: the notice for other boxes, the kernel's translation, and the report for people.
+//! What a box derives from its state: the kernel's translation, and the report for people.
 
-use super::Site;
-use super::aliases::Aliases;
-use super::lan::{Lan, MAX_DEVICES};
-use super::messages::{Alias, Far, Notice, NoticedLan, SiteId};
+use super::access::{Access, OpenPorts, Subject};
+use super::aliases::{Aliases, FarDevice};
+use super::devices::{Device, Entry, Sign, Usage};
+use super::lan::Lan;
+use super::messages::{Alias, Far, Notice, SiteId};
 use super::range::AddressRange;
-use super::transit::{Slots, transit_address};
-use super::translation::{MAX_TRANSLATED, Served, Translation};
+use super::reach::Standing;
+use super::transit::transit_address;
+use super::translation::{Limit, MAX_TRANSLATED, Served, Translation};
+use super::{BOX_TIMEOUT, Site, host_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
@@ -48,10 +51,44 @@ pub struct LanReport {
     pub range: Option<AddressRange>,
     /// The devices that other sites can reach.
     pub devices: Vec<Ipv4Addr>,
-    /// Each alias, with the virtual address of the peer that leads to its device.
-    pub aliases: Vec<(Alias, Option<Ipv4Addr>)>,
+    /// All devices that the box knows there, and the addresses that the owner has named.
+    pub table: Vec<DeviceReport>,
+    /// The far devices that have an alias there.
+    pub aliases: Vec<FarReport>,
+    /// The address of another box there whose owner's rules differ.
+    pub dissenter: Option<Ipv4Addr>,
     /// Addresses of the range that devices of the LAN have.
     pub taken: Vec<Ipv4Addr>,
+}
+
+/// A device of a LAN.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeviceReport {
+    /// Its address, unless another device has got that.
+    pub address: Option<Ipv4Addr>,
+    /// None if no device has been heard at the address.
+    pub device: Option<Device>,
+    /// Whether other sites reach it.
+    pub standing: Standing,
+    /// What the owner's rules say of it.
+    pub access: Access,
+    /// Its aliases at other sites, each after the virtual address of the box there.
+    pub aliases: Vec<(Ipv4Addr, Ipv4Addr)>,
+    /// Its traffic.
+    pub usage: Usage,
+    /// How long ago it was heard, if it was in this run.
+    pub silence: Option<Duration>,
+}
+
+/// A device of another site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FarReport {
+    /// The device.
+    pub device: FarDevice,
+    /// The virtual address of the peer that leads to the device.
+    pub peer: Option<Ipv4Addr>,
+    /// Whether that peer lets this site reach the device.
+    pub is_reachable: bool,
 }
 
 /// The way to a far device's HTTP server.
@@ -64,32 +101,10 @@ pub struct Connection {
 }
 
 impl Site {
-    fn devices(&self, lan: &Lan) -> BTreeSet<Ipv4Addr> {
-        let is_there = |device: &&Ipv4Addr| {
-            lan.interface.as_ref().is_some_and(|it| it.subnet_of(**device).is_some())
-        };
-        self.spec.listed.iter().chain(lan.spoken.keys()).filter(is_there).copied().collect()
-    }
-
-    /// What the other boxes have to know.
-    pub fn notice(&self, now: Duration, slots: &mut Slots) -> Notice {
-        let mut room = MAX_DEVICES;
-        let mut noticed = |lan: &Lan| {
-            let is_forwarder = lan.served(now).is_some();
-            let devices = self.devices(lan).into_iter().take(if is_forwarder { room } else { 0 });
-            let devices: Vec<_> = devices.filter_map(|it| Some((it, slots.of(now, it)?))).collect();
-            room -= devices.len();
-            let subnets = lan.interface.as_ref()?.subnets.clone();
-            Some(NoticedLan { site: lan.site, is_forwarder, subnets, devices })
-        };
-        let lans = self.lans.iter().filter_map(&mut noticed).collect();
-        Notice { member: self.overlay.as_ref().map(|overlay| overlay.address), lans }
-    }
-
     /// The address of a box in the private network, if it uses the same one as this box.
     fn member(&self, peer: Ipv4Addr) -> Option<Ipv4Addr> {
         let address = *self.overlay.as_ref()?.members.get(&peer)?;
-        (self.notices.get(&peer)?.member == Some(address)).then_some(address)
+        (self.notice_of(peer)?.member == Some(address)).then_some(address)
     }
 
     /// The virtual addresses of the boxes with which this one shares no private network.
@@ -97,18 +112,56 @@ impl Site {
         self.notices.keys().copied().filter(|peer| self.member(*peer).is_none()).collect()
     }
 
-    fn transit_of(&self, Far { site, device }: Far) -> Option<Ipv4Addr> {
-        let peer = self.peer_of(site)?;
-        let lan = self.notices.get(&peer)?.lans.iter().find(|lan| lan.site == site)?;
-        let at = lan.devices.binary_search_by_key(&device, |(known, _)| *known).ok()?;
-        Some(transit_address(self.member(peer)?, lan.devices[at].1))
+    /// The virtual addresses of the hosts that would be visitors if they were in the private network.
+    pub fn unconnected_hosts(&self) -> Vec<Ipv4Addr> {
+        self.hosts
+            .iter()
+            .copied()
+            .filter(|host| !self.visitors().any(|(it, _)| it == *host))
+            .collect()
     }
 
-    /// The way to the HTTP server at an alias, if its device has announced that.
+    fn transit_of(&self, Far { site, device }: Far) -> Option<Ipv4Addr> {
+        let slot = self.noticed_lan(site)?.device(device)?.slot;
+        Some(transit_address(self.member(self.peer_of(site)?)?, slot))
+    }
+
+    /// The HTTP servers of a far device: those that it has announced, and those at which it takes events.
+    fn servers(&self, alias: &Alias) -> BTreeSet<SocketAddrV4> {
+        let callbacks = self.noticed_lan(alias.far.site).into_iter().flat_map(|lan| &lan.callbacks);
+        let callbacks = callbacks.filter(|it| *it.ip() == alias.far.device).map(SocketAddrV4::port);
+        let ports = alias.ports.iter().copied().chain(callbacks);
+        ports.map(|port| SocketAddrV4::new(alias.address, port)).collect()
+    }
+
+    /// The way to such a server at an alias.
     pub fn connection(&self, to: SocketAddrV4) -> Option<Connection> {
-        let alias = self.lans.iter().find_map(|lan| lan.aliases.as_ref()?.get(*to.ip()))?;
-        let transit = self.transit_of(alias.far).filter(|_| alias.ports.contains(&to.port()))?;
+        let (_, alias, _) = self.behind(*to.ip())?;
+        let transit = self.transit_of(alias.far).filter(|_| self.servers(alias).contains(&to))?;
         Some(Connection { transit, device: alias.far.device })
+    }
+
+    /// Adds the bytes that the kernel has carried for transit addresses. A device that has sent any is not idle.
+    pub fn count(
+        &mut self,
+        now: Duration,
+        installed: &Translation,
+        more: &BTreeMap<Ipv4Addr, Usage>,
+    ) {
+        let usage =
+            |(address, transit): &(Ipv4Addr, Ipv4Addr)| Some((*address, *more.get(transit)?));
+        for lan in &mut self.lans {
+            for (address, usage) in installed.near.iter().filter_map(usage) {
+                let Some(entry) = lan.devices.at_mut(address) else { continue };
+                entry.usage += usage;
+                if usage.sent > 0 {
+                    lan.devices.refresh(now, address, Sign::Use);
+                }
+            }
+            for (alias, usage) in installed.lans.iter().flat_map(|it| &it.far).filter_map(usage) {
+                lan.aliases.as_mut().and_then(|aliases| aliases.used(alias, usage));
+            }
+        }
     }
 
     /// What the kernel is to translate, given this box's [notice](Self::notice). The tag and the proxy's port are left to
@@ -118,24 +171,77 @@ impl Site {
         let mut served = |lan: &Lan| {
             let aliases = lan.served(now).and(lan.aliases.as_ref())?;
             let far = aliases.all().filter_map(|it| Some((it.address, self.transit_of(it.far)?)));
-            let servers = aliases
-                .all()
-                .flat_map(|it| it.ports.iter().map(|port| SocketAddrV4::new(it.address, *port)));
-            let servers: Vec<_> = servers.take(room).collect();
+            let servers: Vec<_> =
+                aliases.all().flat_map(|it| self.servers(it)).take(room).collect();
             room -= servers.len();
             let (interface, taken) = (lan.name.clone(), aliases.taken().collect());
             Some(Served { interface, range: aliases.range, taken, far: far.collect(), servers })
         };
-        let devices = notice.lans.iter().flat_map(|lan| &lan.devices);
-        let near = devices
-            .filter_map(|(device, slot)| Some((*device, transit_address(notice.member?, *slot))));
+        let (mut near, mut limits) = (Vec::new(), BTreeMap::<&OpenPorts, Vec<_>>::new());
+        for lan in &self.lans {
+            for device in
+                notice.lans.iter().filter(|it| it.site == lan.site).flat_map(|it| &it.devices)
+            {
+                let Some(member) = notice.member else { break };
+                let transit = transit_address(member, device.slot);
+                near.push((device.address, transit));
+                if let Access::Limited(open) = self.spec.policy.access(lan.subject(device.address))
+                {
+                    limits.entry(open).or_default().push(transit);
+                }
+            }
+        }
         Translation {
             tag: String::new(),
             lans: self.lans.iter().filter_map(&mut served).collect(),
             device: self.overlay.as_ref().map(|overlay| overlay.device.clone()),
             peers: self.notices.keys().filter_map(|peer| self.member(*peer)).collect(),
-            near: near.collect(),
+            visitors: self.visitors().map(|(_, member)| member).collect(),
+            near,
+            limits: limits
+                .into_iter()
+                .map(|(open, devices)| Limit { devices, open: open.clone() })
+                .collect(),
+            excluded: self
+                .lans
+                .iter()
+                .flat_map(|lan| lan.excluded(&self.spec))
+                .take(MAX_TRANSLATED)
+                .collect(),
             proxy: 0,
+        }
+    }
+
+    fn table(&self, now: Duration, lan: &Lan) -> Vec<DeviceReport> {
+        let mut aliases = BTreeMap::<_, Vec<_>>::new();
+        for (site, peer) in &self.forwarders {
+            let theirs = self.noticed_lan(*site).into_iter().flat_map(|it| &it.aliases);
+            for (far, alias) in theirs.filter(|(far, _)| far.site == lan.site) {
+                aliases.entry(far.device).or_default().push((*peer, *alias));
+            }
+        }
+        let row = |(subject, entry): (Subject, Option<&Entry>)| DeviceReport {
+            address: subject.address,
+            device: entry.map(|it| it.device.clone()),
+            standing: lan.standing(&self.spec, subject),
+            access: self.spec.policy.access(subject).clone(),
+            aliases: subject.address.and_then(|it| aliases.remove(&it)).unwrap_or_default(),
+            usage: entry.map(|it| it.usage).unwrap_or_default(),
+            silence: entry.and_then(|it| Some(now.saturating_sub(it.heard?))),
+        };
+        let placed =
+            lan.addresses(&self.spec).into_iter().map(|it| (lan.subject(it), lan.devices.at(it)));
+        let displaced = lan.devices.all().filter(|it| it.device.address.is_none());
+        placed.chain(displaced.map(|it| (it.subject(), Some(it)))).map(row).collect()
+    }
+
+    fn far_report(&self, device: &FarDevice) -> FarReport {
+        let Far { site, device: address } = device.alias.far;
+        let is_noticed = self.noticed_lan(site).is_some_and(|lan| lan.device(address).is_some());
+        FarReport {
+            device: device.clone(),
+            peer: self.peer_of(site),
+            is_reachable: is_noticed || host_of(site).is_some(),
         }
     }
 
@@ -150,14 +256,17 @@ impl Site {
                 }
                 _ => Role::Listening,
             };
-            let aliases = lan.aliases.iter().flat_map(Aliases::all);
+            let aliases = lan.aliases.iter().flat_map(Aliases::devices);
+            let dissenter = lan.dissenter.filter(|(_, at)| now.saturating_sub(*at) < BOX_TIMEOUT);
             LanReport {
                 name: lan.name.clone(),
                 site: lan.site,
                 role,
                 range: lan.aliases.as_ref().map(|aliases| aliases.range),
-                devices: self.devices(lan).into_iter().collect(),
-                aliases: aliases.map(|it| (it.clone(), self.peer_of(it.far.site))).collect(),
+                devices: lan.reachable(&self.spec),
+                table: self.table(now, lan),
+                aliases: aliases.map(|it| self.far_report(it)).collect(),
+                dissenter: dissenter.map(|(address, _)| address),
                 taken: lan.aliases.iter().flat_map(Aliases::taken).collect(),
             }
         };

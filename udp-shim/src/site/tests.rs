@@ -1,5 +1,7 @@
 //! Boxes on simulated LANs. All sites are 192.168.1.0/24, and the device with the last number N has the interface N.
 
+mod devices;
+
 use super::*;
 use crate::tunnel::groups_of;
 
@@ -42,7 +44,15 @@ impl Node {
     fn with(id: &str, lans: Vec<(String, Option<AddressRange>)>) -> Self {
         let ports = ["20005", "67-68", "1900"].map(|it| it.parse().unwrap()).to_vec();
         let groups = Groups::with_broadcast(groups_of("239.0.0.2").unwrap(), ports, true).unwrap();
-        let spec = SiteSpec { groups, me: id.into(), lans, listed: [ip(99)].into(), idle: IDLE };
+        let spec = SiteSpec {
+            groups,
+            me: id.into(),
+            lans,
+            listed: [ip(99)].into(),
+            idle: IDLE,
+            reserved: IDLE,
+            policy: Policy::default(),
+        };
         Self { site: Site::new(spec), id: id.into(), beacons: 0, is_cut_off: false }
     }
 
@@ -54,6 +64,11 @@ impl Node {
         self.site.captured(now, (0, mac(last)), &from(ip(last), to, b""))
     }
 
+    fn notices(&mut self, now: Duration, of: &Self, format: Format) {
+        let bytes = of.site.notice(now, &mut Slots::default()).encode(format);
+        self.site.noticed(now, &of.id, (1, now.as_millis() as u64), Notice::read(&bytes).unwrap());
+    }
+
     /// The sources and the destinations of what it delivers of another box's datagram.
     fn gets(
         &mut self,
@@ -61,7 +76,7 @@ impl Node {
         of: &Self,
         datagram: &Carried<'_>,
     ) -> Result<Vec<String>, Reason> {
-        self.site.noticed(now, &of.id, of.site.notice(now, &mut Slots::default()));
+        self.notices(now, of, Format::Ids);
         let mut all = Vec::new();
         self.site.received(now, virtual_address(&of.id), datagram, &mut all)?;
         Ok(all.iter().map(|one| format!("{} {}", one.source.ip(), one.to)).collect())
@@ -199,6 +214,8 @@ fn what_the_box_of_another_tunnel_delivers_is_not_carried() {
     assert_eq!([201, 202, 203].map(|last| a.site.may_be_alias(ip(last))), [true, false, false]);
     // It is a box no longer.
     run(&mut now, 12 * SECOND, &mut [&mut a]);
+    assert_eq!(delivered(&mut a, now, 210), Ok(false), "the interface may have moved");
+    assert_eq!(delivered(&mut a, now, 3), Ok(true));
     assert_eq!(delivered(&mut a, now, 210), Ok(true));
 }
 
@@ -274,7 +291,7 @@ fn announced_servers_are_translated_with_their_documents() {
         ["192.168.1.200:8200".parse().unwrap()]
     );
     assert_eq!(
-        b.site.rewrite_document(ip(200), b"<res>http://192.168.1.99/1</res>"),
+        b.site.dictionary(ip(200)).reversed().translate(b"<res>http://192.168.1.99/1</res>"),
         &b"<res>http://192.168.1.200/1</res>"[..]
     );
 }

@@ -4,6 +4,7 @@
 //! block of 240.0.0.0/4, which no network uses: the low 16 bits of its address in the private network, and then 12 bits
 //! for a device.
 
+use super::devices::DeviceId;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use std::time::Duration;
 pub(super) const TRANSIT: &str = "240.0.0.0/4";
 /// The length of a block's prefix.
 pub const BLOCK_BITS: u8 = 20;
-const SLOTS: u16 = 1 << 12;
+pub(super) const SLOTS: u16 = 1 << 12;
 /// A slot that was not asked for so long can be given to another device. Peers have forgotten it by then.
 const REST: Duration = Duration::from_secs(60);
 
@@ -26,20 +27,33 @@ pub fn is_transit(address: Ipv4Addr) -> bool {
     address.octets()[0] >= 240
 }
 
+/// Who has a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Holder {
+    /// A device, at whatever address.
+    Device(DeviceId),
+    /// An address, whichever device has it.
+    Address(Ipv4Addr),
+}
+
 /// The slots of a node's block, which all its tunnels share.
 #[derive(Debug, Default)]
 pub struct Slots {
-    of_device: BTreeMap<Ipv4Addr, u16>,
-    used: BTreeMap<u16, (Ipv4Addr, Duration)>,
+    of_device: BTreeMap<Holder, u16>,
+    used: BTreeMap<u16, (Holder, Duration)>,
 }
 
 impl Slots {
-    /// Returns the slot of a device; none if all are in use. The first choice follows from its address, so that it is the
+    /// Returns the slot of a device; none if all are in use. The first choice follows from the holder, so that it is the
     /// same after a restart.
-    pub fn of(&mut self, now: Duration, device: Ipv4Addr) -> Option<u16> {
+    pub(super) fn of(&mut self, now: Duration, device: Holder) -> Option<u16> {
+        let first = match device {
+            Holder::Device(id) => id.number,
+            Holder::Address(address) => address.to_bits() as u16,
+        };
         let is_free =
             |slot: &u16| self.used.get(slot).is_none_or(|(_, at)| now.saturating_sub(*at) >= REST);
-        let mut all = (0..SLOTS).map(|n| (device.to_bits() as u16).wrapping_add(n) % SLOTS);
+        let mut all = (0..SLOTS).map(|n| first.wrapping_add(n) % SLOTS);
         let slot = self.of_device.get(&device).copied().or_else(|| all.find(is_free))?;
         if let Some((before, _)) = self.used.insert(slot, (device, now)) {
             self.of_device.remove(&before);
@@ -62,12 +76,13 @@ mod tests {
 
     #[test]
     fn a_device_keeps_its_slot_while_it_is_asked_for() {
-        let (one, other) = (Ipv4Addr::new(192, 168, 1, 5), Ipv4Addr::new(10, 0, 1, 5));
+        let (one, other) =
+            (Holder::Address([192, 168, 1, 5].into()), Holder::Address([10, 0, 1, 5].into()));
         let mut slots = Slots::default();
         assert_eq!(slots.of(Duration::ZERO, one), Some(0x105));
         assert_eq!(slots.of(Duration::ZERO, other), Some(0x106));
         assert_eq!(slots.of(REST, other), Some(0x106));
-        assert_eq!(slots.of(REST, Ipv4Addr::new(172, 16, 1, 5)), Some(0x105));
+        assert_eq!(slots.of(REST, Holder::Address([172, 16, 1, 5].into())), Some(0x105));
         assert_eq!(slots.of(REST, one), Some(0x107));
     }
 }

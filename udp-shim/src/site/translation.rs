@@ -11,8 +11,11 @@
 //! frames carry it. What the box's own programs send to an alias would wait for ARP in vain, so it is led to `lo`, where
 //! the node reads it.
 
+use super::access::OpenPorts;
+use super::devices::Usage;
 use super::range::AddressRange;
 use super::transit::{BLOCK_BITS, TRANSIT, is_transit, transit_address};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 /// The mark of what a box sends.
@@ -29,16 +32,33 @@ pub const MAX_TRANSLATED: usize = 2048;
 
 /// Each chain. Those that translate come before other programs' rules, such as Docker's `MASQUERADE`. The box's address is
 /// the last resort, after the rules of all its tunnels.
-const CHAINS: [(&str, &str); 8] = [
+const CHAINS: [(&str, &str); 10] = [
     ("arrived", "filter hook prerouting priority -300"),
     ("sent", "route hook output priority -300"),
+    ("guarded", "filter hook prerouting priority -150"),
     ("inward", "nat hook prerouting priority -101"),
     ("own", "nat hook output priority -101"),
     ("passed", "filter hook forward priority -150"),
     ("local", "nat hook input priority 98"),
     ("outward", "nat hook postrouting priority 98"),
     ("hidden", "nat hook postrouting priority 99"),
+    ("left", "filter hook postrouting priority 200"),
 ];
+
+/// The sets in which the kernel counts the bytes of each transit address, and the field of a packet that has the address.
+/// They outlast changes of the rules.
+const COUNTERS: [(&str, &str); 2] = [("sources", "ip saddr"), ("destinations", "ip daddr")];
+/// Addresses in each of these sets, at most.
+const MAX_COUNTED: usize = 2 * MAX_TRANSLATED;
+
+/// Devices that other sites reach only at some ports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Limit {
+    /// Their transit addresses.
+    pub devices: Vec<Ipv4Addr>,
+    /// The ports.
+    pub open: OpenPorts,
+}
 
 /// What the kernel does for a tunnel of a box.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,8 +71,14 @@ pub struct Translation {
     pub device: Option<String>,
     /// The members whose sites may connect.
     pub peers: Vec<Ipv4Addr>,
+    /// The members that may connect themselves, also by UDP.
+    pub visitors: Vec<Ipv4Addr>,
     /// The devices here that they may connect to, each with its transit address.
     pub near: Vec<(Ipv4Addr, Ipv4Addr)>,
+    /// The limits of some of these devices.
+    pub limits: Vec<Limit>,
+    /// The addresses here that have no connections with other sites, in either direction.
+    pub excluded: Vec<AddressRange>,
     /// The port at which the node takes connections to the [servers](Served::servers).
     pub proxy: u16,
 }
@@ -106,7 +132,61 @@ impl Translation {
             .iter()
             .map(|(name, kind)| format!("add chain {table} {name} {{ type {kind}; }}"));
         let rules = self.rules().into_iter().map(|rule| format!("add rule {table} {rule}"));
-        chains.chain([format!("flush table {table}")]).chain(rules).collect()
+        let sets = COUNTERS.map(|(name, _)| {
+            format!("add set {table} {name} {{ type ipv4_addr; size {MAX_COUNTED}; flags dynamic,timeout; timeout 1m; }}")
+        });
+        chains.chain(sets).chain([format!("flush table {table}")]).chain(rules).collect()
+    }
+
+    /// Reads the bytes that the kernel has counted for each transit address. `nft` runs a command, and returns its output.
+    /// The count of an address begins anew after a minute of silence.
+    pub fn counted<E>(
+        &self,
+        nft: impl Fn(String) -> Result<String, E>,
+    ) -> Result<Vec<(Ipv4Addr, Usage)>, E> {
+        let mut all = BTreeMap::<Ipv4Addr, Usage>::new();
+        for (n, (name, _)) in COUNTERS.iter().enumerate() {
+            let listed = nft(format!("list set {} {name}", self.table()))?;
+            for element in listed.split(['{', ',', '}']) {
+                let mut words = element.split_whitespace();
+                let address = words.next().and_then(|it| it.parse().ok());
+                let bytes =
+                    words.skip_while(|it| *it != "bytes").nth(1).and_then(|it| it.parse().ok());
+                if let Some((address, bytes)) = address.zip(bytes) {
+                    let usage = all.entry(address).or_default();
+                    *(if n == 0 { &mut usage.sent } else { &mut usage.received }) = bytes;
+                }
+            }
+        }
+        Ok(all.into_iter().take(MAX_COUNTED).collect())
+    }
+
+    /// The owner's rules. They see each packet, and so also end the connections from before they were made.
+    fn guards(&self, from: &str) -> Vec<String> {
+        let mut rules = Vec::new();
+        if let Some(excluded) = set(self.excluded.iter()) {
+            rules.push(format!(
+                "guarded ct original ip daddr {TRANSIT} ct reply ip saddr {excluded} drop"
+            ));
+            let aliases = set(self.lans.iter().flat_map(|lan| &lan.far).map(|(alias, _)| alias));
+            rules.extend(aliases.map(|it| {
+                format!("guarded ct original ip daddr {it} ct original ip saddr {excluded} drop")
+            }));
+        }
+        for Limit { devices, open } in &self.limits {
+            let Some(devices) = set(devices.iter()) else { continue };
+            let inward = format!("guarded {from} ct direction original ip daddr {devices}");
+            rules.push(format!("{inward} meta l4proto != {{ icmp, tcp, udp }} drop"));
+            for (protocol, ports) in [("tcp", &open.tcp), ("udp", &open.udp)] {
+                let ports = set(ports.iter().map(|it| match it.count() {
+                    1 => it.first().to_string(),
+                    _ => format!("{}-{}", it.first(), it.last()),
+                }));
+                let others = ports.map(|it| format!(" th dport != {it}")).unwrap_or_default();
+                rules.push(format!("{inward} meta l4proto {protocol}{others} drop"));
+            }
+        }
+        rules
     }
 
     /// Each rule, behind the name of its chain. One with an empty set is left out.
@@ -156,12 +236,18 @@ impl Translation {
         }
         let blocks =
             self.peers.iter().map(|it| format!("{it}, {}/{BLOCK_BITS}", transit_address(*it, 0)));
-        if let Some((peers, near)) =
-            set(blocks).zip(map(self.near.iter().map(|(device, transit)| (*transit, *device))))
-        {
-            rules.push(format!(
-                "inward {from} ip saddr {peers} meta l4proto != udp dnat to ip daddr map {near}"
-            ));
+        if let Some(near) = map(self.near.iter().map(|(device, transit)| (*transit, *device))) {
+            let sites = set(blocks).map(|blocks| format!("{blocks} meta l4proto != udp"));
+            for sources in sites.into_iter().chain(set(self.visitors.iter())) {
+                rules.push(format!("inward {from} ip saddr {sources} dnat to ip daddr map {near}"));
+            }
+        }
+        rules.extend(self.guards(&from));
+        // On the device of the private network, both ends of a connection have their transit addresses.
+        for chain in [format!("guarded {from}"), format!("left oifname \"{device}\"")] {
+            rules.extend(COUNTERS.map(|(name, field)| {
+                format!("{chain} {field} {TRANSIT} update @{name} {{ {field} counter }}")
+            }));
         }
         rules.extend(
             map(self.near.iter().copied())
@@ -191,6 +277,6 @@ fn set(items: impl Iterator<Item = impl ToString>) -> Option<String> {
 
 /// Of pairs with the same key, the last counts: a peer may name a slot twice, and `nft` would refuse all.
 fn map(pairs: impl Iterator<Item = (Ipv4Addr, Ipv4Addr)>) -> Option<String> {
-    let pairs: std::collections::BTreeMap<_, _> = pairs.collect();
+    let pairs: BTreeMap<_, _> = pairs.collect();
     set(pairs.iter().map(|(key, value)| format!("{key} : {value}")))
 }

@@ -1,23 +1,68 @@
 //! Addresses in the URLs by which SSDP and WS-Discovery announce devices, and in the documents behind these.
 
+use super::messages::{digest, plain_name};
 use std::borrow::Cow;
 use std::net::Ipv4Addr;
 
 const HTTP_PORT: u16 = 80;
+/// Bytes of a URL's path that are read, at most.
+const MAX_PATH_BYTES: usize = 512;
+
+/// Where a URL of HTTP leads on its host.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Place<'a> {
+    pub(super) port: u16,
+    /// With the query.
+    pub(super) path: &'a [u8],
+}
+
+impl Place<'_> {
+    pub(super) fn digest(self) -> u32 {
+        digest(
+            &[&self.port.to_be_bytes()[..], self.path.strip_prefix(b"/").unwrap_or(self.path)]
+                .concat(),
+        )
+    }
+}
+
+pub(super) fn has(text: &[u8], part: &[u8]) -> bool {
+    text.windows(part.len()).any(|window| window == part)
+}
 
 /// Whether a datagram is of SSDP or WS-Discovery. Its ports do not tell, since answers may come from any.
 pub(super) fn is_discovery(bytes: &[u8]) -> bool {
-    let has = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
-    bytes.starts_with(b"NOTIFY * HTTP/1.")
-        || bytes.starts_with(b"HTTP/1.1 200")
-        || (bytes.trim_ascii_start().starts_with(b"<") && has(b"XAddrs"))
+    ssdp_header(bytes, b"location").is_some()
+        || (bytes.trim_ascii_start().starts_with(b"<") && has(bytes, b"XAddrs"))
 }
 
-/// Replaces the addresses that are the hosts of URLs. `translate` gets each, with the port if the scheme is `http`, and
+/// The value of a header of an announcement or an answer of SSDP.
+fn ssdp_header<'a>(bytes: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
+    if !bytes.starts_with(b"NOTIFY * HTTP/1.") && !bytes.starts_with(b"HTTP/1.1 200") {
+        return None;
+    }
+    bytes.split(|byte| *byte == b'\n').find_map(|line| {
+        let (_, rest) = line
+            .split_at_checked(name.len())
+            .filter(|(start, _)| start.eq_ignore_ascii_case(name))?;
+        Some(rest.trim_ascii().strip_prefix(b":")?.trim_ascii())
+    })
+}
+
+/// The product that has sent a datagram of SSDP. Its header names the system, the version of UPnP, and then the product.
+pub(super) fn product(bytes: &[u8]) -> Option<String> {
+    let server = std::str::from_utf8(ssdp_header(bytes, b"server")?).ok()?;
+    let product = server
+        .split_once("UPnP/")
+        .and_then(|(_, rest)| rest.split_once(' '))
+        .map_or(server, |(_, it)| it);
+    Some(plain_name(product.trim().as_bytes())).filter(|name| !name.is_empty())
+}
+
+/// Replaces the addresses that are the hosts of URLs. `translate` gets each, with the place if the scheme is `http`, and
 /// returns what is to stand in its place.
-pub fn rewrite_urls(
+pub(super) fn rewrite_urls(
     text: &[u8],
-    mut translate: impl FnMut(Ipv4Addr, Option<u16>) -> Option<Ipv4Addr>,
+    mut translate: impl FnMut(Ipv4Addr, Option<Place<'_>>) -> Option<Ipv4Addr>,
 ) -> Cow<'_, [u8]> {
     let (mut rewritten, mut copied) = (Vec::new(), 0);
     let starts = text.windows(3).enumerate().filter(|(_, window)| *window == b"://");
@@ -27,12 +72,20 @@ pub fn rewrite_urls(
             leading(&text[start..], |byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
         let Ok(address) = host.parse() else { continue };
         let end = start + host.len();
-        let port = match text[end..].strip_prefix(b":") {
-            Some(rest) => leading(rest, |byte| byte.is_ascii_digit()).parse().ok(),
-            None => Some(HTTP_PORT),
+        let (port, rest) = match text[end..].strip_prefix(b":") {
+            Some(rest) => {
+                let digits = leading(rest, |byte| byte.is_ascii_digit());
+                (digits.parse().ok(), &rest[digits.len()..])
+            }
+            None => (Some(HTTP_PORT), &text[end..]),
         };
+        let rest = &rest[..rest.len().min(MAX_PATH_BYTES)];
+        let path =
+            leading(rest, |byte| byte.is_ascii_graphic() && !b"<>\"#".contains(&byte)).as_bytes();
         let is_http = text[colon.saturating_sub(4)..colon].eq_ignore_ascii_case(b"http");
-        if let Some(alias) = translate(address, port.filter(|_| is_http)) {
+        if let Some(alias) =
+            translate(address, port.filter(|_| is_http).map(|port| Place { port, path }))
+        {
             rewritten.extend_from_slice(&text[copied..start]);
             rewritten.extend_from_slice(alias.to_string().as_bytes());
             copied = end;
@@ -61,9 +114,9 @@ mod tests {
         let mut ports = Vec::new();
         let text = "LOCATION: HTTP://10.0.0.1:8200/a\r\nSERVER: x/10.0.0.1\r\n<X>https://10.0.0.1/ http://10.0.0.1</X> \
                     http://10.0.0.11/ http://10.0.0.1.example.org/ rtsp://10.0.0.1:554";
-        let rewritten = rewrite_urls(text.as_bytes(), |address, port| {
+        let rewritten = rewrite_urls(text.as_bytes(), |address, place| {
             (address == Ipv4Addr::new(10, 0, 0, 1)).then(|| {
-                ports.push(port);
+                ports.push(place.map(|it| it.port));
                 Ipv4Addr::new(192, 168, 1, 200)
             })
         });

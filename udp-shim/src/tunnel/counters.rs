@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 /// The reason why a datagram was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
+    /// It is for a port of a device that the owner has not opened.
+    ClosedPort,
+    /// It is from or for a device that the owner has excluded.
+    Excluded,
     /// It was received before.
     Duplicate,
     /// A node of this host has sent it.
@@ -47,6 +51,8 @@ impl Reason {
     /// Its name in `tunnel list`.
     pub fn name(self) -> &'static str {
         match self {
+            Self::ClosedPort => "closed_port",
+            Self::Excluded => "excluded",
             Self::Duplicate => "duplicate",
             Self::Echo => "echo",
             Self::FlowsFull => "sources_full",

@@ -1,8 +1,8 @@
 // @ts-check
-/** The tunnels of the node, and what they carry. */
+/** The tunnels of the node, what they carry, and the devices of their LANs. */
 
 import { fill, h } from '/console/dom.js';
-import { bytes, compact, number } from '/console/format.js';
+import { bytes, compact, duration, number } from '/console/format.js';
 import { notice, repeated } from '/console/parts.js';
 import { table } from '/console/table.js';
 
@@ -14,7 +14,8 @@ import { table } from '/console/table.js';
  * @property {string[]} ports
  * @property {string} capture
  * @property {boolean} broadcast
- * @property {{interface: string, role: string, aliases: {alias: string, device: string, node?: string}[]}[]} [lans]
+ * @property {{interface: string, role: string}[]} [lans]
+ * @property {{device: string, exclude?: boolean, ports?: string[]}[]} [rules]
  * @property {Traffic} captured
  * @property {Traffic} received
  * @property {Record<string, number>} drops
@@ -22,6 +23,22 @@ import { table } from '/console/table.js';
  * @property {string[]} peers
  * @property {number} [p50_us]
  * @property {string[]} [remarks]
+ */
+/**
+ * @typedef {object} Device
+ * @property {string} tunnel
+ * @property {string} lan
+ * @property {string} [name]
+ * @property {string} [mac]
+ * @property {string} [address]
+ * @property {string} [alias]
+ * @property {string} [node]
+ * @property {{node: string, alias: string}[]} [aliases]
+ * @property {string} state
+ * @property {string[]} [ports]
+ * @property {number} sent_bytes
+ * @property {number} received_bytes
+ * @property {number} [silent_ms]
  */
 
 /** @param {Traffic} traffic */
@@ -36,7 +53,7 @@ export function create(panel, api) {
     Name: (it) => it.name,
     Groups: (it) => `${[...it.groups, ...(it.broadcast ? ['broadcast'] : [])].join(', ')} : ${it.ports.join(', ')}`,
     Capture: (it) => it.lans?.map((lan) => `${lan.interface} (${lan.role})`).join(', ') ?? it.capture,
-    Aliases: (it) => (it.lans ?? []).flatMap((lan) => lan.aliases).map(({ alias, device, node }) => `${alias}: ${device} behind ${node ?? '?'}`).join('\n'),
+    Rules: (it) => (it.rules ?? []).map(({ device, exclude, ports }) => `${device}: ${exclude ? 'excluded' : ports?.join(', ') ?? 'all ports'}`).join('\n'),
     Sent: (it) => traffic(it.captured),
     Received: (it) => traffic(it.received),
     Dropped: (it) => Object.entries(it.drops).filter(([, count]) => count > 0).map(([why, count]) => `${why}: ${number(count)}`).join(', ') || 'none',
@@ -45,12 +62,28 @@ export function create(panel, api) {
     'Time, p50': (it) => (it.p50_us === undefined ? '' : `${number(it.p50_us)} µs`),
     Remarks: (it) => (it.remarks ?? []).join('\n'),
   });
-  fill(panel, error.element, empty, all.element);
+  const heading = h('h3', { hidden: true }, 'Devices');
+  const devices = table('Devices', (/** @type {Device} */ it) => [it.tunnel, it.lan, it.alias, it.mac, it.address].join(' '), {
+    Tunnel: (it) => it.tunnel,
+    Site: (it) => (it.alias ? it.node ?? '' : `here (${it.lan})`),
+    Name: (it) => it.name ?? '',
+    Address: (it) => it.address ?? '',
+    MAC: (it) => it.mac ?? '',
+    Alias: (it) => it.alias ?? (it.aliases ?? []).map(({ node, alias }) => `${alias} at ${node}`).join('\n'),
+    State: (it) => (it.ports ? `${it.state}, only ${it.ports.join(', ')}` : it.state),
+    Sent: (it) => bytes(it.sent_bytes),
+    Received: (it) => bytes(it.received_bytes),
+    'Silent for': (it) => (it.silent_ms === undefined ? '' : duration(Math.floor(it.silent_ms / 1000))),
+  });
+  devices.show([]);
+  fill(panel, error.element, empty, all.element, heading, devices.element);
   return repeated(1000, async () => {
     try {
-      const tunnels = await api.ask('/v1/tunnels');
+      const [tunnels, known] = await Promise.all([api.ask('/v1/tunnels'), api.ask('/v1/tunnels/devices')]);
       empty.hidden = tunnels.length > 0;
       all.show(tunnels);
+      heading.hidden = known.length === 0;
+      devices.show(known);
       error.clear();
     } catch (why) {
       error.fail(why);

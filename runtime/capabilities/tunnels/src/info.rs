@@ -23,6 +23,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         capture: "none".to_owned(),
         space,
         lans: Vec::new(),
+        rules: running.request.rules.clone(),
         by_gossip: false,
         ttl,
         idle_ms: idle_timeout(&running.request).as_millis() as u64,

@@ -3,7 +3,7 @@
 //! ```text
 //! DATA/tunnels.json     the configured tunnels
 //! DATA/network/N.state  the changes that the tunnel N has made to the kernel
-//! DATA/tunnel-aliases/N.json  the aliases that it has given to far devices
+//! DATA/tunnel-aliases/N.json  the devices of its LANs, and the aliases of far devices
 //! ```
 //!
 //! A peer takes part in a tunnel if its record in the directory names it. Frames (`udp-shim/frame.cddl`) are sent to it
@@ -13,6 +13,7 @@ mod admitted;
 mod beacons;
 mod carried;
 mod detours;
+mod devices;
 mod doctor;
 mod incoming;
 mod info;
@@ -46,6 +47,7 @@ mod way;
 
 use admitted::Admitted;
 use carried::Carried;
+pub use devices::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
 use info::info;
 pub use part::CAPABILITY;
 use reachability::Reachability;
@@ -348,6 +350,7 @@ impl Tunnels {
             has_ipv6.then(|| IPV6.to_owned()).into_iter().chain(names).collect();
         let boxes = requests.iter().filter(|request| !request.lans.is_empty());
         items.extend(boxes.map(|request| lan::box_item(&request.name)));
+        items.extend((!requests.is_empty()).then(|| lan::DEVICES.to_owned()));
         // After the names, which matter more if the record is full.
         items.extend([TTL, UDP].into_iter().filter(|_| !requests.is_empty()).map(str::to_owned));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));

@@ -16,7 +16,7 @@ use synod_capability::Host;
 use synod_net::Net;
 use synod_store::folder::NETWORK;
 use synod_udp_shim::network::{self, Injector, NetworkSpec};
-use synod_udp_shim::site::SiteSpec;
+use synod_udp_shim::site::{RESERVED, SiteSpec};
 use synod_udp_shim::tunnel::{Tunnel, virtual_address};
 use tokio::task::{AbortHandle, spawn_blocking};
 
@@ -74,6 +74,8 @@ impl Tunnels {
             .map(|task| shared.bridge_runtime().spawn(task).abort_handle())
             .collect();
         tasks.extend(self.follow(net, host, &shared));
+        let visit = lan::visit(Arc::clone(&shared), Arc::clone(host), request.space.clone());
+        tasks.push(tokio::spawn(visit).abort_handle());
         if let Some(listener) = tcp_listener {
             let accept = tcp::accept(Arc::clone(&shared), listener);
             tasks.push(tokio::spawn(accept).abort_handle());
@@ -95,10 +97,11 @@ impl Tunnels {
         request: &TunnelRequest,
         (file, tag): (&File, String),
     ) -> Result<Open, ErrorBody> {
-        let lan::Options { lans, listed } = lan::Options::of(request)?;
+        let lan::Options { lans, listed, policy } = lan::Options::of(request)?;
         let (groups, me, idle) = (check(request)?, net.me().to_bytes(), idle_timeout(request));
+        let reserved = request.idle_ms.map_or(RESERVED, |_| idle);
         let parts = lan::Parts {
-            spec: SiteSpec { groups, me, lans, listed, idle },
+            spec: SiteSpec { groups, me, lans, listed, idle, reserved, policy },
             monitor: self.monitor.clone(),
             slots: Arc::clone(&self.slots),
             tag,

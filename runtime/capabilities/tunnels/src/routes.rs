@@ -1,6 +1,7 @@
 //! The control API's routes for tunnels.
 
 use super::Tunnels;
+use super::devices::{DeviceRule, ForgetDevice, TunnelDevice};
 use super::types::{Scan, ScanRequest, TunnelInfo, TunnelRequest};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -19,6 +20,9 @@ pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
         .post("/v1/tunnels", Admin, add)
         .post("/v1/tunnels/scan", Admin, scan)
         .post("/v1/tunnels/{name}/remove", Admin, remove)
+        .get("/v1/tunnels/devices", Read, devices)
+        .post("/v1/tunnels/{name}/rules", Admin, set_rule)
+        .post("/v1/tunnels/{name}/forget", Admin, forget)
         .with_state((tunnels, host))
 }
 
@@ -47,4 +51,25 @@ async fn remove(
 ) -> Answer<Value> {
     let remarks = tunnels.remove(&name?.0).await?;
     Ok(Json(if remarks.is_empty() { json!({}) } else { json!({ "remarks": remarks }) }))
+}
+
+async fn devices(State((tunnels, _)): State<Node>) -> Json<Vec<TunnelDevice>> {
+    Json(tunnels.devices())
+}
+
+async fn set_rule(
+    State((tunnels, _)): State<Node>,
+    name: Result<Path<String>, PathRejection>,
+    JsonBody(rule): JsonBody<DeviceRule>,
+) -> Answer<DeviceRule> {
+    Ok(Json(tunnels.set_rule(&name?.0, rule).await?))
+}
+
+async fn forget(
+    State((tunnels, _)): State<Node>,
+    name: Result<Path<String>, PathRejection>,
+    JsonBody(request): JsonBody<ForgetDevice>,
+) -> Answer<Value> {
+    tunnels.forget_device(&name?.0, &request.device).await?;
+    Ok(Json(json!({})))
 }

@@ -1,5 +1,6 @@
 //! The types of tunnels in the control API.
 
+use crate::devices::DeviceRule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -47,6 +48,9 @@ pub struct TunnelRequest {
     /// Devices of these LANs, or ranges of them, that other sites can reach before they have spoken on the tunnel.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<String>,
+    /// Which devices of these LANs are excluded, or reached only at some ports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<DeviceRule>,
     /// How frames are sent: `streams`, `gossip`, or `auto`, the default: streams to few peers, and gossip to many.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub carry: Option<String>,
@@ -84,6 +88,9 @@ pub struct TunnelInfo {
     /// The LANs that it serves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lans: Vec<TunnelLan>,
+    /// The rules for their devices.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<DeviceRule>,
     /// Whether frames are sent by gossip, not over a stream to each peer.
     #[serde(default)]
     pub by_gossip: bool,
@@ -191,8 +198,11 @@ pub struct TunnelLan {
 pub struct TunnelAlias {
     /// Its address here.
     pub alias: Ipv4Addr,
-    /// Its address at its site.
+    /// Its address at its site; 0.0.0.0 since another device has got that.
     pub device: Ipv4Addr,
+    /// What it calls itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// The node that forwards there, if one does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,

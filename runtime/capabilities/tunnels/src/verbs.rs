@@ -1,5 +1,7 @@
 //! The verbs `synod tunnel add`, `list` and `rm`, and the list of all.
 
+use super::devices::DeviceRule;
+use super::devices::verbs::DeviceVerb;
 use super::presets::Preset;
 use super::scan_verb::ScanArgs;
 use super::types::{
@@ -30,6 +32,16 @@ pub(super) const TUNNEL: Verb = Verb {
         ),
         ("tunnel scan", &["synod tunnel scan --lan eth0 --time 1m"]),
         ("tunnel list", &["synod tunnel list"]),
+        ("tunnel devices", &["synod tunnel devices home"]),
+        (
+            "tunnel allow",
+            &[
+                "synod tunnel allow home printer.local --port 631/tcp",
+                "synod tunnel allow home all --port 80,443",
+            ],
+        ),
+        ("tunnel exclude", &["synod tunnel exclude home 192.168.1.31"]),
+        ("tunnel forget", &["synod tunnel forget home 192.168.1.226"]),
         ("tunnel rm", &["synod tunnel rm paxos"]),
     ],
 };
@@ -49,6 +61,8 @@ enum Tunnel {
     Scan(ScanArgs),
     /// List the tunnels, with their peers, traffic, and dropped datagrams by cause
     List,
+    #[command(flatten)]
+    Device(DeviceVerb),
     /// Remove a tunnel, and undo its changes to this host
     Rm(Rm),
 }
@@ -111,6 +125,28 @@ pub(crate) struct Add {
     )]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     device: Vec<String>,
+    /// Keep this LAN device out of the tunnel: a MAC address, an address, a range, or `all`; may be repeated
+    #[arg(
+        long,
+        env = "SYNOD_TUNNEL_EXCLUDE",
+        hide_env = true,
+        value_name = "DEVICE",
+        value_delimiter = ','
+    )]
+    #[arg(help_heading = "LAN", hide_short_help = true)]
+    exclude: Vec<String>,
+    /// Let other sites reach only this port of LAN devices, such as 631 or 80/tcp; may be repeated [default: all ports]
+    ///
+    /// `synod tunnel allow` and `synod tunnel exclude` change the rules later, also for single devices.
+    #[arg(
+        long,
+        env = "SYNOD_ALLOW_PORT",
+        hide_env = true,
+        value_name = "PORT",
+        value_delimiter = ','
+    )]
+    #[arg(help_heading = "LAN", hide_short_help = true)]
+    allow_port: Vec<String>,
     /// Limit the tunnel to the members of this space [default: all nodes that have the tunnel]
     #[arg(long, env = "SYNOD_TUNNEL_SPACE", hide_env = true, value_name = "SPACE")]
     #[arg(help_heading = "Access")]
@@ -140,6 +176,8 @@ pub(crate) struct Add {
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     ttl: u8,
     /// Close a sender's stand-ins after it has been silent for this long [default: 1h]
+    ///
+    /// With --lan, a device stays reachable for this long after its last traffic.
     #[arg(long, env = "SYNOD_IDLE", hide_env = true, value_name = "TIME", value_parser = units::milliseconds)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     idle: Option<u64>,
@@ -209,6 +247,7 @@ impl Tunnel {
             Self::Add(add) => add.run(&client, global).await,
             Self::Scan(scan) => scan.run(&client, global).await,
             Self::List => list(&client, global).await,
+            Self::Device(verb) => verb.run(&client, global).await,
             Self::Rm(Rm { name }) => rm(&client, &name, global).await,
         }
     }
@@ -234,6 +273,7 @@ impl Add {
             lans: self.lan,
             aliases: self.alias,
             devices: self.device,
+            rules: rules(self.exclude, self.allow_port),
         };
         self.preset.iter().for_each(|preset| preset.add_to(&mut request));
         let info: TunnelInfo = client.post("/v1/tunnels", &request).await?;
@@ -266,6 +306,14 @@ impl Add {
         }
         Ok(Verdict::Yes)
     }
+}
+
+/// The rules that `--exclude` and `--allow-port` stand for.
+fn rules(excluded: Vec<String>, ports: Vec<String>) -> Vec<DeviceRule> {
+    let excluded =
+        excluded.into_iter().map(|device| DeviceRule { device, exclude: true, ports: Vec::new() });
+    let limit = DeviceRule { device: "all".to_owned(), exclude: false, ports };
+    excluded.chain(Some(limit).filter(|limit| !limit.ports.is_empty())).collect()
 }
 
 /// What a capture keeps from applications, which no counter shows.
@@ -324,15 +372,17 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
 /// Prints the LANs of the tunnels, and their aliases.
 fn print_lans(tunnels: &[TunnelInfo], out: &mut Out) -> Result<(), Failure> {
     let mut lans = Table::new(["TUNNEL", "LAN", "ROLE", "REACHABLE HERE"]);
-    let mut aliases = Table::new(["TUNNEL", "ALIAS", "FAR DEVICE", "BEHIND"]);
+    let mut aliases = Table::new(["TUNNEL", "ALIAS", "FAR DEVICE", "BEHIND", "NAME"]);
     for (name, lan) in tunnels.iter().flat_map(|it| it.lans.iter().map(|lan| (&it.name, lan))) {
         let devices: Vec<IpAddr> = lan.devices.iter().copied().map(IpAddr::V4).collect();
         let devices =
             if devices.is_empty() { "none".to_owned() } else { ranges(&devices).join(", ") };
         lans.row([name.clone(), lan.interface.clone(), lan.role.clone(), devices]);
-        for TunnelAlias { alias, device, node } in &lan.aliases {
+        for TunnelAlias { alias, device, node, name: called } in &lan.aliases {
             let node = node.as_deref().unwrap_or("(away)").to_owned();
-            aliases.row([name.clone(), alias.to_string(), device.to_string(), node]);
+            let device = if device.is_unspecified() { "-".to_owned() } else { device.to_string() };
+            let called = called.as_deref().unwrap_or("-").to_owned();
+            aliases.row([name.clone(), alias.to_string(), device, node, called]);
         }
     }
     for table in [lans, aliases].iter().filter(|table| !table.is_empty()) {

@@ -7,12 +7,15 @@ pub use port::{Frames, Port};
 pub use tap::TapSpec;
 
 use super::owned_table::OwnedTable;
+use super::programs::run;
+use super::rules::Step;
 use crate::interface::Interfaces;
-use crate::site::{LanInterface, Translation};
+use crate::site::{LanInterface, Translation, Usage};
 use crate::spec::Interface;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::io;
+use std::net::Ipv4Addr;
 
 /// Tunnels with rules, at most.
 const MAX_TRANSLATIONS: usize = 64;
@@ -57,6 +60,25 @@ impl Translations {
         };
         // The rules from before may let in what is to be kept out now.
         table.apply(&translation.commands()).inspect_err(|_| self.remove(&translation.tag))
+    }
+
+    /// What the rules of a tunnel have [counted](Translation::counted).
+    pub fn counted(&self, tag: &str) -> io::Result<Vec<(Ipv4Addr, Usage)>> {
+        if !self.0.contains_key(tag) {
+            return Ok(Vec::new());
+        }
+        // The table's own program would keep each command in its history.
+        let nft = |command| {
+            run(&Step {
+                program: "nft",
+                arguments: vec![command],
+                input: String::new(),
+                may_fail: false,
+            })
+        };
+        Translation { tag: tag.to_owned(), ..Translation::default() }
+            .counted(nft)
+            .map_err(io::Error::other)
     }
 
     /// Removes the rules of a tunnel.

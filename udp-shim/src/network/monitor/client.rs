@@ -12,7 +12,7 @@ use crate::network::{
     join_on_lo,
 };
 use crate::privileges::{self, NEEDED};
-use crate::site::Translation;
+use crate::site::{Translation, Usage};
 use crate::spec::JoinSpec;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
@@ -191,6 +191,14 @@ impl Monitor {
     /// Removes them. If the monitor is gone, so are they.
     pub fn untranslate(&self, tag: &str) {
         drop(self.request(Request::Untranslate(tag.to_owned())));
+    }
+
+    /// What the rules of a tunnel have [counted](Translation::counted).
+    pub fn counted(&self, tag: &str) -> Result<Vec<(Ipv4Addr, Usage)>, String> {
+        match self.request(Request::Count(tag.to_owned()))? {
+            (Answer::Counted(all), _) => Ok(all),
+            _ => Err("the monitor has answered another question".to_owned()),
+        }
     }
 
     /// Opens a tunnel's part of this host, as [`Network::open`] does. The monitor chooses the folder of the state file;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 /// The version of the protocol. Both sides are the same program, unless it was replaced while the node ran.
-pub const VERSION: u8 = 6;
+pub const VERSION: u8 = 7;
 /// Bytes of a text, at most. Longer ones are truncated.
 pub(super) const MAX_TEXT_BYTES: usize = 2048;
 

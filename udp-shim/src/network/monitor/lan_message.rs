@@ -1,8 +1,9 @@
 //! The arguments of the requests of a box, in the encoding of `message.rs`.
 
 use super::encoding::{Reader, Refused, parse_bool, write_text};
+use super::message::{read_ports, write_ports};
 use crate::network::lan::TapSpec;
-use crate::site::{AddressRange, Served, Translation};
+use crate::site::{AddressRange, Limit, OpenPorts, Served, Translation, Usage};
 use crate::tunnel::MAX_NAME_BYTES;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -29,7 +30,8 @@ pub(super) fn read_tap(r: &mut Reader<'_>) -> Result<TapSpec, Refused> {
 }
 
 pub(super) fn write_translation(w: &mut Vec<u8>, translation: &Translation) {
-    let Translation { tag, lans, device, peers, near, proxy } = translation;
+    let Translation { tag, lans, device, peers, visitors, near, limits, excluded, proxy } =
+        translation;
     write_text(w, tag);
     write_list(w, lans, |w, Served { interface, range, taken, far, servers }| {
         write_text(w, interface);
@@ -43,7 +45,14 @@ pub(super) fn write_translation(w: &mut Vec<u8>, translation: &Translation) {
     });
     write_text(w, device.as_deref().unwrap_or_default());
     write_list(w, peers, |w, peer| w.extend(peer.octets()));
+    write_list(w, visitors, |w, visitor| w.extend(visitor.octets()));
     write_list(w, near, write_pair);
+    write_list(w, limits, |w, Limit { devices, open }| {
+        write_list(w, devices, |w, device| w.extend(device.octets()));
+        write_ports(w, &open.tcp);
+        write_ports(w, &open.udp);
+    });
+    write_list(w, excluded, write_range);
     w.extend(proxy.to_be_bytes());
 }
 
@@ -61,10 +70,28 @@ pub(super) fn read_translation(r: &mut Reader<'_>) -> Result<Translation, Refuse
         })?,
         device: Some(r.text(MAX_NAME_BYTES)?.to_owned()).filter(|name| !name.is_empty()),
         peers: read_list(r, Reader::address)?,
+        visitors: read_list(r, Reader::address)?,
         near: read_list(r, read_pair)?,
+        limits: read_list(r, |r| {
+            let devices = read_list(r, Reader::address)?;
+            Ok(Limit { devices, open: OpenPorts { tcp: read_ports(r)?, udp: read_ports(r)? } })
+        })?,
+        excluded: read_list(r, read_range)?,
         proxy: r.u16()?,
     };
     translation.problem().map_or(Ok(translation), |why| Err(Refused::Forbidden(why)))
+}
+
+pub(super) fn write_counted(w: &mut Vec<u8>, all: &[(Ipv4Addr, Usage)]) {
+    write_list(w, all, |w, (address, Usage { sent, received })| {
+        w.extend(address.octets());
+        w.extend([sent.to_be_bytes(), received.to_be_bytes()].concat());
+    });
+}
+
+pub(super) fn read_counted(r: &mut Reader<'_>) -> Result<Vec<(Ipv4Addr, Usage)>, Refused> {
+    let bytes = |r: &mut Reader<'_>| r.array().map(u64::from_be_bytes);
+    read_list(r, |r| Ok((r.address()?, Usage { sent: bytes(r)?, received: bytes(r)? })))
 }
 
 /// The limits of a box keep its lists far below 2^16 items.

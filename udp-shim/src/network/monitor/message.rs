@@ -3,25 +3,27 @@
 //! ```text
 //! message  = version kind …            numbers are big-endian, a text follows its length
 //! node:      0 restore    1 open    2 close    3 join       4 bind    5 device    6 gateway    7 probe
-//!            8 tap        9 translate         10 untranslate
-//! monitor: 128 more     129 opened 130 done  131 restored 132 device  133 blocked  255 failed
+//!            8 tap        9 translate         10 untranslate           11 count
+//! monitor: 128 more     129 opened 130 done  131 restored 132 device  133 blocked  134 counted  255 failed
 //! ```
 //! Sockets come with a reply, or with `more` messages before it.
 
 use super::encoding::{MAX_TEXT_BYTES, Reader, Refused, VERSION, parse_bool, write_text};
-use super::lan_message::{read_tap, read_translation, write_tap, write_translation};
+use super::lan_message::{
+    read_counted, read_tap, read_translation, write_counted, write_tap, write_translation,
+};
 use crate::network::lan::TapSpec;
 use crate::network::open::table_name;
 use crate::network::probe::MAX_SOURCES;
 use crate::network::state::is_synod_table;
 use crate::network::{DeviceSpec, Gateway, MAX_DEVICE_NAME, Mode, Prefix, Resolver, Tcp};
-use crate::site::Translation;
+use crate::site::{Translation, Usage};
 use crate::spec::JoinSpec;
 use crate::tunnel::{Groups, MAX_NAME_BYTES, Ports, is_virtual};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 /// Bytes of a message, at most.
-pub const MAX_MESSAGE_BYTES: usize = 64 << 10;
+pub const MAX_MESSAGE_BYTES: usize = 128 << 10;
 /// Bytes of a domain's name, at most (RFC 1035).
 const MAX_DOMAIN_BYTES: usize = 253;
 /// Texts of a reply, at most. Further ones are omitted.
@@ -54,6 +56,8 @@ pub enum Request {
     Translate(Translation),
     /// To remove those with this tag.
     Untranslate(String),
+    /// To say what the rules with this tag have counted.
+    Count(String),
 }
 
 /// The arguments of [`Request::Open`], as in [`NetworkSpec`](crate::network::NetworkSpec).
@@ -102,6 +106,8 @@ pub enum Answer {
     },
     /// A firewall blocks this.
     Blocked(String),
+    /// The bytes of each transit address.
+    Counted(Vec<(Ipv4Addr, Usage)>),
     /// The request failed for this reason.
     Failed(String),
 }
@@ -222,6 +228,10 @@ fn write_request(w: &mut Vec<u8>, request: &Request) {
             w.push(9);
             write_translation(w, translation);
         }
+        Request::Count(tag) => {
+            w.push(11);
+            write_text(w, tag);
+        }
         Request::Untranslate(tag) => {
             w.push(10);
             write_text(w, tag);
@@ -279,6 +289,7 @@ fn read_request(kind: u8, r: &mut Reader<'_>) -> Result<Request, Refused> {
         }
         8 => Request::Tap(read_tap(r)?),
         9 => Request::Translate(read_translation(r)?),
+        11 => Request::Count(r.text(MAX_NAME_BYTES)?.to_owned()),
         10 => Request::Untranslate(r.text(MAX_NAME_BYTES)?.to_owned()),
         _ => return Err(Refused::Malformed),
     })
@@ -331,7 +342,7 @@ fn read_open(r: &mut Reader<'_>) -> Result<Open, Refused> {
 }
 
 /// `Groups` and the node's arguments limit the number of ports.
-fn write_ports(w: &mut Vec<u8>, all: &[Ports]) {
+pub(super) fn write_ports(w: &mut Vec<u8>, all: &[Ports]) {
     w.extend((all.len() as u16).to_be_bytes());
     for ports in all {
         w.extend(ports.first().to_be_bytes());
@@ -339,7 +350,7 @@ fn write_ports(w: &mut Vec<u8>, all: &[Ports]) {
     }
 }
 
-fn read_ports(r: &mut Reader<'_>) -> Result<Vec<Ports>, Refused> {
+pub(super) fn read_ports(r: &mut Reader<'_>) -> Result<Vec<Ports>, Refused> {
     let mut all = Vec::new();
     for _ in 0..r.u16()? {
         let ports = Ports::new(r.u16()?, r.u16()?);
@@ -379,6 +390,10 @@ fn write_answer(w: &mut Vec<u8>, answer: &Answer) {
             w.push(133);
             write_text(w, what);
         }
+        Answer::Counted(all) => {
+            w.push(134);
+            write_counted(w, all);
+        }
         Answer::Failed(why) => {
             w.push(255);
             write_text(w, why);
@@ -411,6 +426,7 @@ fn read_answer(kind: u8, r: &mut Reader<'_>) -> Result<Answer, Refused> {
         }
         132 => Answer::Device { joins_udp: parse_bool(r.u8()?)? },
         133 => Answer::Blocked(r.text(MAX_TEXT_BYTES)?.to_owned()),
+        134 => Answer::Counted(read_counted(r)?),
         255 => Answer::Failed(r.text(MAX_TEXT_BYTES)?.to_owned()),
         _ => return Err(Refused::Malformed),
     })

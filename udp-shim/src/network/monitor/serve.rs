@@ -158,6 +158,10 @@ impl Server {
                 self.translations.set(&translation).map_err(|e| e.to_string())?;
                 Ok((Answer::Done, Vec::new()))
             }
+            Request::Count(tag) => {
+                let counted = self.translations.counted(&tag).map_err(|e| e.to_string())?;
+                Ok((Answer::Counted(counted), Vec::new()))
+            }
             Request::Untranslate(tag) => {
                 self.translations.remove(&tag);
                 Ok((Answer::Done, Vec::new()))

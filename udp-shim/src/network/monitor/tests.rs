@@ -31,10 +31,10 @@ fn all() -> Vec<(Message, &'static str)> {
     };
     let restored = vec![("a".to_owned(), Ok(true)), ("b".to_owned(), Err("c".to_owned()))];
     vec![
-        (request(Request::Restore), "0600"),
+        (request(Request::Restore), "0700"),
         (
             request(Request::Open(open(&["239.0.0.2"], &["20005-20006"]))),
-            "060100057061786f7300083166326533643463\
+            "070100057061786f7300083166326533643463\
              0001ef000002000000014e254e2600007f4601020008\
              726564697265637400000e1000",
         ),
@@ -43,16 +43,16 @@ fn all() -> Vec<(Message, &'static str)> {
                 tcp: Some(Tcp { ports: vec!["80".parse().unwrap()], to: 4003 }),
                 ..open(&["239.0.0.2", "ff02::fb"], &["5353"])
             })),
-            "060100057061786f7300083166326533643463\
+            "070100057061786f7300083166326533643463\
              0001ef0000020001ff0200000000000000000000000000fb000114e914e900007f4601020008\
              726564697265637400000e10010001005000500fa3",
         ),
-        (request(Request::Close(7)), "060200000007"),
+        (request(Request::Close(7)), "070200000007"),
         (
             request(Request::Join("239.0.0.2:20005%lo".parse().unwrap())),
-            "060300123233392e302e302e323a3230303035256c6f",
+            "070300123233392e302e302e323a3230303035256c6f",
         ),
-        (request(Request::Bind(7, "127.70.1.2:520".parse().unwrap())), "0604000000077f4601020208"),
+        (request(Request::Bind(7, "127.70.1.2:520".parse().unwrap())), "0704000000077f4601020208"),
         (
             request(Request::Device(DeviceSpec {
                 name: "syn-a".to_owned(),
@@ -62,7 +62,7 @@ fn all() -> Vec<(Message, &'static str)> {
                     domain: "a.synod".to_owned(),
                 }),
             })),
-            "0605000573796e2d610001000b31302e312e312e312f3234\
+            "0705000573796e2d610001000b31302e312e312e312f3234\
              010a0101fe0007612e73796e6f64",
         ),
         (
@@ -71,24 +71,32 @@ fn all() -> Vec<(Message, &'static str)> {
                 to: vec!["10.2.0.0/16".parse().unwrap()],
                 behind: vec![],
             })),
-            "0606000573796e2d610001000b31302e322e302e302f31360000",
+            "0706000573796e2d610001000b31302e322e302e302f31360000",
         ),
-        (answer(Answer::Device { joins_udp: true }), "068401"),
-        (request(Request::Probe(7, vec![Ipv4Addr::new(10, 2, 0, 2)])), "060700000007010a020002"),
-        (answer(Answer::Blocked("no".to_owned())), "068500026e6f"),
-        (answer(Answer::More), "0680"),
+        (answer(Answer::Device { joins_udp: true }), "078401"),
+        (request(Request::Probe(7, vec![Ipv4Addr::new(10, 2, 0, 2)])), "070700000007010a020002"),
+        (answer(Answer::Blocked("no".to_owned())), "078500026e6f"),
+        (request(Request::Count("a".to_owned())), "070b000161"),
+        (
+            answer(Answer::Counted(vec![(
+                [240, 0, 0, 1].into(),
+                crate::site::Usage { sent: 2, received: 3 },
+            )])),
+            "07860001f000000100000000000000020000000000000003",
+        ),
+        (answer(Answer::More), "0780"),
         (
             answer(opened(&["x"])),
-            "06810000000700046a6f696e01010001\
+            "07810000000700046a6f696e01010001\
              78",
         ),
-        (answer(Answer::Done), "0682"),
+        (answer(Answer::Done), "0782"),
         (
             answer(Answer::Restored(restored)),
-            "0683020001610100000001620200\
+            "0783020001610100000001620200\
              0163",
         ),
-        (answer(Answer::Failed("no".to_owned())), "06ff00026e6f"),
+        (answer(Answer::Failed("no".to_owned())), "07ff00026e6f"),
     ]
 }
 

@@ -1,11 +1,11 @@
 //! What a box needs privileges for. The monitor does it, or this process if it has none.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 use synod_capability::lock;
 use synod_udp_shim::network::lan::{Port, TapSpec, Translations};
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::site::Translation;
+use synod_udp_shim::site::{Translation, Usage};
 
 /// Opens the sockets of a LAN, and joins groups there. Blocks.
 pub(crate) fn open_port(
@@ -39,6 +39,15 @@ impl Rules {
             (None, _) => Ok(()),
             (_, Some(monitor)) => monitor.translate(translation),
             (Some(own), None) => own.set(translation).map_err(|e| e.to_string()),
+        }
+    }
+
+    /// What they have counted for each transit address. Blocks.
+    pub(super) fn counted(&self) -> Result<Vec<(Ipv4Addr, Usage)>, String> {
+        match (&*lock(&self.own), &self.monitor) {
+            (None, _) => Ok(Vec::new()),
+            (_, Some(monitor)) => monitor.counted(&self.tag),
+            (Some(own), None) => own.counted(&self.tag).map_err(|e| e.to_string()),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tunnels that serve whole LANs (`--lan`). [`synod_udp_shim::site`] decides, and this does the I/O.
 
+mod documents;
 mod kernel;
 mod memory;
 mod options;
@@ -9,12 +10,14 @@ mod serving;
 mod state;
 mod tapping;
 mod upkeep;
+mod visiting;
 
 pub(super) use kernel::open_port;
 pub(super) use memory::path as aliases_file;
 pub(super) use options::Options;
-pub(super) use state::{Lans, box_item};
+pub(super) use state::{DEVICES, Lans, box_item};
 pub(super) use tapping::Tap;
+pub(super) use visiting::visit;
 
 use crate::running::Shared;
 use crate::types::TunnelRequest;
@@ -51,8 +54,16 @@ pub(super) async fn start(
     Parts { spec, monitor, slots, tag, aliases_file, boot, is_new }: Parts,
 ) -> Result<(Arc<Lans>, Vec<AbortHandle>), ErrorBody> {
     let failed = |why: String| error(Code::Multicast, format!("--lan: {why}"));
-    let (mut site, memory) = (Site::new(spec.clone()), Memory::read(&aliases_file));
+    let (mut site, memory) = (Site::new(spec.clone()), Memory::read(aliases_file));
     spec.lans.iter().enumerate().for_each(|(n, (name, _))| memory.tell(&mut site, n, name));
+    let has_aliases = spec.lans.iter().any(|(_, range)| range.is_some());
+    let listener = has_aliases.then(|| proxy::listen().and_then(TcpListener::from_std));
+    let listener = listener.transpose().map_err(|e| failed(e.to_string()))?;
+    let proxy = listener
+        .as_ref()
+        .map(TcpListener::local_addr)
+        .transpose()
+        .map_err(|e| failed(e.to_string()))?;
     let lans = Arc::new(Lans {
         shared: Arc::clone(shared),
         site: Mutex::new(site),
@@ -63,6 +74,11 @@ pub(super) async fn start(
         is_cut_off: false.into(),
         is_changed: false.into(),
         held: Mutex::default(),
+        early: Mutex::default(),
+        proxy: proxy.map_or(0, |at| at.port()),
+        installed: tokio::sync::Mutex::default(),
+        memory: Mutex::new(Some(memory)),
+        unsaved: tokio::sync::Notify::new(),
         woken: tokio::sync::Notify::new(),
         troubles: Mutex::default(),
     });
@@ -75,14 +91,8 @@ pub(super) async fn start(
             opened => all.push(serving.run(opened)),
         }
     }
-    let mut tasks = Vec::new();
-    let mut port = 0;
-    if spec.lans.iter().any(|(_, range)| range.is_some()) {
-        let listener =
-            proxy::listen().and_then(TcpListener::from_std).map_err(|e| failed(e.to_string()))?;
-        port = listener.local_addr().map_err(|e| failed(e.to_string()))?.port();
-        tasks.push(tokio::spawn(proxy::accept(Arc::clone(&lans), listener)));
-    }
+    let mut tasks =
+        Vec::from_iter(listener.map(|it| tokio::spawn(proxy::accept(Arc::clone(&lans), it))));
     tasks.extend(all.into_iter().map(|serve| shared.bridge_runtime().spawn(serve)));
     tasks.extend([
         tokio::spawn(upkeep::follow_peers(
@@ -90,8 +100,9 @@ pub(super) async fn start(
             Arc::clone(host),
             request.space.clone(),
         )),
-        tokio::spawn(upkeep::keep_rules(Arc::clone(&lans), port)),
-        tokio::spawn(upkeep::keep_memory(Arc::clone(&lans), aliases_file, memory)),
+        tokio::spawn(upkeep::keep_rules(Arc::clone(&lans))),
+        tokio::spawn(upkeep::count(Arc::clone(&lans), spec.idle)),
+        tokio::spawn(upkeep::keep_memory(Arc::clone(&lans))),
     ]);
     Ok((lans, tasks.iter().map(|task| task.abort_handle()).collect()))
 }

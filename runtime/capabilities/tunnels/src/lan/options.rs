@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use synod_api::{Code, ErrorBody, error};
 use synod_udp_shim::network::lan::lan_interface;
-use synod_udp_shim::site::{AddressRange, LanInterface, MAX_ALIASES, MAX_DEVICES, MAX_LANS};
+use synod_udp_shim::site::{
+    AddressRange, LanInterface, MAX_ALIASES, MAX_DEVICES, MAX_LANS, Policy, Selector,
+};
 
 pub(crate) struct Options {
     /// The interface of each LAN, and its range of aliases.
     pub(crate) lans: Vec<(String, Option<AddressRange>)>,
     pub(crate) listed: BTreeSet<Ipv4Addr>,
+    pub(crate) policy: Policy,
 }
 
 fn wrong(text: impl Into<String>) -> ErrorBody {
@@ -38,6 +41,10 @@ impl Options {
         let is_for_host = request.capture.is_some() || request.lo || !request.tcp.is_empty();
         let problems = [
             (
+                lans.is_empty() && !request.rules.is_empty(),
+                "--exclude and --allow-port are for the devices of a --lan: name its interface",
+            ),
+            (
                 lans.is_empty() && !(ranges.is_empty() && listed.is_empty()),
                 "--alias and --device are for the devices of a --lan: name its interface",
             ),
@@ -64,6 +71,7 @@ impl Options {
         let lans = lans.iter().enumerate().map(|(n, name)| (name.clone(), ranges.get(n).copied()));
         Ok(Self {
             lans: lans.collect(),
+            policy: crate::devices::policy(&request.rules)?,
             listed: listed.into_iter().flat_map(AddressRange::addresses).collect(),
         })
     }
@@ -92,6 +100,15 @@ impl Options {
                 )));
             }
             found.push((name, interface));
+        }
+        for (selector, _) in &self.policy.0 {
+            if let Selector::Addresses(range) = selector
+                && !found.iter().any(|(_, it)| it.overlaps(*range))
+            {
+                return Err(wrong(format!(
+                    "--exclude: {range} is in no subnet of a --lan: name the devices of this site"
+                )));
+            }
         }
         let is_there = |device: &&Ipv4Addr| {
             found.iter().flat_map(|(_, it)| &it.subnets).any(|subnet| subnet.contains(*device))

@@ -1,22 +1,20 @@
-//! HTTP to the servers that far devices have announced by SSDP or WS-Discovery.
+//! HTTP to the servers that far devices have announced by SSDP or WS-Discovery, or have named for events of UPnP.
 //!
-//! Their documents have URLs with the devices' own addresses, as the list of a media server's files does. So the rules lead
-//! these connections here, and the addresses in headers and in XML are translated. All else passes as it is.
+//! The documents of these protocols have URLs with the addresses of one site, as the list of a media server's files does. So
+//! the rules lead these connections here, and `documents` translates in both directions. All other bodies pass as they are.
 
+use super::documents::{Body, CALLBACK, LINKS, prepare, translate_body, translate_header, whole};
 use super::state::Lans;
-use bytes::Bytes;
-use http_body_util::{BodyExt, Either, Full, Limited};
-use hyper::body::{Body, Incoming};
+use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode, upgrade};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::net::sockopt::ip_original_dst;
-use std::borrow::Cow;
 use std::convert::Infallible;
 use std::error::Error;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::copy_bidirectional;
@@ -26,14 +24,12 @@ use tokio::time::{sleep, timeout};
 
 /// Connections at a time, at most. Further ones wait.
 const MAX_CONNECTIONS: usize = 256;
-/// Bytes of a document whose addresses are translated, at most.
-const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay after a connection could not be accepted, for example since too many files are open.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 type Failure = Box<dyn Error + Send + Sync>;
-type Answer = Response<Either<Incoming, Full<Bytes>>>;
+type Answer = Response<Body>;
 
 /// Opens the socket that the rules lead to. They choose the address of the interface by which a connection comes.
 pub(super) fn listen() -> io::Result<std::net::TcpListener> {
@@ -50,7 +46,7 @@ pub(super) async fn accept(lans: Arc<Lans>, listener: TcpListener) {
         if connections.len() >= MAX_CONNECTIONS {
             connections.join_next().await;
         }
-        let Ok((client, _)) = listener.accept().await else {
+        let Ok((client, SocketAddr::V4(from))) = listener.accept().await else {
             sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
@@ -58,20 +54,21 @@ pub(super) async fn accept(lans: Arc<Lans>, listener: TcpListener) {
         if let Some(to) =
             ip_original_dst(&client).ok().filter(|to| lans.site().connection(*to).is_some())
         {
-            connections.spawn(serve(Arc::clone(&lans), client, to));
+            connections.spawn(serve(Arc::clone(&lans), client, *from.ip(), to));
         }
     }
 }
 
-async fn serve(lans: Arc<Lans>, client: TcpStream, to: SocketAddrV4) {
+async fn serve(lans: Arc<Lans>, client: TcpStream, from: Ipv4Addr, to: SocketAddrV4) {
     drop(client.set_nodelay(true));
-    let service = service_fn(|request| answer(Arc::clone(&lans), to, request));
+    let service = service_fn(|request| answer(Arc::clone(&lans), from, to, request));
     let mut server = hyper::server::conn::http1::Builder::new();
     // Some devices know headers in only one spelling, and close their side before the answer has come.
     server
         .timer(TokioTimer::new())
         .preserve_header_case(true)
         .title_case_headers(true)
+        .auto_date_header(false)
         .half_close(true);
     if let Err(e) = server.serve_connection(TokioIo::new(client), service).with_upgrades().await {
         tracing::debug!("tunnel {}: HTTP to {to}: {e}", lans.shared.name());
@@ -80,12 +77,12 @@ async fn serve(lans: Arc<Lans>, client: TcpStream, to: SocketAddrV4) {
 
 async fn answer(
     lans: Arc<Lans>,
+    from: Ipv4Addr,
     to: SocketAddrV4,
     request: Request<Incoming>,
 ) -> Result<Answer, Infallible> {
-    Ok(forward(&lans, to, request).await.unwrap_or_else(|why| {
-        let mut answer =
-            Response::new(Either::Right(format!("Synod's tunnel to {to}: {why}\n").into()));
+    Ok(forward(&lans, from, to, request).await.unwrap_or_else(|why| {
+        let mut answer = Response::new(whole(format!("Synod's tunnel to {to}: {why}\n")));
         *answer.status_mut() = StatusCode::BAD_GATEWAY;
         answer
     }))
@@ -93,9 +90,20 @@ async fn answer(
 
 async fn forward(
     lans: &Lans,
+    from: Ipv4Addr,
     to: SocketAddrV4,
     mut request: Request<Incoming>,
 ) -> Result<Answer, Failure> {
+    let path = request.uri().path_and_query().map_or("/", |it| it.as_str());
+    let headers = request.headers();
+    let exchange = lans
+        .site()
+        .exchange(to, (request.method().as_str(), path), |name| headers.get(name)?.to_str().ok());
+    let is_subscription = request.method() == "SUBSCRIBE";
+    if is_subscription || (exchange.is_some() && request.method() == Method::POST) {
+        let callback = headers.get(CALLBACK).map_or(&[][..], HeaderValue::as_bytes);
+        prepare(lans, *to.ip(), from, is_subscription.then_some(callback)).await;
+    }
     let way = lans.site().connection(to).ok_or("the device cannot be reached any more")?;
     let server = timeout(CONNECT_TIMEOUT, TcpStream::connect((way.transit, to.port()))).await??;
     server.set_nodelay(true)?;
@@ -114,9 +122,16 @@ async fn forward(
         let host = HeaderValue::try_from(format!("{}{port}", way.device))?;
         request.headers_mut().insert(header::HOST, host);
     }
-    request.headers_mut().remove(header::ACCEPT_ENCODING);
-    let (is_head, near) = (request.method() == Method::HEAD, upgrade::on(&mut request));
-    let mut response = sender.send_request(request).await?;
+    let (near, outward) = (upgrade::on(&mut request), lans.site().dictionary(*to.ip()));
+    let (mut head, body) = request.into_parts();
+    if exchange.is_some() {
+        head.headers.remove(header::ACCEPT_ENCODING);
+    }
+    if is_subscription {
+        translate_header(&mut head.headers, CALLBACK, &outward);
+    }
+    let body = translate_body(&mut head.headers, body, exchange, &outward).await?;
+    let mut response = sender.send_request(Request::from_parts(head, body)).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         let far = upgrade::on(&mut response);
         tokio::spawn(async move {
@@ -125,22 +140,9 @@ async fn forward(
         });
     }
     let (mut head, body) = response.into_parts();
-    for value in head.headers.values_mut() {
-        if let Cow::Owned(translated) = lans.site().rewrite_document(*to.ip(), value.as_bytes()) {
-            *value = HeaderValue::from_bytes(&translated)?;
-        }
-    }
-    let kind = head.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    let is_document = kind.is_some_and(|kind| kind.to_ascii_lowercase().contains("xml"))
-        && head.status == StatusCode::OK
-        && !head.headers.contains_key(header::CONTENT_ENCODING)
-        && body.size_hint().lower() <= MAX_DOCUMENT_BYTES as u64;
-    if is_head || !is_document {
-        return Ok(Response::from_parts(head, Either::Left(body)));
-    }
-    let text = Limited::new(body, MAX_DOCUMENT_BYTES).collect().await?.to_bytes();
-    let text = lans.site().rewrite_document(*to.ip(), &text).into_owned();
-    head.headers.remove(header::TRANSFER_ENCODING);
-    head.headers.insert(header::CONTENT_LENGTH, text.len().into());
-    Ok(Response::from_parts(head, Either::Right(text.into())))
+    let (inward, exchange) =
+        (outward.reversed(), exchange.filter(|_| head.status == StatusCode::OK));
+    LINKS.iter().for_each(|name| translate_header(&mut head.headers, name, &inward));
+    let body = translate_body(&mut head.headers, body, exchange, &inward).await?;
+    Ok(Response::from_parts(head, body))
 }

@@ -1,12 +1,15 @@
 //! The state of a box, for people.
 
 use super::state::Lans;
+use crate::devices::{DeviceAlias, TunnelDevice};
 use crate::types::{TunnelAlias, TunnelInfo, TunnelLan};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use synod_capability::lock;
 use synod_udp_shim::network::forwards;
-use synod_udp_shim::site::{Alias, LanReport, MAX_DEVICES, Role};
+use synod_udp_shim::site::{
+    Access, DeviceReport, FarReport, LanReport, MAX_DEVICES, Role, Standing, mac_text,
+};
 use synod_udp_shim::tunnel::Reason;
 
 const SETTLED_INTERVAL: Duration = Duration::from_millis(20);
@@ -22,7 +25,38 @@ impl Lans {
 
     /// What keeps it from doing all that it should.
     pub(crate) fn troubles(&self) -> Vec<String> {
-        lock(&self.troubles).values().cloned().collect()
+        let differing = self.reports().into_iter().filter_map(|lan| {
+            Some(format!(
+                "the box {} on {} has other rules for devices, which count while that box forwards: compare `synod \
+                 tunnel devices` there and here",
+                lan.dissenter?, lan.name
+            ))
+        });
+        lock(&self.troubles).values().cloned().chain(differing).collect()
+    }
+
+    pub(crate) fn reports(&self) -> Vec<LanReport> {
+        self.site().report(self.shared.now())
+    }
+
+    /// The devices of each LAN, and then the far ones that have an alias there.
+    pub(crate) fn devices(&self) -> Vec<TunnelDevice> {
+        let peers = self.shared.peers();
+        let node = |address| {
+            Some(peers.iter().find(|it| it.address == address && it.is_open)?.place.node.clone())
+        };
+        let mut all = Vec::new();
+        for LanReport { name, table, aliases, .. } in self.reports() {
+            let near = table.into_iter().map(|it| near_device(it, node));
+            for device in near.chain(aliases.into_iter().map(|it| far_device(it, node))) {
+                all.push(TunnelDevice {
+                    tunnel: self.shared.name().to_owned(),
+                    lan: name.clone(),
+                    ..device
+                });
+            }
+        }
+        all
     }
 
     /// Adds its LANs and its remarks to a tunnel's description, which has its peers and its counters.
@@ -36,6 +70,7 @@ impl Lans {
                 .filter(|it| it.address == peer.address)
                 .for_each(|it| it.near = true);
         }
+        let hosts = site.unconnected_hosts();
         drop(site);
         let node = |address: Ipv4Addr| {
             Some(peers.iter().find(|it| it.address == address)?.place.node.clone())
@@ -47,6 +82,10 @@ impl Lans {
                 .flat_map(|lan| about(lan, info.drops.contains_key(Reason::NoAlias.name()))),
         );
         if reports.iter().any(|lan| lan.range.is_some()) {
+            remarks.extend(hosts.into_iter().filter_map(node).map(|host| {
+                format!("{host} hears the devices here, but cannot connect to them: run `synod net add NAME`, with the same \
+                     name and space, there and here")
+            }));
             let nodes: Vec<String> = unconnected.into_iter().filter_map(node).collect();
             remarks.extend((!nodes.is_empty()).then(|| {
                 format!(
@@ -62,9 +101,10 @@ impl Lans {
             }));
         }
         info.remarks.extend(remarks);
-        let alias = |(Alias { far, address, .. }, peer): (Alias, Option<Ipv4Addr>)| TunnelAlias {
-            alias: address,
-            device: far.device,
+        let alias = |FarReport { device, peer, .. }| TunnelAlias {
+            alias: device.alias.address,
+            device: device.alias.far.device,
+            name: Some(device.name).filter(|name| !name.is_empty()),
             node: peer.and_then(node),
         };
         let lan = |report: LanReport| TunnelLan {
@@ -75,6 +115,49 @@ impl Lans {
             aliases: report.aliases.into_iter().map(alias).collect(),
         };
         info.lans = reports.into_iter().map(lan).collect();
+    }
+}
+
+fn near_device(report: DeviceReport, node: impl Fn(Ipv4Addr) -> Option<String>) -> TunnelDevice {
+    let DeviceReport { address, device, standing, access, aliases, usage, silence } = report;
+    let alias = |(peer, alias)| Some(DeviceAlias { node: node(peer)?, alias });
+    TunnelDevice {
+        mac: device.as_ref().map(|it| mac_text(it.id.mac)),
+        name: device.map(|it| it.name).filter(|name| !name.is_empty()),
+        address,
+        aliases: aliases.into_iter().filter_map(alias).collect(),
+        state: state(standing).to_owned(),
+        ports: if let Access::Limited(open) = access { open.texts() } else { Vec::new() },
+        sent_bytes: usage.sent,
+        received_bytes: usage.received,
+        silent_ms: silence.map(|it| it.as_millis() as u64),
+        ..TunnelDevice::default()
+    }
+}
+
+fn far_device(report: FarReport, node: impl Fn(Ipv4Addr) -> Option<String>) -> TunnelDevice {
+    let (device, node) = (report.device, report.peer.and_then(node));
+    let standing =
+        if report.is_reachable && node.is_some() { Standing::Reachable } else { Standing::Away };
+    TunnelDevice {
+        name: Some(device.name).filter(|name| !name.is_empty()),
+        mac: device.alias.id.map(|id| mac_text(id.mac)),
+        address: Some(device.alias.far.device).filter(|it| !it.is_unspecified()),
+        alias: Some(device.alias.address),
+        node,
+        state: state(standing).to_owned(),
+        sent_bytes: device.usage.sent,
+        received_bytes: device.usage.received,
+        ..TunnelDevice::default()
+    }
+}
+
+fn state(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Reachable => "reachable",
+        Standing::Private => "private",
+        Standing::Away => "away",
+        Standing::Excluded => "excluded",
     }
 }
 
@@ -93,7 +176,7 @@ fn about(lan: &LanReport, lacked_alias: bool) -> impl Iterator<Item = String> + 
     let lacking = lacked_alias.then(|| match range {
         Some(range) => format!(
             "datagrams of far devices were dropped, since the aliases {range} of {name} had run out ({} are in use): \
-             add the tunnel again with a larger --alias",
+             free some with `synod tunnel forget`, or add the tunnel again with a larger --alias",
             aliases.len()
         ),
         None => format!(

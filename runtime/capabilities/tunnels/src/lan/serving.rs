@@ -7,8 +7,8 @@ use super::tapping::Tap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_capability::lock;
@@ -18,7 +18,8 @@ use synod_udp_shim::network::BEACON_PORT;
 use synod_udp_shim::network::lan::{Frames, Port, TapSpec, lan_interface};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::site::{
-    AddressRange, Frame, LanInterface, Packet, Parser, Site, SiteBeacon, Way, segment_frame,
+    AddressRange, Format, Frame, LanInterface, Mac, Packet, Parser, Site, SiteBeacon, Way,
+    segment_frame,
 };
 use synod_udp_shim::tunnel::segment::BEACON_INTERVAL;
 use synod_udp_shim::tunnel::{Carried, Groups, Reason};
@@ -52,12 +53,37 @@ pub(super) type Opened = (LanInterface, Port);
 #[derive(Default)]
 struct Reading {
     parser: Parser,
-    /// The datagrams of a batch, whose payloads are in `bytes`.
-    captured: Vec<(Carried<'static>, Range<usize>, [u8; 6])>,
-    bytes: Vec<u8>,
+    batch: Batch,
     verified: u32,
     stranger: Option<Instant>,
     told_hosts: Option<Instant>,
+}
+
+/// The datagrams that are sent to the peers together.
+#[derive(Default)]
+struct Batch {
+    /// Each has its payload in `bytes`.
+    datagrams: Vec<(Way, Mac, Carried<'static>, Range<usize>)>,
+    bytes: Vec<u8>,
+}
+
+impl Batch {
+    fn push(&mut self, way: Way, mac: Mac, Carried { source, ttl, bytes, .. }: Carried<'_>) {
+        let (Way::Everywhere(to) | Way::Peer(_, to), start) = (way, self.bytes.len());
+        self.bytes.extend_from_slice(bytes);
+        self.datagrams.push((
+            way,
+            mac,
+            Carried { source, to, ttl, bytes: &[] },
+            start..self.bytes.len(),
+        ));
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (Way, Mac, Carried<'_>)> {
+        self.datagrams.iter().map(|(way, mac, one, payload)| {
+            (*way, *mac, Carried { bytes: &self.bytes[payload.clone()], ..*one })
+        })
+    }
 }
 
 impl Serving {
@@ -165,41 +191,51 @@ impl Serving {
             self.number.1 += 1;
             let (tunnel, id) = (self.lans.shared.name().to_owned(), net.me().to_bytes());
             let beacon = SiteBeacon { tunnel, id, number: self.number, ..beacon };
-            let mut bytes = beacon.signed_part();
-            bytes.extend(net.sign(&bytes));
-            let say = |to| {
+            let signed = |format| {
+                let part = beacon.signed_part(format);
+                [&part[..], &net.sign(&part)[..]].concat()
+            };
+            let say = |to, bytes: &[u8]| {
                 port.send_frame(&segment_frame(
                     beacon.mac,
                     beacon.address,
                     SocketAddrV4::new(to, BEACON_PORT),
-                    &bytes,
+                    bytes,
                 ));
             };
+            // A box that reads both versions takes the second for a repetition. Nodes of 0.3.0 read only the second.
+            if site.has_company(self.lans.shared.now(), self.lan) {
+                say(Ipv4Addr::BROADCAST, &signed(Format::Ids));
+            }
+            let bytes = signed(Format::Addresses);
             // No switch keeps a broadcast from another box, whatever groups that has joined.
-            say(Ipv4Addr::BROADCAST);
+            say(Ipv4Addr::BROADCAST, &bytes);
             // Hosts that have the tunnel themselves listen at its first group.
             let is_due = reading.told_hosts.is_none_or(|at| at.elapsed() >= BEACON_INTERVAL / 2);
             if let Some(group) =
                 self.groups.ipv4().first().filter(|_| beacon.is_forwarder && is_due)
             {
-                say(*group);
+                say(*group, &bytes);
                 reading.told_hosts = Some(Instant::now());
             }
         }
-        self.lans.finish(site);
+        self.add_waited(&mut site, &mut reading.batch);
+        self.send(site, Instant::now(), &mut reading.batch);
     }
 
     fn handle(&self, frames: &Frames, is_taken: bool, reading: &mut Reading) {
         let (Self { lans, lan, .. }, at, now) = (self, Instant::now(), self.lans.shared.now());
         let mut site = lans.site();
         let mut parser = std::mem::take(&mut reading.parser);
-        let mut replies = Vec::new();
         for frame in frames.iter() {
             // A rule has changed the destination of what is taken, and it has been on no wire.
             let frame = Frame { is_intact: frame.is_intact || is_taken, ..frame };
             parser.parse(now, frame, |packet| {
                 let (mac, datagram) = match packet {
-                    Packet::Arp(arp) => return site.heard_arp(now, *lan, arp),
+                    Packet::Arp(arp) => {
+                        site.heard_arp(now, *lan, arp);
+                        return self.add_waited(&mut site, &mut reading.batch);
+                    }
                     Packet::Damaged => return lans.shared.count_drops(Reason::Malformed, 1),
                     // Those of hosts are not carried either: nodes of other sites would take these for neighbours.
                     Packet::Udp(_, one) if one.to.port() == BEACON_PORT => {
@@ -211,46 +247,82 @@ impl Serving {
                     true => site.taken(now, *lan, &datagram),
                     false => site.captured(now, (*lan, mac), &datagram),
                 };
-                let Carried { source, ttl, bytes, .. } = datagram;
-                let mut keep = |to| {
-                    let start = reading.bytes.len();
-                    reading.bytes.extend_from_slice(bytes);
-                    (Carried { source, to, ttl, bytes: &[] }, start..reading.bytes.len())
-                };
-                match way {
-                    Ok(Some(Way::Everywhere(to))) => {
-                        let (datagram, payload) = keep(to);
-                        reading.captured.push((datagram, payload, mac));
-                    }
-                    Ok(Some(Way::Peer(peer, to))) => replies.push((peer, keep(to))),
-                    Ok(None) => {}
-                    Err(reason) => lans.shared.count_drops(reason, 1),
-                }
+                self.add(way, mac, datagram, &mut reading.batch);
             });
         }
         reading.parser = parser;
-        let whole = |datagram: &Carried<'_>, payload: &Range<usize>| {
-            let Carried { source, to, ttl, .. } = *datagram;
-            Carried { source, to, ttl, bytes: &reading.bytes[payload.clone()] }
-        };
-        let relayed = reading.captured.iter().flat_map(|(one, payload, mac)| {
-            let one = whole(one, payload);
-            site.relayed(now, (*lan, *mac), Carried { ttl: lans.ttl.unwrap_or(one.ttl), ..one })
-        });
-        let (relayed, idle) = (relayed.collect(), site.idle_boxes());
+        self.send(site, at, &mut reading.batch);
+    }
+
+    fn add(
+        &self,
+        way: Result<Option<Way>, Reason>,
+        mac: Mac,
+        datagram: Carried<'_>,
+        batch: &mut Batch,
+    ) {
+        match way {
+            Ok(Some(way)) => batch.push(way, mac, datagram),
+            Ok(None) => {}
+            Err(reason) => self.lans.shared.count_drops(reason, 1),
+        }
+    }
+
+    /// Adds the datagrams that have waited until their devices were known.
+    fn add_waited(&self, site: &mut Site, batch: &mut Batch) {
+        for (mac, waited) in site.take_waited(self.lan) {
+            let way = site.captured(self.lans.shared.now(), (self.lan, mac), &waited.carried());
+            self.add(way, mac, waited.carried(), batch);
+        }
+    }
+
+    /// Sends a batch to the peers and to the box's other LANs, and empties it.
+    fn send(&self, site: MutexGuard<'_, Site>, at: Instant, batch: &mut Batch) {
+        let (Self { lans, lan, .. }, now) = (self, self.lans.shared.now());
+        let visitors: Vec<_> = site.visitors().map(|(peer, _)| peer).collect();
+        let (mut for_all, mut for_one, mut relayed) = (Vec::new(), Vec::new(), Vec::new());
+        for (way, mac, one) in batch.iter() {
+            let translated = |is_wanted: bool| {
+                is_wanted
+                    .then(|| site.for_visitors(now, *lan, &one, &mut lock(&lans.slots)))
+                    .flatten()
+            };
+            match way {
+                Way::Peer(peer, _) => {
+                    for_one.push((peer, one, translated(visitors.contains(&peer))))
+                }
+                Way::Everywhere(_) => {
+                    let translated = translated(!visitors.is_empty());
+                    if translated.is_some() {
+                        for_one
+                            .extend(visitors.iter().map(|peer| (*peer, one, translated.clone())));
+                    }
+                    for_all.push((one, translated.is_some()));
+                    relayed.extend(site.relayed(
+                        now,
+                        (*lan, mac),
+                        Carried { ttl: lans.ttl.unwrap_or(one.ttl), ..one },
+                    ));
+                }
+            }
+        }
+        let idle = site.idle_boxes();
         // The notice of a new device comes before its datagrams.
         lans.finish(site);
-        lans.shared.send_to_all(
-            at,
-            &idle,
-            reading.captured.iter().map(|(one, payload, _)| whole(one, payload)),
-        );
-        for (peer, (one, payload)) in &replies {
-            lans.shared.send_to_one(at, *peer, &whole(one, payload));
+        for run in for_all.chunk_by(|one, other| one.1 == other.1) {
+            let but = [&idle[..], if run[0].1 { &visitors } else { &[] }].concat();
+            lans.shared.send_to_all(at, &but, run.iter().map(|(one, _)| *one));
+        }
+        for (peer, one, translated) in for_one {
+            lans.shared.send_to_one(
+                at,
+                peer,
+                &Carried { bytes: translated.as_deref().unwrap_or(one.bytes), ..one },
+            );
         }
         lans.send(relayed);
-        reading.captured.clear();
-        reading.bytes.clear();
+        batch.datagrams.clear();
+        batch.bytes.clear();
     }
 
     fn heard_beacon(&self, site: &mut Site, bytes: &[u8], reading: &mut Reading) {

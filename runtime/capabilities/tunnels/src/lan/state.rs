@@ -1,22 +1,40 @@
 //! What the tasks of a box share, and the way of peers' datagrams onto its LANs. [`Site`] decides.
 
 use super::kernel::Rules;
+use super::memory::Memory;
 use crate::running::Shared;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_capability::lock;
 use synod_udp_shim::network::lan::Port;
-use synod_udp_shim::site::{Delivery, Notice, Site, Slots};
+use synod_udp_shim::site::{
+    AddressRange, Delivery, Format, Notice, Number, Site, Slots, Translation, Waiting,
+};
 use synod_udp_shim::tunnel::{Carried, Frame, NOTICE, Reason, virtual_address};
 use tokio::sync::Notify;
 
 /// Datagrams that wait for the kernel's rules, at most.
 const MAX_HELD: usize = 1024;
+/// How long a datagram waits for the notice that it has overtaken.
+const EARLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The item in the record of a node that reads notices with ids, and as a host has routes to transit addresses.
+pub(crate) const DEVICES: &str = "/devices";
+
+/// What a peer's record says of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Kind {
+    pub(super) is_box: bool,
+    pub(super) format: Format,
+}
+
+/// A datagram that waits for a notice: its peer's virtual address, its number, and when it came.
+type Early = (Ipv4Addr, Number, Duration);
 
 /// The item in a node's record which says that it serves LANs in a tunnel. That is no valid name of a tunnel.
 pub(crate) fn box_item(tunnel: &str) -> String {
@@ -31,6 +49,7 @@ pub(super) enum Trouble {
     /// It has a box that is no peer.
     Stranger(usize),
     Rules,
+    Counting,
     Disk,
 }
 
@@ -42,6 +61,15 @@ pub(crate) struct Lans {
     /// One for each LAN, while it can be used.
     pub(super) ports: Vec<Mutex<Option<Arc<Port>>>>,
     pub(super) rules: Rules,
+    /// What the kernel has now. Locked while that changes.
+    pub(super) installed: tokio::sync::Mutex<Option<Translation>>,
+    /// The port of the proxy for HTTP.
+    pub(super) proxy: u16,
+    /// None once the tunnel is closed, so that no late write brings a removed file back.
+    pub(super) memory: Mutex<Option<Memory>>,
+    /// Notified when the file may be out of date.
+    pub(super) unsaved: Notify,
+    pub(super) early: Mutex<Waiting<Early>>,
     /// The time-to-live of what is delivered, if it is not that of the sender.
     pub(super) ttl: Option<u8>,
     /// Whether no other site has been reached for some time.
@@ -60,20 +88,28 @@ impl Lans {
     pub(crate) fn deliver(&self, peer: PeerId, frame: &Frame<'_>) {
         let (id, now) = (peer.to_bytes(), self.shared.now());
         let address = virtual_address(&id);
-        let mut deliveries = Vec::with_capacity(frame.datagrams.len());
         let mut site = self.site();
-        // A box's sources cannot be told from those of its other LANs, or its other boxes, before its notice has come.
-        let mut is_known = site.has_notice(address) || self.is_box(peer) == Some(false);
-        for Carried { source, to, ttl, bytes } in self.shared.accept(&id, frame) {
-            let result = if to == NOTICE {
-                let notice = Notice::read(bytes).ok_or(Reason::Malformed);
-                is_known |= notice.is_ok();
-                notice.map(|notice| site.noticed(now, &id, notice))
-            } else if is_known {
-                let datagram = Carried { source, to, ttl: self.ttl.unwrap_or(ttl), bytes };
-                site.received(now, address, &datagram, &mut deliveries)
-            } else {
-                Err(Reason::Source)
+        let (mut accepted, mut waited) = (self.shared.accept(&id, frame), Vec::new());
+        for (sequence, one) in accepted.extract_if(.., |(_, one)| one.to == NOTICE) {
+            match Notice::read(one.bytes) {
+                Some(notice) => site.noticed(now, &id, (frame.head.boot, sequence), notice),
+                None => self.shared.count_drops(Reason::Malformed, 1),
+            }
+            waited.extend(lock(&self.early).take(|(from, number, _), one| {
+                *from == address && !site.is_early(address, *number, one.source.ip())
+            }));
+        }
+        let is_host = !site.has_notice(address) && self.is_box(peer) == Some(false);
+        let mut deliveries = Vec::with_capacity(accepted.len());
+        let accepted =
+            accepted.into_iter().map(|(sequence, one)| ((frame.head.boot, sequence), one));
+        for (number, one) in
+            waited.iter().map(|((_, number, _), one)| (*number, one.carried())).chain(accepted)
+        {
+            let one = Carried { ttl: self.ttl.unwrap_or(one.ttl), ..one };
+            let result = match !is_host && site.is_early(address, number, one.source.ip()) {
+                true => lock(&self.early).push((address, number, now), &one),
+                false => site.received(now, address, &one, &mut deliveries),
             };
             if let Err(reason) = result {
                 self.shared.count_drops(reason, 1);
@@ -84,6 +120,14 @@ impl Lans {
             self.hold(Delivery { bytes: one.bytes.into_owned().into(), ..one });
         }
         self.send(deliveries);
+    }
+
+    /// Drops the datagrams whose notice has not come.
+    pub(super) fn drop_early(&self, now: Duration) {
+        let dropped = lock(&self.early).take(|(_, _, at), _| *at + EARLY_TIMEOUT <= now).len();
+        if dropped > 0 {
+            self.shared.count_drops(Reason::Source, dropped as u64);
+        }
     }
 
     fn hold(&self, delivery: Delivery<'static>) {
@@ -97,15 +141,30 @@ impl Lans {
 
     /// Whether a peer serves LANs in this tunnel. None while its record does not name the tunnel.
     pub(super) fn is_box(&self, peer: PeerId) -> Option<bool> {
+        self.kind(peer).map(|kind| kind.is_box)
+    }
+
+    pub(super) fn kind(&self, peer: PeerId) -> Option<Kind> {
         let Some(record) = self.shared.net()?.record_of(peer) else {
-            return self.shared.signals_box(peer);
+            // No node of 0.3.0 sends signals.
+            return Some(Kind { is_box: self.shared.signals_box(peer)?, format: Format::Ids });
         };
-        let name = self.shared.name();
-        record
-            .tunnels
-            .iter()
-            .any(|item| item == name)
-            .then(|| record.tunnels.contains(&box_item(name)))
+        let (name, has) =
+            (self.shared.name(), |item: &str| record.tunnels.iter().any(|it| it == item));
+        let format = if has(DEVICES) { Format::Ids } else { Format::Addresses };
+        has(name).then(|| Kind { is_box: has(&box_item(name)), format })
+    }
+
+    /// Changes the box, and does what follows from that.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Site)) {
+        let mut site = self.site();
+        change(&mut site);
+        self.finish(site);
+    }
+
+    /// Whether a range is known to have no address of any LAN.
+    pub(crate) fn is_elsewhere(&self, range: AddressRange) -> bool {
+        self.site().is_elsewhere(range)
     }
 
     /// Sends datagrams on their LANs.
@@ -129,18 +188,19 @@ impl Lans {
         if site.take_changed() {
             self.send_notice(&site, |_| true);
             self.is_changed.store(true, Ordering::Relaxed);
+            self.unsaved.notify_one();
             self.woken.notify_one();
         }
     }
 
     /// Sends the box's notice to those of the other boxes whose virtual addresses are wanted.
     pub(super) fn send_notice(&self, site: &Site, is_wanted: impl Fn(Ipv4Addr) -> bool) {
-        let notice = site.notice(self.shared.now(), &mut lock(&self.slots)).encode();
+        let notice = site.notice(self.shared.now(), &mut lock(&self.slots));
         for peer in
             self.shared.peers().iter().filter(|peer| peer.is_open && is_wanted(peer.address))
         {
-            if self.is_box(peer.place.peer) == Some(true) {
-                self.shared.send_notice(Instant::now(), peer.address, &notice);
+            if let Some(Kind { is_box: true, format }) = self.kind(peer.place.peer) {
+                self.shared.send_notice(Instant::now(), peer.address, &notice.encode(format));
             }
         }
     }
@@ -158,8 +218,20 @@ impl Lans {
         }
     }
 
-    /// Removes its rules. Blocks.
+    /// Writes its devices and aliases if they have changed. Blocks.
+    pub(super) fn save(&self) {
+        let Some(memory) = &mut *lock(&self.memory) else { return };
+        let trouble = memory.save(self.reports()).err();
+        self.set_trouble(
+            Trouble::Disk,
+            trouble.map(|why| format!("aliases may change at the next start: {why}")),
+        );
+    }
+
+    /// Saves it, and removes its rules. Blocks.
     pub(crate) fn close(&self) {
+        self.save();
+        lock(&self.memory).take();
         self.rules.close();
     }
 

@@ -1,25 +1,28 @@
 //! The tasks that keep the other boxes, the kernel's rules and the file of aliases in step with a box.
 
-use super::memory::Memory;
-use super::state::{Lans, Trouble, box_item};
-use std::collections::BTreeSet;
+use super::state::{Kind, Lans, Trouble, box_item};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::Carried;
 use synod_capability::{Host, lock};
-use synod_udp_shim::site::{Overlay, Translation};
+use synod_udp_shim::site::{Format, Overlay, Translation, Usage};
 use synod_udp_shim::tunnel::virtual_address;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 const PEERS_INTERVAL: Duration = Duration::from_millis(100);
-/// How often the notice is repeated, for a peer that has restarted, and the aliases are saved if they have changed.
+/// How often the notice is repeated, for a peer that has restarted or has missed one.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a box may reach no other site before it gives way to one that does.
 const CUT_OFF_TIME: Duration = Duration::from_secs(3);
+/// The least time between two writes of the file, and the longest between two looks at whether it is out of date.
+const SAVE_PAUSE: Duration = Duration::from_millis(200);
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+/// How often the kernel's counters are read, unless the idle time is very short.
+const COUNT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Follows the peers and the private network.
 pub(super) async fn follow_peers(lans: Arc<Lans>, host: Arc<dyn Host>, space: Option<String>) {
@@ -44,6 +47,10 @@ pub(super) async fn follow_peers(lans: Arc<Lans>, host: Arc<dyn Host>, space: Op
             let (peers, now) = (lans.shared.peers(), lans.shared.now());
             let mut site = lans.site();
             site.set_overlay(overlay);
+            lans.drop_early(now);
+            let visitor = Some(Kind { is_box: false, format: Format::Ids });
+            let hosts = peers.iter().filter(|peer| lans.kind(peer.place.peer) == visitor);
+            site.set_hosts(hosts.map(|peer| peer.address).collect());
             let boxes = peers.iter().filter(|peer| lans.is_box(peer.place.peer) != Some(false));
             let boxes: BTreeSet<_> = boxes.map(|peer| peer.address).collect();
             site.retain_peers(|peer| boxes.contains(&peer));
@@ -78,55 +85,87 @@ fn tell_bridge(lans: &Lans, open: Weak<Arc<Lans>>) {
 }
 
 /// Keeps the kernel's rules up to date, and sends the datagrams that wait for them.
-pub(super) async fn keep_rules(lans: Arc<Lans>, proxy: u16) {
-    let mut installed = None;
+pub(super) async fn keep_rules(lans: Arc<Lans>) {
     loop {
         let held = std::mem::take(&mut *lock(&lans.held));
-        if lans.is_changed.swap(false, Ordering::Relaxed) || installed.is_none() {
-            let translation = translation(&lans, proxy);
-            if installed.as_ref() != Some(&translation) {
-                let this = Arc::clone(&lans);
-                let set =
-                    spawn_blocking(move || this.rules.set(&translation).map(|()| translation))
-                        .await;
-                let set = set.unwrap_or_else(|e| Err(e.to_string()));
-                let trouble =
-                    set.as_ref().err().map(|why| format!("only UDP reaches far devices: {why}"));
-                lans.set_trouble(Trouble::Rules, trouble);
-                installed = set.ok();
-            }
-        }
+        let is_installed = lans.update_rules().await;
         lans.send(held);
         tokio::select! {
             () = lans.woken.notified() => {}
-            () = sleep(REPEAT_INTERVAL), if installed.is_none() => {}
+            () = sleep(REPEAT_INTERVAL), if !is_installed => {}
         }
     }
 }
 
-fn translation(lans: &Lans, proxy: u16) -> Translation {
-    let (site, now) = (lans.site(), lans.shared.now());
-    let notice = site.notice(now, &mut lock(&lans.slots));
-    Translation { tag: lans.rules.tag.clone(), proxy, ..site.translation(now, &notice) }
+impl Lans {
+    /// Brings the kernel's rules up to date. Returns false if the kernel has none now, and so lets no connection pass.
+    pub(crate) async fn update_rules(self: &Arc<Self>) -> bool {
+        let mut installed = self.installed.lock().await;
+        if !self.is_changed.swap(false, Ordering::Relaxed) && installed.is_some() {
+            return true;
+        }
+        let translation = self.translation();
+        if installed.as_ref() != Some(&translation) {
+            // If the caller gives up meanwhile, the next one does not rely on the old rules.
+            *installed = None;
+            let this = Arc::clone(self);
+            let set = spawn_blocking(move || this.rules.set(&translation).map(|()| translation));
+            let set = set.await.unwrap_or_else(|e| Err(e.to_string()));
+            let trouble =
+                set.as_ref().err().map(|why| format!("only UDP reaches far devices: {why}"));
+            self.set_trouble(Trouble::Rules, trouble);
+            *installed = set.ok();
+        }
+        installed.as_ref().inspect(|it| self.change(|site| site.installed(it))).is_some()
+    }
+
+    fn translation(&self) -> Translation {
+        let (site, now) = (self.site(), self.shared.now());
+        let notice = site.notice(now, &mut lock(&self.slots));
+        Translation {
+            tag: self.rules.tag.clone(),
+            proxy: self.proxy,
+            ..site.translation(now, &notice)
+        }
+    }
 }
 
-/// Saves the aliases when they have changed.
-pub(super) async fn keep_memory(lans: Arc<Lans>, path: PathBuf, mut saved: Memory) {
+/// Tells the box of the traffic that the kernel carries, which the box does not see itself.
+pub(super) async fn count(lans: Arc<Lans>, idle: Duration) {
+    let mut before = BTreeMap::new();
     loop {
-        sleep(REPEAT_INTERVAL).await;
-        let memory = Memory::of(lans.site().report(lans.shared.now()));
-        if memory != saved {
-            let path = path.clone();
-            let Ok(written) = spawn_blocking(move || memory.write(&path).map(|()| memory)).await
-            else {
-                return;
-            };
-            let trouble = written
-                .as_ref()
-                .err()
-                .map(|why| format!("aliases may change at the next start: {why}"));
-            lans.set_trouble(Trouble::Disk, trouble);
-            saved = written.unwrap_or(saved);
-        }
+        sleep(COUNT_INTERVAL.min(idle / 4)).await;
+        let installed = lans.installed.lock().await.clone();
+        let Some(installed) = installed.filter(|it| it.device.is_some()) else { continue };
+        let this = Arc::clone(&lans);
+        let Ok(counted) = spawn_blocking(move || this.rules.counted()).await else { return };
+        let trouble = counted
+            .as_ref()
+            .err()
+            .map(|why| format!("connections are not counted as traffic: {why}"));
+        lans.set_trouble(Trouble::Counting, trouble);
+        let Ok(counted) = counted else { continue };
+        let more = counted.iter().map(|(address, now)| {
+            let Usage { sent, received } = before.get(address).copied().unwrap_or_default();
+            // A count that has fallen has begun anew.
+            let since = |now: u64, before| now.checked_sub(before).unwrap_or(now);
+            (
+                *address,
+                Usage { sent: since(now.sent, sent), received: since(now.received, received) },
+            )
+        });
+        let more = more.filter(|(_, usage)| *usage != Usage::default()).collect();
+        lans.change(|site| site.count(lans.shared.now(), &installed, &more));
+        before = BTreeMap::from_iter(counted);
+    }
+}
+
+/// Saves the devices and the aliases as soon as they have changed.
+pub(super) async fn keep_memory(lans: Arc<Lans>) {
+    loop {
+        drop(timeout(SAVE_INTERVAL, lans.unsaved.notified()).await);
+        let this = Arc::clone(&lans);
+        drop(spawn_blocking(move || this.save()).await);
+        sleep(SAVE_PAUSE).await;
     }
 }

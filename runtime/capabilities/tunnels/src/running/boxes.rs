@@ -37,12 +37,12 @@ impl Shared {
         self.lock().tunnel.count_drops(reason, datagrams);
     }
 
-    /// The datagrams of a frame that its peer may send, and has not sent before.
-    pub(crate) fn accept<'a>(&self, id: &[u8], frame: &Frame<'a>) -> Vec<Carried<'a>> {
+    /// The datagrams of a frame that its peer may send, and has not sent before, each after its number.
+    pub(crate) fn accept<'a>(&self, id: &[u8], frame: &Frame<'a>) -> Vec<(u64, Carried<'a>)> {
         let (mut state, now) = (self.lock(), self.now());
         let all = (0..).zip(&frame.datagrams).filter(|_| !*self.is_closed.borrow());
         all.filter(|(nth, one)| state.tunnel.accept(now, id, &frame.head, *nth, one))
-            .map(|(_, one)| *one)
+            .map(|(nth, one)| (frame.head.sequence.saturating_add(nth), *one))
             .collect()
     }
 
