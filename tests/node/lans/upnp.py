@@ -23,40 +23,44 @@ FILES = {
     "/notes.docx": f"PK\x03\x04<t>http://{OWN}/</t>",
     "/song": "la la la",
 }
-events = queue.Queue()
+events: queue.Queue[tuple[str, str]] = queue.Queue()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    def answer(self, text):
+    def answer(self, text: str) -> None:
         self.send_response(200)
         self.send_header("Content-Type", "text/xml")
         self.end_headers()
         self.wfile.write(text.encode())
 
-    def body(self):
+    def body(self) -> str:
         return self.rfile.read(int(self.headers["Content-Length"])).decode()
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.answer(FILES[self.path])
 
-    def do_POST(self):
+    def do_POST(self) -> None:
         self.answer(self.body().encode().hex())
 
-    def do_NOTIFY(self):
+    def do_NOTIFY(self) -> None:
         events.put((self.headers["Host"], self.body()))
         self.answer("")
 
 
-def ask(url, method="GET", body=None, **headers):
-    url = urllib.parse.urlsplit(url)
-    connection = http.client.HTTPConnection(url.netloc)
-    connection.request(method, url.path, body, headers)
+def find(pattern: str, text: str) -> str:
+    return str(re.findall(pattern, text)[0])
+
+
+def ask(url: str, method: str = "GET", body: str | None = None, **headers: str) -> str:
+    parts = urllib.parse.urlsplit(url)
+    connection = http.client.HTTPConnection(parts.netloc)
+    connection.request(method, parts.path, body, headers)
     answer = connection.getresponse()
     assert answer.status == 200, (url, answer.status, answer.read())
     return answer.read().decode()
 
 
-def announced(kind):
+def announced(kind: str) -> str:
     """Only listens, so that the box first hears of this host by its requests."""
     with socket.socket(type=socket.SOCK_DGRAM) as member:
         member.bind(SSDP)
@@ -64,19 +68,19 @@ def announced(kind):
         print("listening for", kind)
         while kind not in (text := member.recv(2000).decode()):
             pass
-        return re.search(r"(?i)location: *(\S+)", text)[1]
+        return find(r"(?i)location: *(\S+)", text)
 
 
-def store():
+def store() -> None:
     sender = socket.socket(type=socket.SOCK_DGRAM)
     while True:
         sender.sendto(f"NOTIFY * HTTP/1.1\r\nNT: store\r\nLOCATION: http://{OWN}:8000/root.xml\r\n\r\n".encode(), SSDP)
         time.sleep(0.2)
 
 
-def download():
+def download() -> None:
     location = announced("store")
-    alias = urllib.parse.urlsplit(location).hostname
+    alias = find("//(.*?):", location)
     for path, text in FILES.items():
         url = urllib.parse.urljoin(location, path)
         assert ask(url) == (text.replace(OWN, alias) if url == location else text), path
@@ -86,14 +90,14 @@ def download():
     assert ask(location, "POST", "x" * 500_000, SOAPAction=f"{SERVICE}#Play") == "78" * 500_000
 
 
-def cast():
+def cast() -> None:
     location = announced("MediaRenderer")
     service = next(part for part in ask(location).split("<service>") if SERVICE in part)
     control, subscribe = (
-        urllib.parse.urljoin(location, re.search(f"<{name}>(.*?)<", service)[1]) for name in ("controlURL", "eventSubURL")
+        urllib.parse.urljoin(location, find(f"<{name}>(.*?)<", service)) for name in ("controlURL", "eventSubURL")
     )
 
-    def act(name, arguments):
+    def act(name: str, arguments: str) -> str:
         body = (
             '<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/"><s:Body>'
             f'<u:{name} xmlns:u="{SERVICE}"><InstanceID>0</InstanceID>{arguments}</u:{name}></s:Body></s:Envelope>'
