@@ -17,6 +17,7 @@
 //! - Programs that choose no interface, such as SWI-Prolog, reach a group on `lo` only by a route
 //!   (`ip route add 239.0.0.0/8 dev lo`); others can use `IP_MULTICAST_IF`.
 
+use crate::buffers::raise_receive_buffer;
 use crate::interface::{InterfaceInfo, Interfaces};
 use crate::spec::{Interface, JoinSpec};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -155,7 +156,7 @@ impl Join {
             return Err(JoinError::NoSuchSubnet(to));
         }
         let socket = bind(spec.group())?;
-        raise_receive_buffer(&socket)?;
+        raise_receive_buffer(&socket).map_err(kernel("setting SO_RCVBUF"))?;
         if !to.is_multicast() {
             if let Some(found) = &interface {
                 let tied = socket.bind_device(Some(found.name.as_bytes()));
@@ -325,17 +326,6 @@ fn bind(group: SocketAddrV4) -> Result<Socket, JoinError> {
         _ => kernel("binding to the group")(error),
     })?;
     Ok(socket)
-}
-
-fn raise_receive_buffer(socket: &Socket) -> Result<(), JoinError> {
-    let wanted = RECEIVE_BUFFER_BYTES;
-    match sockopt::set_socket_recv_buffer_size_force(socket, wanted) {
-        Ok(()) => Ok(()),
-        Err(Errno::PERM) => {
-            socket.set_recv_buffer_size(wanted).map_err(kernel("setting SO_RCVBUF"))
-        }
-        Err(error) => Err(kernel("setting SO_RCVBUFFORCE")(error.into())),
-    }
 }
 
 fn receive_buffer(socket: &Socket) -> Result<ReceiveBuffer, JoinError> {

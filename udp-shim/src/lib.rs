@@ -29,6 +29,7 @@
 
 #![deny(unsafe_code)]
 
+mod buffers;
 mod interface;
 mod join;
 pub mod network;

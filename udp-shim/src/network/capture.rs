@@ -1,10 +1,10 @@
 //! The sockets that capture: one for each group and port of a tunnel, or one for all of a family.
 
 use super::{Mode, set_transparent};
-use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
+use crate::buffers::raise_receive_buffer;
+use crate::join::MAX_DATAGRAM_BYTES;
 use crate::sys::{self, Received};
 use crate::tunnel::{Carried, Family, is_broadcast};
-use rustix::net::sockopt;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, UdpSocket};
@@ -189,7 +189,7 @@ fn socket(family: Family) -> io::Result<Socket> {
     let socket = Socket::new(domain, Type::DGRAM.nonblocking(), Some(Protocol::UDP))?;
     socket.bind(&lo.into())?;
     sys::enable_ttl(socket.as_fd(), family == Family::V6)?;
-    sockopt::set_socket_recv_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)?;
+    raise_receive_buffer(&socket)?;
     Ok(socket)
 }
 

@@ -1,6 +1,6 @@
 //! Opens the sockets of a LAN, which needs privileges. A *tap* is a packet socket: it gets copies, and holds nothing back.
 
-use crate::join::RECEIVE_BUFFER_BYTES;
+use crate::buffers::{raise_receive_buffer, raise_send_buffer};
 use crate::network::netlink::LO;
 use crate::network::set_transparent;
 use crate::privileges;
@@ -8,7 +8,6 @@ use crate::site::{AddressRange, LOUD, QUIET, TAKEN};
 use crate::sys;
 use crate::tunnel::Family;
 use libc::{BPF_ABS, BPF_B, BPF_H, BPF_JEQ, BPF_JGE, BPF_JGT, BPF_JMP, BPF_LD, BPF_RET, BPF_W};
-use rustix::net::sockopt;
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -143,7 +142,7 @@ fn tap(interface: u32, protocol: libc::c_int, filter: &[Instruction]) -> io::Res
     attach(&socket, filter)?;
     sys::packet::lock_filter(socket.as_fd())?;
     socket.set_mark(LOUD)?;
-    sockopt::set_socket_recv_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)?;
+    raise_receive_buffer(&socket)?;
     sys::packet::bind_tap(socket.as_fd(), interface, protocol)?;
     Ok(socket)
 }
@@ -168,6 +167,6 @@ fn sender(family: Family, mark: u32) -> io::Result<Socket> {
     }
     socket.set_mark(mark)?;
     socket.bind(&nowhere.into())?;
-    sockopt::set_socket_send_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)?;
+    raise_send_buffer(&socket)?;
     Ok(socket)
 }
