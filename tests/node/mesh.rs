@@ -457,17 +457,9 @@ fn lan_host(hosts: &Hosts, n: usize) -> Process {
 #[test]
 fn members_reach_what_is_behind_a_host_that_shares_it() {
     let Some(mut hosts) = Hosts::at_home("shared ranges", 3) else { return };
-    let forward = |n: usize, yes: &str| {
-        let line = format!("echo {yes} > /proc/sys/net/ipv4/ip_forward");
-        assert!(hosts.sites.inside(n, "sh").args(["-c", &line]).status().unwrap().success());
-    };
+    let off = ["-qw", "net.ipv4.ip_forward=0"];
+    assert!(hosts.sites.inside(0, "sysctl").args(off).status().unwrap().success());
     let _lan = lan_host(&hosts, 0);
-    let share = json!({"name": "office", "space": "home", "routes": ["192.168.77.0/24"]});
-    forward(0, "0");
-    let (status, answer) = hosts.node(0).ask("POST", "/v1/networks", &share).unwrap();
-    assert_eq!((status, &answer["code"]), (500, &json!("net")), "{answer}");
-    assert!(answer["message"].as_str().unwrap().contains("ip_forward"), "{answer}");
-    forward(0, "1");
     let address = hosts.take_part(0, json!({"ip": "10.10.10.1/24", "routes": ["192.168.77.1/24"]}));
     assert_eq!(address, "10.10.10.1/24");
     hosts.take_part(1, json!({"accept": true}));
@@ -476,7 +468,6 @@ fn members_reach_what_is_behind_a_host_that_shares_it() {
     assert!(!hosts.pings(2, "192.168.77.7"), "it did not ask for it");
     assert_eq!(hosts.network(1)["peers"][0]["routes"], json!(["192.168.77.0/24"]));
     // The same range cannot be behind two hosts, nor be the network itself.
-    forward(2, "1");
     for range in ["192.168.77.0/25", "10.10.10.0/28", "0.0.0.0/0", "8.8.8.0/24"] {
         let change = json!({ "routes": [range] });
         let (status, answer) =
@@ -503,7 +494,7 @@ fn members_reach_what_is_behind_a_host_that_shares_it() {
     assert!(!hosts.pings(2, "192.168.77.7"));
 
     // A killed node leaves no rules, and its successor makes them anew.
-    let rules = |hosts: &Hosts| hosts.sites.kernel(0).contains("synod_syn_office");
+    let rules = |hosts: &Hosts| hosts.sites.kernel(0).contains("synod_");
     assert!(rules(&hosts));
     hosts.take(0).kill();
     wait_for("the rules to be gone", || !rules(&hosts));

@@ -24,6 +24,8 @@ use std::time::{Duration, Instant};
 /// The prefixes of the names: for captured groups, and for tables or chains.
 const DESTINATION: &str = "synod-tunnel/";
 const TABLE: &str = "synod-table/";
+/// Claims on one shared table, at most.
+const MAX_SHARES: usize = 1024;
 /// Held while a process checks the claims of others and adds its own.
 const LOCK: &str = "synod-looking";
 /// How long to wait for that, about.
@@ -99,6 +101,18 @@ impl Claim {
                 claimed => return claimed,
             }
         }
+    }
+
+    /// Claims a table that others may use at the same time.
+    pub(super) fn share_of_table(table: &str) -> io::Result<Self> {
+        for share in 0..MAX_SHARES {
+            let address = UnixAddr::from_abstract_name(format!("{TABLE}{table}/{share}"))?;
+            match UnixListener::bind_addr(&address) {
+                Err(e) if e.kind() == io::ErrorKind::AddrInUse => {}
+                bound => return bound.map(|_socket| Self { _socket }),
+            }
+        }
+        Err(io::Error::other(format!("{MAX_SHARES} tunnels and networks use {table} already")))
     }
 
     fn acquire(name: &str) -> Result<Self, ClaimError> {
@@ -212,7 +226,7 @@ impl Claimed {
         // An abstract name is printed with an `@`.
         for name in text.lines().filter_map(|line| line.rsplit(' ').next()?.strip_prefix('@')) {
             if let Some(table) = name.strip_prefix(TABLE) {
-                claimed.tables.push(table.to_owned());
+                claimed.tables.extend(table.split('/').next().map(str::to_owned));
             }
             let captured: Option<CapturedRange> =
                 name.strip_prefix(DESTINATION).and_then(|text| text.parse().ok());

@@ -1,8 +1,9 @@
 //! Ranges beyond the members of a private network: routes to those behind others, and the way into those behind this host.
 //!
-//! Nothing of this outlives its process. The routes are gone with the device, and the rules are in an [`OwnedTable`].
+//! The routes are gone with the device, and the rules are in an [`OwnedTable`], which ends with this process.
 
 use super::device::is_device_name;
+use super::forwarding::Forwarding;
 use super::links::Devices;
 use super::netlink;
 use super::owned_table::OwnedTable;
@@ -10,14 +11,12 @@ use super::prefix::Prefix;
 use super::rules::DEVICE_PREFIX;
 use crate::interface::Interfaces;
 use crate::site::{BLOCK_BITS, is_transit};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 
 /// Ranges in each direction, at most.
 const MAX_RANGES: usize = 256;
-/// Says whether the host forwards packets.
-const FORWARDS: &str = "/proc/sys/net/ipv4/ip_forward";
 
 /// What the device of a private network connects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +37,7 @@ pub struct Gateways(BTreeMap<String, Rules>);
 #[derive(Debug)]
 struct Rules {
     behind: Vec<Prefix>,
+    forwarding: Forwarding,
     _table: OwnedTable,
 }
 
@@ -99,7 +99,22 @@ impl Gateways {
         }
         let routed = lead(gateway);
         let ruled = self.rule(gateway);
-        routed.and(ruled)
+        routed.and(ruled).and(self.forward(gateway))
+    }
+
+    /// The forwarding that each gateway needs.
+    pub(super) fn forwardings(&mut self) -> impl Iterator<Item = &mut Forwarding> {
+        self.0.values_mut().map(|rules| &mut rules.forwarding)
+    }
+
+    fn forward(&mut self, gateway: &Gateway) -> io::Result<()> {
+        let Some(rules) = self.0.get_mut(&gateway.device) else { return Ok(()) };
+        let mut interfaces = BTreeSet::from([gateway.device.clone()]);
+        for range in &gateway.behind {
+            interfaces
+                .extend(netlink::interfaces_to(*range)?.into_iter().flat_map(Interfaces::name_of));
+        }
+        rules.forwarding.set(interfaces)
     }
 
     fn rule(&mut self, gateway: &Gateway) -> io::Result<()> {
@@ -111,19 +126,9 @@ impl Gateways {
         if gateway.behind.is_empty() {
             return Ok(());
         }
-        if !forwards()? {
-            let text = "this host does not forward packets: `sysctl -w net.ipv4.ip_forward=1`, and a file in \
-                        /etc/sysctl.d to keep it so";
-            return Err(io::Error::other(text));
-        }
         self.0.insert(gateway.device.clone(), install(gateway)?);
         Ok(())
     }
-}
-
-/// Whether this host forwards packets between its interfaces.
-pub fn forwards() -> io::Result<bool> {
-    Ok(std::fs::read_to_string(FORWARDS)?.trim() == "1")
 }
 
 /// Sets the device's routes.
@@ -153,7 +158,7 @@ fn install(gateway: &Gateway) -> io::Result<Rules> {
     let (name, commands) = gateway.rules();
     let mut table = OwnedTable::create(&name)?;
     table.apply(&commands)?;
-    Ok(Rules { behind: gateway.behind.clone(), _table: table })
+    Ok(Rules { behind: gateway.behind.clone(), forwarding: Forwarding::default(), _table: table })
 }
 
 #[cfg(test)]

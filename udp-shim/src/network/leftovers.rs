@@ -2,6 +2,7 @@
 //! does if the node has another folder now.
 
 use super::claim::Claimed;
+use super::forwarding::{guarded_by, undo};
 use super::kernel_config::{forget_flows, remove};
 use super::namespace::Location;
 use super::open::find_tool;
@@ -78,7 +79,9 @@ fn find(tool: Tool) -> Result<Leftovers, NetworkError> {
     let listed = tool.list().iter().map(run).collect::<Result<String, _>>()?;
     let routes = netlink::own_routes().map_err(kernel("listing the routes"))?;
     let claimed = Claimed::now().map_err(kernel("listing the claims"))?;
-    let is_unused = |table: &&str| is_synod_table(table) && !claimed.has_table(table);
+    let is_unused = |table: &&str| {
+        (is_synod_table(table) || guarded_by(table).is_some()) && !claimed.has_table(table)
+    };
     let mut tables: Vec<String> =
         tool.tables(&listed).filter(is_unused).map(str::to_owned).collect();
     tables.sort();
@@ -93,7 +96,10 @@ pub fn remove_leftovers() -> Result<Leftovers, NetworkError> {
     let tool = find_tool().map_err(NetworkError::Cannot)?;
     let leftovers = find(tool)?;
     for table in &leftovers.tables {
-        tool.remove(table).iter().try_for_each(execute)?;
+        match guarded_by(table) {
+            Some(interface) => undo(interface).map_err(kernel("turning forwarding off"))?,
+            None => tool.remove(table).iter().try_for_each(execute)?,
+        }
     }
     for (group, from) in &leftovers.routes {
         let removed = netlink::remove_route(*group, *from);

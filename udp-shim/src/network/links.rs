@@ -25,6 +25,20 @@ pub(super) fn set_up(interface: u32, mtu: u32) -> io::Result<()> {
     request(ROUTE, RTM_NEWLINK, NLM_F_ACK, &body, |_| {})
 }
 
+/// Sets whether the packets of IPv4 that arrive on an interface are forwarded.
+pub(super) fn set_forwarding(interface: u32, is_on: bool) -> io::Result<()> {
+    const IFLA_INET_CONF: u16 = 1;
+    const IPV4_DEVCONF_FORWARDING: u16 = 1;
+    let mut nested = u32::from(is_on).to_ne_bytes().to_vec();
+    for kind in [IPV4_DEVCONF_FORWARDING, IFLA_INET_CONF, libc::AF_INET as u16, libc::IFLA_AF_SPEC]
+    {
+        let inner = std::mem::take(&mut nested);
+        push_attribute(&mut nested, kind, &inner);
+    }
+    let body = [&[0; 4][..], &interface.to_ne_bytes(), &[0; 8], &nested].concat();
+    request(ROUTE, RTM_NEWLINK, NLM_F_ACK, &body, |_| {})
+}
+
 /// The devices of private networks, of whichever node.
 #[derive(Debug)]
 pub(super) struct Devices(Vec<String>);

@@ -29,6 +29,7 @@ mod device;
 mod files;
 mod firewall;
 mod firewall_watch;
+mod forwarding;
 mod gateway;
 mod gso;
 mod inject;
@@ -71,7 +72,7 @@ pub use device::{
 pub use files::raise_open_files;
 pub use firewall::loopback_problem;
 pub use firewall_watch::FirewallWatch;
-pub use gateway::{Gateway, Gateways, forwards};
+pub use gateway::{Gateway, Gateways};
 pub use gso::Foreign;
 pub use inject::{Injector, try_recv_reply};
 pub use leftovers::{Leftovers, left_over, remove_leftovers, restore};

@@ -46,6 +46,8 @@ const CTA_IP_V4_DST: u16 = 2;
 const CTA_TUPLE_PROTO: u16 = 2;
 const CTA_PROTO_NUM: u16 = 1;
 
+const NFT_GETTABLE: u16 = 0xa01;
+const NFTA_TABLE_NAME: u16 = 1;
 const NFT_GETGEN: u16 = 0xa10;
 const NFTA_GEN_ID: u16 = 1;
 
@@ -164,6 +166,17 @@ pub(super) fn routes_by(interface: u32) -> io::Result<Vec<Prefix>> {
     })
 }
 
+/// Returns the interfaces by which this host reaches the parts of a range.
+pub(super) fn interfaces_to(range: Prefix) -> io::Result<Vec<u32>> {
+    let mut all = routes(AF_INET, |body| {
+        range_of(body).filter(|part| part.bits >= range.bits && part.overlaps(&range))?;
+        Some(u32::from_ne_bytes(*find(body.get(ROUTE_BYTES..)?, RTA_OIF)?.first_chunk()?))
+    })?;
+    // The lookup fails for an address that a route prohibits.
+    all.extend(interface_to(range.address).ok().flatten().filter(|interface| *interface != LO));
+    Ok(all)
+}
+
 fn range_route(Prefix { address, bits }: Prefix, interface: u32) -> Vec<u8> {
     let (family, octets) = octets(address);
     let mut body = vec![family, bits, 0, 0];
@@ -236,6 +249,16 @@ pub(super) fn rules_generation() -> io::Result<u32> {
         found = id.and_then(|id| id.try_into().ok()).map(u32::from_be_bytes).or(found);
     })?;
     found.ok_or_else(malformed)
+}
+
+/// Whether nftables has a table of the family `ip` with this name.
+pub(super) fn has_table(name: &str) -> io::Result<bool> {
+    let mut body = CT_HEADER.to_vec();
+    push_attribute(&mut body, NFTA_TABLE_NAME, &[name.as_bytes(), &[0]].concat());
+    match request(Some(NETFILTER), NFT_GETTABLE, NLM_F_ACK, &body, |_| {}) {
+        Err(e) if e.raw_os_error() == Some(libc::ENOENT) => Ok(false),
+        reply => reply.map(|()| true),
+    }
 }
 
 /// A socket for [`has_listener`].

@@ -21,7 +21,7 @@ use synod_capability::{Host, lock};
 use synod_net::Net;
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{forwards, routed};
+use synod_udp_shim::network::routed;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
@@ -135,7 +135,7 @@ impl Networks {
     ) -> Result<NetworkInfo, ErrorBody> {
         check_name(&request.name)?;
         let wanted = request.ip.as_deref().map(read_wanted).transpose()?;
-        let ranges = wanted_ranges(&request.routes)?;
+        let ranges = read_ranges(&request.routes)?;
         let ports = request.port.as_ref().map(read_ports).transpose()?;
         request.dev.as_deref().map(check_device).transpose()?;
         let space = host.shared_space(request.space.as_deref())?;
@@ -184,7 +184,7 @@ impl Networks {
         change: &NetworkChange,
     ) -> Result<NetworkInfo, ErrorBody> {
         let wanted = change.ip.as_deref().map(read_wanted).transpose()?;
-        let ranges = change.routes.as_deref().map(wanted_ranges).transpose()?;
+        let ranges = change.routes.as_deref().map(read_ranges).transpose()?;
         let ports = change.port.as_ref().map(read_ports).transpose()?;
         change.dev.as_deref().map(check_device).transpose()?;
         let _changing = self.changing.lock().await;
@@ -367,16 +367,6 @@ fn perhaps_mistyped(
     (!meant.is_empty()).then(|| {
         format!("it is new, and no other member is in it. If you meant {meant}: `synod net rm {name}`, and add that")
     })
-}
-
-/// Reads the ranges that others are to reach by this host, which has to forward packets for that.
-fn wanted_ranges(texts: &[String]) -> Result<Vec<String>, ErrorBody> {
-    let ranges = read_ranges(texts)?;
-    if !ranges.is_empty() && !forwards().unwrap_or(true) {
-        let text = "this host does not forward packets, which it has to for --route: `sysctl -w net.ipv4.ip_forward=1`";
-        return Err(error(Code::Net, text));
-    }
-    Ok(ranges)
 }
 
 /// Closes a network. Its device is gone afterwards.

@@ -201,7 +201,7 @@ impl Running {
             members.iter().filter(|_| self.is_leased()).filter_map(|it| transit::block(it.ip()));
         let to: BTreeSet<Prefix> =
             shared.filter(|_| self.config.accepts).copied().chain(blocks).collect();
-        let routed = match to.is_empty() {
+        let routed = match to.is_empty() && self.config.ranges.is_empty() {
             true => Vec::new(),
             false => routed().map_err(|e| format!("this host's routes: {e}"))?,
         };

@@ -6,6 +6,7 @@ mod tap;
 pub use port::{Frames, Port};
 pub use tap::TapSpec;
 
+use super::forwarding::Forwarding;
 use super::owned_table::OwnedTable;
 use super::programs::run;
 use super::rules::Step;
@@ -40,7 +41,7 @@ pub fn lan_interface(name: &str) -> Result<LanInterface, String> {
 
 /// The rules of a process's boxes. They are gone with it.
 #[derive(Debug, Default)]
-pub struct Translations(BTreeMap<String, OwnedTable>);
+pub struct Translations(BTreeMap<String, (Forwarding, OwnedTable)>);
 
 impl Translations {
     /// Replaces the rules of a tunnel. Needs `CAP_NET_ADMIN`.
@@ -49,17 +50,30 @@ impl Translations {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         let is_full = self.0.len() >= MAX_TRANSLATIONS;
-        let table = match self.0.entry(translation.tag.clone()) {
+        let (forwarding, table) = match self.0.entry(translation.tag.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(_) if is_full => {
                 return Err(io::Error::other(format!(
                     "{MAX_TRANSLATIONS} tunnels are open, which is the limit"
                 )));
             }
-            Entry::Vacant(new) => new.insert(OwnedTable::create(&translation.table())?),
+            Entry::Vacant(new) => {
+                new.insert((Forwarding::default(), OwnedTable::create(&translation.table())?))
+            }
         };
-        // The rules from before may let in what is to be kept out now.
-        table.apply(&translation.commands()).inspect_err(|_| self.remove(&translation.tag))
+        if let Err(e) = table.apply(&translation.commands()) {
+            // The rules from before may let in what is to be kept out now.
+            self.remove(&translation.tag);
+            return Err(e);
+        }
+        let lans = translation.lans.iter();
+        let ends = lans.filter_map(|lan| Some([&lan.interface, translation.device.as_ref()?]));
+        forwarding.set(ends.flatten().cloned().collect())
+    }
+
+    /// The forwarding that each tunnel needs.
+    pub(super) fn forwardings(&mut self) -> impl Iterator<Item = &mut Forwarding> {
+        self.0.values_mut().map(|(forwarding, _)| forwarding)
     }
 
     /// What the rules of a tunnel have [counted](Translation::counted).

@@ -5,6 +5,7 @@ use super::transport::{MAX_FDS, receive, send};
 use super::{MAX_OPEN, PRIVILEGED_PORTS};
 use crate::join::Join;
 use crate::network::claim::{CLEANUP_TIMEOUT, NAME};
+use crate::network::forwarding::Forwarding;
 use crate::network::lan::Translations;
 use crate::network::open::Opened;
 use crate::network::upkeep::{Rounds, UPKEEP_INTERVAL};
@@ -211,9 +212,10 @@ impl Server {
         Ok(())
     }
 
-    /// Waits for a request. Returns false after the timeout, which applies only if a network is open.
-    fn wait_for_request(&self, socket: BorrowedFd<'_>, time: Duration) -> io::Result<bool> {
-        let time = (!self.open.is_empty()).then(|| Timespec::try_from(time).unwrap_or_default());
+    /// Waits for a request. Returns false after the timeout, which applies only if something may need repairs.
+    fn wait_for_request(&mut self, socket: BorrowedFd<'_>, time: Duration) -> io::Result<bool> {
+        let needs_upkeep = !self.open.is_empty() || self.forwardings().next().is_some();
+        let time = needs_upkeep.then(|| Timespec::try_from(time).unwrap_or_default());
         match poll(&mut [PollFd::new(&socket, PollFlags::IN)], time.as_ref()) {
             Err(Errno::INTR) => Ok(false),
             ready => Ok(ready? > 0),
@@ -221,14 +223,19 @@ impl Server {
     }
 
     /// Restores what other programs have removed, and returns descriptions of that.
-    fn repair(&self, with_rules: bool) -> Vec<String> {
+    fn repair(&mut self, with_rules: bool) -> Vec<String> {
+        let failed: Vec<_> = self.forwardings().filter_map(|it| it.repair().err()).collect();
         let configs =
             self.open.values().filter_map(|(name, opened)| Some((name, opened.config.as_ref()?)));
         let reports = configs.flat_map(|(name, config)| {
             let reports = config.repair(with_rules).into_iter();
             reports.map(move |report| format!("tunnel {name}: {report}"))
         });
-        reports.collect()
+        reports.chain(failed.iter().map(io::Error::to_string)).collect()
+    }
+
+    fn forwardings(&mut self) -> impl Iterator<Item = &mut Forwarding> {
+        self.gateways.forwardings().chain(self.translations.forwardings())
     }
 
     /// Removes what state files list of networks that are not open.
@@ -254,6 +261,8 @@ impl Server {
 
     /// Closes all networks, and reports what could not be removed, since the node has ended.
     fn close_all(&mut self) {
+        // The next monitor of the folder must not begin before forwarding is turned off.
+        (self.gateways, self.translations) = Default::default();
         for (name, opened) in std::mem::take(&mut self.open).into_values() {
             drop(opened);
             let state = self.state_file(&name);

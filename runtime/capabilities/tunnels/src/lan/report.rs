@@ -6,7 +6,6 @@ use crate::types::{TunnelAlias, TunnelInfo, TunnelLan};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use synod_capability::lock;
-use synod_udp_shim::network::forwards;
 use synod_udp_shim::site::{
     Access, DeviceReport, FarReport, LanReport, MAX_DEVICES, Role, Standing, mac_text,
 };
@@ -93,11 +92,6 @@ impl Lans {
                      space, there and here",
                     nodes.join(", ")
                 )
-            }));
-            remarks.extend((!forwards().unwrap_or(true)).then(|| {
-                "only UDP passes between devices, since this host does not forward packets: `sysctl -w \
-                 net.ipv4.ip_forward=1`, and a file in /etc/sysctl.d to keep it so"
-                    .to_owned()
             }));
         }
         info.remarks.extend(remarks);
