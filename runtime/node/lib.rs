@@ -2,6 +2,7 @@
 
 pub mod capabilities;
 pub mod control;
+pub mod log_level;
 pub mod node;
 
 pub use synod_agents::{replay, scratch};

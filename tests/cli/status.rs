@@ -144,6 +144,27 @@ fn it_goes_on_until_ctrl_c() {
 }
 
 #[test]
+fn the_log_level_changes_while_the_node_runs() {
+    let world = World::new();
+    let mut command = world.command(["up"]);
+    command.env("SYNOD_LOG", "error");
+    let mut up = Process::start(command, true);
+    up.until("listening on");
+    let ran = world.run(["log-level", "loud"]);
+    assert!(ran.code == 2 && ran.stderr.contains("off, error, warn"), "{ran:?}");
+    assert_eq!(world.run_ok(["log-level"]), "error\n");
+    for (level, agent) in [("off", "first"), ("DEBUG", "second"), ("warn", "third")] {
+        assert_eq!(world.run_ok(["log-level", level]).trim(), level.to_lowercase());
+        world.run_ok(["run", "--detach", &world.program(&format!("{agent}.pl"), "on(start).\n")]);
+        world.run_ok(["agent", "stop", agent]);
+    }
+    world.run_ok(["log-level", "info"]);
+    up.until("the log level is now info");
+    let is_logged = |agent| up.seen.iter().any(|it| it.contains(&format!("agent {agent}: runs")));
+    assert_eq!(["first", "second", "third"].map(is_logged), [false, true, false], "{:?}", up.seen);
+}
+
+#[test]
 fn the_nodes_log_is_prose_and_as_loud_as_was_asked() {
     let world = World::new();
     let ran = {

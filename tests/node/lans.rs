@@ -1,8 +1,10 @@
 //! Tunnels that serve whole LANs, for devices that run no node.
 
 mod devices;
+mod forwarding;
 mod paths;
 mod places;
+mod sites;
 mod stock;
 mod upnp;
 

@@ -10,10 +10,10 @@ const HEADINGS: &[(&str, &[&str])] = &[
     ("Send events and query facts", &["broadcast", "query", "facts", "transact", "call", "import"]),
     ("Write and debug programs", &["new", "example", "test", "repl", "why", "pending", "outcome"]),
     ("Share between nodes", &["space", "module", "publish", "subscribe", "file"]),
-    ("Connect networks", &["peer", "tunnel", "net", "group"]),
+    ("Connect networks", &["site", "peer", "tunnel", "net", "group"]),
     ("Serve browsers and web clients", &["console", "web", "gateway"]),
     ("Work with history", &["log", "diff", "replay", "rebuild", "backup", "restore", "forget"]),
-    ("Check and set up this host", &["doctor", "bench", "completions", "man"]),
+    ("Check and set up this host", &["doctor", "log-level", "bench", "completions", "man"]),
 ];
 
 const FOOTER: &str = "

@@ -1,9 +1,9 @@
 //! The log of a node, on stderr.
 
 use std::io;
+use synod::log_level;
 use synod_cli::{Failure, Global};
 use tracing::level_filters::LevelFilter;
-use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -16,18 +16,14 @@ pub(super) fn begin(
     let level = level(&setting, global.verbosity(), default_level)?;
     let is_terminal = io::IsTerminal::is_terminal(&io::stderr());
     let has_colour = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|no| no.is_empty());
-    let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(has_colour);
+    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(has_colour);
     // A line that cannot be written, as on a full disk, would be reported on stderr again, by a macro that panics then.
     let log = log.log_internal_errors(false);
-    // Kademlia warns of an empty routing table, which is normal in a new network, and gossipsub of each guest that asks
-    // for a place in a mesh. The swarm names each host of the gateway.
-    let libp2p = if level > LevelFilter::INFO { level } else { level.min(LevelFilter::ERROR) };
-    let quiet = ["libp2p_kad", "libp2p_gossipsub", "libp2p_swarm"].map(|name| (name, libp2p));
-    let targets = Targets::new().with_default(level).with_targets(quiet);
-    let log = log.with_max_level(level).with_target(false);
+    let (log, filtered) =
+        (log.with_target(false), tracing_subscriber::registry().with(log_level::filter(level)));
     match is_json {
-        true => log.json().flatten_event(true).finish().with(targets).init(),
-        false => log.finish().with(targets).init(),
+        true => filtered.with(log.json().flatten_event(true)).init(),
+        false => filtered.with(log).init(),
     }
     Ok(())
 }
@@ -42,12 +38,8 @@ fn level(setting: &str, verbose: u8, default: LevelFilter) -> Result<LevelFilter
             (2.., _) => LevelFilter::TRACE,
         });
     }
-    let levels = ["off", "error", "warn", "info", "debug", "trace"];
-    let known = levels.contains(&setting.to_ascii_lowercase().as_str());
-    let level = known.then(|| setting.parse().ok()).flatten();
-    level.ok_or_else(|| {
-        Failure::error(format!("SYNOD_LOG is {setting:?}; the levels are {}", levels.join(", ")))
-    })
+    log_level::parse(setting)
+        .map_err(|why| Failure::error(format!("SYNOD_LOG is {setting:?}; {why}")))
 }
 
 #[cfg(test)]

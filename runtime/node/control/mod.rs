@@ -22,6 +22,7 @@ pub mod limits;
 mod lingering;
 mod live;
 mod log;
+mod log_level;
 mod marks;
 mod metrics;
 mod narrowing;

@@ -86,6 +86,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .get("/metrics", Read, prometheus)
         .gives("text/plain")
         .post("/v1/shutdown", Admin, shutdown)
+        .merge(super::log_level::router())
         .with_state(node)
         .merge(bounded)
         .with_document()

@@ -5,6 +5,7 @@ use synod_cli::Examples;
 /// The examples of each verb.
 pub const EXAMPLES: Examples = &[
     ("down", &["synod down"]),
+    ("log-level", &["synod log-level debug", "synod log-level"]),
     ("status", &["synod status", "synod status --ready --strict"]),
     ("query", &["synod query 'account(alice, X)'", "synod query --limit 5 'account(Name, X)'"]),
     (

@@ -18,6 +18,7 @@ mod line_feeds;
 pub mod lines;
 mod live;
 pub mod log;
+mod log_level;
 mod members;
 mod module;
 mod outcome;
@@ -37,6 +38,7 @@ mod space_arg;
 mod spaces;
 mod spool;
 mod status;
+mod status_tunnels;
 mod swi_terms;
 mod templates;
 mod text_args;
@@ -54,6 +56,7 @@ enum Verb {
     /// Stop the node
     Down,
     Status(status::Status),
+    LogLevel(log_level::LogLevel),
     Query(query::Query),
     Why(why::Why),
     Facts(facts::Facts),
@@ -101,6 +104,7 @@ impl Verb {
         match self {
             Self::Down => down::run(global).await,
             Self::Status(status) => status.run(global).await,
+            Self::LogLevel(level) => level.run(global).await,
             Self::Query(query) => query.run(global).await,
             Self::Why(why) => why.run(global).await,
             Self::Facts(facts) => facts.run(global).await,

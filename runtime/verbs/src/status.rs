@@ -1,6 +1,9 @@
 //! `synod status`.
 
+use crate::status_tunnels;
 use clap::Args;
+use serde::Serialize;
+use serde_json::Value;
 use std::time::Duration;
 use synod_api::{AgentInfo, MonitorInfo, Overview, Ready, SpaceInfo};
 use synod_cli::{
@@ -18,7 +21,7 @@ const MIN_FALLBACKS: u64 = 100;
 /// The most reasons that are shown of one agent.
 const MAX_FALLBACK_LINES: usize = 3;
 
-/// Show the state of the node, its spaces and its agents
+/// Show the state of the node, its spaces, agents and tunnels
 ///
 /// Shows what each is doing now, and which limits are nearly reached.
 #[derive(Debug, Args)]
@@ -87,18 +90,27 @@ fn unhandled(agent: &AgentInfo) -> Unhandled<'_> {
     }
 }
 
+#[derive(Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    status: synod_api::Status,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tunnels: Vec<Value>,
+}
+
 async fn show(client: &Client, out: &mut Out, clear: &str) -> Result<(), Failure> {
     let status: synod_api::Status = client.check("/v1/status?whole=true").await?;
+    let tunnels = status_tunnels::fetch(client).await;
     if out.is_json() {
-        return out.json(&status);
+        return out.json(&Shown { status, tunnels });
     }
     out.text(clear)?;
-    print(out, &status)?;
+    print(out, &status, &tunnels)?;
     // Without a terminal, an empty line separates the reports.
     if clear.is_empty() { Ok(()) } else { out.line("") }
 }
 
-fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
+fn print(out: &mut Out, status: &synod_api::Status, tunnels: &[Value]) -> Result<(), Failure> {
     let synod_api::Status { node, version, pid, data, uptime_s, memory, .. } = status;
     out.line(format_args!(
         "node {node}, version {version}, up {}, {}, process {pid}",
@@ -139,6 +151,10 @@ fn print(out: &mut Out, status: &synod_api::Status) -> Result<(), Failure> {
     }
     agents(&status.agents).print(out)?;
     fallbacks(out, &status.agents)?;
+    if !tunnels.is_empty() {
+        out.line("")?;
+    }
+    status_tunnels::table(tunnels).print(out)?;
     status.whole.iter().filter(|it| it.members.len() > 1).try_for_each(|it| whole(out, it))
 }
 

@@ -205,6 +205,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/publish", "", r#"{"topic": "", "term": "a"}"#, "name"),
     ("POST /v1/publish", "", r#"{"topic": "a", "term": "a("}"#, "syntax"),
     ("POST /v1/call", "", r#"{"agent": "x", "goal": "a"}"#, "not_found"),
+    ("POST /v1/log-level", "", r#"{"level": "loud"}"#, "bad_request"),
     ("POST /v1/tunnels", "", r#"{"name": ".", "groups": ["239.0.0.2"], "ports": ["1"]}"#, "name"),
     (
         "POST /v1/tunnels",
@@ -229,6 +230,20 @@ pub(super) const REFUSALS: &[Refusal] = &[
         "",
         r#"{"name": "u", "groups": ["239.192.77.201"], "ports": ["47009-47010"]}"#,
         "exists",
+    ),
+    ("POST /v1/tunnels/check", "", r#"{"name": ".", "broadcast": true, "ports": ["1"]}"#, "name"),
+    (
+        "POST /v1/tunnels/check",
+        "",
+        r#"{"name": "u", "broadcast": true, "ports": ["x"]}"#,
+        "bad_request",
+    ),
+    ("POST /v1/tunnels/check", "", r#"{"name": "t", "broadcast": true, "ports": ["1"]}"#, "exists"),
+    (
+        "POST /v1/tunnels/check",
+        "",
+        r#"{"name": "u", "broadcast": true, "ports": ["1"], "space": "s", "lans": ["lo"]}"#,
+        "multicast",
     ),
     ("POST /v1/tunnels/scan", "", r#"{"lan": "lo", "time_ms": 3600000}"#, "bad_request"),
     ("POST /v1/tunnels/scan", "", r#"{"lan": "lo"}"#, "multicast"),

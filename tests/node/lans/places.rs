@@ -152,6 +152,13 @@ impl Places {
         self.nodes.insert(host.to_owned(), Node::start(command, data));
     }
 
+    /// Starts a host's node by a command of the caller.
+    pub(super) fn start_by(&mut self, host: &str, mut command: Command) {
+        let data = &self.world(host).data;
+        command.env("SYNOD_DATA", data).env("SYNOD_NODE", host);
+        self.nodes.insert(host.to_owned(), Node::start(command, data));
+    }
+
     /// Runs a verb. Returns whether it succeeded, and all that it has printed.
     pub(super) fn try_synod(&self, host: &str, line: &str) -> (bool, String) {
         let output = self.world(host).command(line.split(' ')).output().unwrap();
@@ -184,7 +191,7 @@ impl Places {
     pub(super) fn serve(&mut self, boxes: &[&str], options: &str) {
         self.at_home(boxes);
         for host in boxes {
-            self.sh(host, "sysctl -qw net.ipv4.ip_forward=1");
+            self.sh(host, "sysctl -qw net.ipv4.ip_forward=0");
             self.synod(host, "net add home --space home");
             self.synod(
                 host,

@@ -36,6 +36,7 @@ mod scan;
 mod scan_verb;
 mod service;
 mod signal;
+mod site;
 mod tcp;
 mod transport;
 mod types;
@@ -229,30 +230,7 @@ impl Tunnels {
         if let Some(why) = Admitted::new(&request, net.me(), host)?.trouble() {
             return Err(why);
         }
-        let lans = lan::Options::of(&request)?;
-        lans.check_host()?;
-        for (name, running) in &*self.lock() {
-            if *name == request.name {
-                return Err(error(
-                    Code::Exists,
-                    format!(
-                        "there is a tunnel {name} already: to change it, `synod tunnel rm {name}` first"
-                    ),
-                ));
-            }
-            if let Some(to) = check(&running.request)?.shared(&groups) {
-                return Err(error(
-                    Code::Exists,
-                    format!("{to} is carried by the tunnel {name} already"),
-                ));
-            }
-            if let Some(range) = lans.shared_range(&lan::Options::of(&running.request)?) {
-                let text = format!(
-                    "--alias {range} overlaps with that of the tunnel {name}: each needs a range of its own"
-                );
-                return Err(error(Code::Exists, text));
-            }
-        }
+        self.check_here(&request)?;
         let mut file = self.read()?;
         let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
         if file.tunnels.iter().chain([&request]).map(items).sum::<usize>() > MAX_TUNNELS {
@@ -301,6 +279,36 @@ impl Tunnels {
         upkeep::watch_firewall(&shared, firewall).await;
         let removed = || error(Code::NotFound, format!("{name} was removed meanwhile"));
         self.lock().get(&name).map(info).ok_or_else(removed)
+    }
+
+    /// Checks the options of a new tunnel against this host's interfaces and the other tunnels.
+    fn check_here(&self, request: &TunnelRequest) -> Result<(), ErrorBody> {
+        let groups = check(request)?;
+        let lans = lan::Options::of(request)?;
+        lans.check_host()?;
+        for (name, running) in &*self.lock() {
+            if *name == request.name {
+                return Err(error(
+                    Code::Exists,
+                    format!(
+                        "there is a tunnel {name} already: to change it, `synod tunnel rm {name}` first"
+                    ),
+                ));
+            }
+            if let Some(to) = check(&running.request)?.shared(&groups) {
+                return Err(error(
+                    Code::Exists,
+                    format!("{to} is carried by the tunnel {name} already"),
+                ));
+            }
+            if let Some(range) = lans.shared_range(&lan::Options::of(&running.request)?) {
+                let text = format!(
+                    "--alias {range} overlaps with that of the tunnel {name}: each needs a range of its own"
+                );
+                return Err(error(Code::Exists, text));
+            }
+        }
+        Ok(())
     }
 
     /// Removes a tunnel and its changes to the kernel. Returns remarks for the user.

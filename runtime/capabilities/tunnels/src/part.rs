@@ -9,7 +9,7 @@ use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
 pub static CAPABILITY: Capability = Capability {
     part: |folder, monitor| Arc::new(Tunnels::new(folder, monitor)),
     flags: &[],
-    verbs: &[verbs::TUNNEL],
+    verbs: &[verbs::TUNNEL, crate::site::SITE],
     checks: doctor::CHECKS,
 };
 

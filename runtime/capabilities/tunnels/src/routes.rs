@@ -18,6 +18,7 @@ pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
     Routes::new()
         .get("/v1/tunnels", Read, list)
         .post("/v1/tunnels", Admin, add)
+        .post("/v1/tunnels/check", Admin, check)
         .post("/v1/tunnels/scan", Admin, scan)
         .post("/v1/tunnels/{name}/remove", Admin, remove)
         .get("/v1/tunnels/devices", Read, devices)
@@ -36,6 +37,18 @@ async fn add(
 ) -> Answer<TunnelInfo> {
     let net = host.net().await?;
     Ok(Json(tunnels.add(&net, &host, request).await?))
+}
+
+async fn check(
+    State((tunnels, _)): State<Node>,
+    JsonBody(request): JsonBody<TunnelRequest>,
+) -> Answer<Value> {
+    let exists = tunnels.lock().get(&request.name).is_some_and(|it| it.request == request);
+    if !exists {
+        super::request::transport(&request)?;
+        tunnels.check_here(&request)?;
+    }
+    Ok(Json(json!({ "exists": exists })))
 }
 
 async fn scan(

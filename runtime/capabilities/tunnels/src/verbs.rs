@@ -254,8 +254,7 @@ impl Tunnel {
 }
 
 impl Add {
-    async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
+    pub(super) fn request(self) -> TunnelRequest {
         let mut request = TunnelRequest {
             name: self.name,
             groups: self.group.into_iter().flat_map(|range| range.groups).collect(),
@@ -276,7 +275,12 @@ impl Add {
             rules: rules(self.exclude, self.allow_port),
         };
         self.preset.iter().for_each(|preset| preset.add_to(&mut request));
-        let info: TunnelInfo = client.post("/v1/tunnels", &request).await?;
+        request
+    }
+
+    async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+        let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
+        let info: TunnelInfo = client.post("/v1/tunnels", &self.request()).await?;
         let mut out = global.out();
         if out.is_json() {
             out.json(&info)?;
@@ -451,7 +455,7 @@ fn ranges(groups: &[IpAddr]) -> Vec<String> {
     groups.chunk_by(follow).map(range).collect()
 }
 
-fn remarks(tunnel: &TunnelInfo) {
+pub(super) fn remarks(tunnel: &TunnelInfo) {
     for remark in &tunnel.remarks {
         say(format_args!("synod: tunnel {}: {remark}", tunnel.name));
     }
