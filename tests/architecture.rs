@@ -81,7 +81,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-tunnels",
         "runtime/capabilities/tunnels",
-        "api bridge capability cli core net space store udp-shim",
+        "api bridge capability cli core net space store term udp-shim",
     ),
     ("synod-udp-shim", "udp-shim", ""),
     ("synod-verbs", "runtime/verbs", "api bridge cli core json net store term"),

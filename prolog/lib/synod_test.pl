@@ -147,7 +147,8 @@ trigger(Trigger) :-
 %% effect(?Effect) is nondet.
 %
 % Enumerates the side effects of the test's handlers: `after(Seconds, Term)`, `every(Seconds, Term)`, `cancel(Term)`,
-% `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`, `subscribe(Topic)`,
+% `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`,
+% `datagram_send(To, bytes(String))`, `subscribe(Topic)`,
 % `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
 effect(Effect) :-
     host(effects, Effects),

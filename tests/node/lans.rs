@@ -1,5 +1,6 @@
 //! Tunnels that serve whole LANs, for devices that run no node.
 
+mod answers;
 mod devices;
 mod forwarding;
 mod paths;

@@ -26,6 +26,7 @@ mod contention;
 mod copies;
 mod crash;
 mod cron;
+mod datagram_answers;
 mod datagrams;
 mod dead_disk;
 mod deaths;

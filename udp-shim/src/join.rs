@@ -207,24 +207,6 @@ impl Join {
         self.socket
     }
 
-    /// Opens a socket that sends to the group on this interface and can receive replies.
-    pub fn voice(&self) -> Result<UdpSocket, JoinError> {
-        let socket =
-            UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel("opening a UDP socket"))?;
-        socket.set_nonblocking(true).map_err(kernel("setting O_NONBLOCK"))?;
-        let interface = find_interface(self.spec.interface())?;
-        if !self.spec.group().ip().is_multicast() {
-            socket.set_broadcast(true).map_err(kernel("setting SO_BROADCAST"))?;
-            let name = interface.as_ref().map(|found| found.name.as_bytes());
-            SockRef::from(&socket).bind_device(name).map_err(kernel("setting SO_BINDTODEVICE"))?;
-        } else if let Some(found) = interface {
-            let (any, index) = (Ipv4Addr::UNSPECIFIED, found.index);
-            sockopt::set_ip_multicast_if_with_ifindex(&socket, &any, &any, index)
-                .map_err(|e| kernel("setting IP_MULTICAST_IF")(e.into()))?;
-        }
-        Ok(socket)
-    }
-
     /// Returns the next datagram, or none if the timeout expires first.
     pub fn recv<'a>(
         &self,
@@ -280,6 +262,36 @@ impl Join {
             Err(Errno::INTR) => Ok(true),
             Err(error) => Err(error.into()),
         }
+    }
+}
+
+impl JoinSpec {
+    /// Opens a socket that sends to the group on this interface and can receive replies.
+    pub fn voice(&self) -> Result<UdpSocket, JoinError> {
+        let socket =
+            UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel("opening a UDP socket"))?;
+        socket.set_nonblocking(true).map_err(kernel("setting O_NONBLOCK"))?;
+        self.aim(socket)
+    }
+
+    /// Opens a socket that only sends, from a port that other sockets may share. The socket is bound to the group, and so
+    /// takes no unicast from the programs of this host.
+    pub fn voice_at(&self, port: u16) -> Result<UdpSocket, JoinError> {
+        self.aim(bind(SocketAddrV4::new(*self.group().ip(), port))?.into())
+    }
+
+    fn aim(&self, socket: UdpSocket) -> Result<UdpSocket, JoinError> {
+        let interface = find_interface(self.interface())?;
+        if !self.group().ip().is_multicast() {
+            socket.set_broadcast(true).map_err(kernel("setting SO_BROADCAST"))?;
+            let name = interface.as_ref().map(|found| found.name.as_bytes());
+            SockRef::from(&socket).bind_device(name).map_err(kernel("setting SO_BINDTODEVICE"))?;
+        } else if let Some(found) = interface {
+            let (any, index) = (Ipv4Addr::UNSPECIFIED, found.index);
+            sockopt::set_ip_multicast_if_with_ifindex(&socket, &any, &any, index)
+                .map_err(|e| kernel("setting IP_MULTICAST_IF")(e.into()))?;
+        }
+        Ok(socket)
     }
 }
 

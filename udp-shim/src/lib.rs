@@ -34,6 +34,7 @@ mod interface;
 mod join;
 pub mod network;
 pub mod privileges;
+mod recent;
 pub mod site;
 mod spec;
 mod sys;
@@ -42,6 +43,7 @@ pub mod tunnel;
 pub use join::{
     Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
 };
+pub use recent::Recent;
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
 pub use sys::{allow_fragments, drop_count};
 

@@ -58,7 +58,7 @@ pub enum ParseJoinSpecError {
 
 impl JoinSpec {
     /// Creates a specification from a valid multicast group or broadcast address.
-    pub(crate) fn new(group: SocketAddrV4, interface: Interface) -> Self {
+    pub fn new(group: SocketAddrV4, interface: Interface) -> Self {
         Self { group, interface }
     }
 

@@ -53,7 +53,7 @@ regardless of module. Declare them in each module that uses them.
 | `sent(From, Term)` | Term was sent with `send/2` | at most once |
 | `group(Name, Change)` | another node joins or leaves a group; see `group_join/2` | at most once |
 | `udp(Scope, From, Term)` | SWI-Prolog's `udp_broadcast` sent Term; see `udp_send/2` | at most once |
-| `datagram(Group:Port, From, bytes(Bs))` | another program sent a multicast datagram | at most once |
+| `datagram(Group:Port, From, bytes(Bs))` | another program sent a multicast datagram; see `datagram_send/2` | at most once |
 | `udp(Index-N, Scope, From, Term)` | as `udp/3`, ordered by a tunnel | in order, exactly once |
 | `datagram(Index-N, Group:Port, From, bytes(Bs))` | as `datagram/3`, ordered by a tunnel | in order, exactly once |
 | `gap(From, To)` | retention removed log entries From to To before the agent handled them | in order |
@@ -215,6 +215,7 @@ or another file.
     first_answer/3,         % +Agents, ?Goal, +Options
     remote_maplist/3,       % +Agents, +Closure, ?Xs
     remote_maplist/4,       % +Agents, +Closure, ?Xs, ?Ys
+    datagram_send/2,        % +To, +Data
     udp_send/2,             % +Scope, +Term
     udp_request/3,          % +Scope, +Term, ?Reply
     udp_request/4,          % +Scope, +Term, ?Reply, +Options

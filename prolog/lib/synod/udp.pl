@@ -59,3 +59,25 @@ udp_request(Scope, Term, Reply, Options) :-
     (   More == false -> remote_answer(Answers, Reply, v)
     ;   setup_call_cleanup(true, remote_answers(Answers, Call, Reply, v), host_do(call_close(Call)))
     ).
+
+%% datagram_send(+To, +Data) is det.
+%
+% Sends one UDP datagram after the commit, at most once. Data is `bytes(Bs)`: a string of the characters 0 to 255, or a
+% list of such integers. To is `ip(A,B,C,D):Port`, as the triggers `datagram` and `udp` give it:
+%
+% - a group of the agent's `--multicast`, or one that a tunnel orders into the agent's space;
+% - the sender of a datagram that the agent has recently got on this node, wherever that sender is.
+%
+% Nothing goes to other addresses, and the agent's log says so. The agent does not get its own datagrams as `datagram/3`.
+% An ordered one is an event like any other, but the datagrams of its handler are dropped, so there is no endless echo.
+%
+% Errors: `resource_error(datagram_bytes)` above 65,507 bytes, and for invalid arguments:
+%
+% ```
+% ?- datagram_send(printer, bytes([1,2])).
+%    error(domain_error(udp_address,printer),synod).
+% ?- datagram_send(ip(239,0,0,2):20005, bytes([256])).
+%    error(domain_error(bytes,bytes([256])),synod).
+% ```
+datagram_send(To, Data) :-
+    host_do(datagram_send(To, Data)).

@@ -10,7 +10,7 @@ use synod_cli::{Failure, Global, Table, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 12] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 13] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
@@ -29,6 +29,13 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 12] = [
         &[
             ("devices.pl", include_str!("../../../examples/devices.pl")),
             ("devices_test.pl", include_str!("../../../examples/devices_test.pl")),
+        ],
+    ),
+    (
+        "numbers",
+        &[
+            ("numbers.pl", include_str!("../../../examples/numbers.pl")),
+            ("numbers_test.pl", include_str!("../../../examples/numbers_test.pl")),
         ],
     ),
     (

@@ -50,7 +50,7 @@ impl BeaconSocket {
         };
         let kernel = |source| JoinError::Kernel { call: "opening a socket for beacons", source };
         let sender = match &join {
-            Some(join) if mode.routes_to_lo() => join.voice()?,
+            Some(join) if mode.routes_to_lo() => join.spec().voice()?,
             _ => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).map_err(kernel)?,
         };
         sender.set_nonblocking(true).map_err(kernel)?;

@@ -17,7 +17,7 @@ pub fn loopback_problem(group: Ipv4Addr) -> Result<Option<String>, JoinError> {
     let kernel = |call| move |source| JoinError::Kernel { call, source };
     let to = SocketAddrV4::new(group, BEACON_PORT);
     let join = Join::open(&JoinSpec::new(to, Interface::Name("lo".into())))?;
-    let sender = join.voice()?;
+    let sender = join.spec().voice()?;
     sender.set_multicast_ttl_v4(0).map_err(kernel("setting IP_MULTICAST_TTL"))?;
     // Other processes may do the same check now. The source port identifies this one's datagram.
     let port = sender.local_addr().map_err(kernel("asking for a port"))?.port();

@@ -70,6 +70,10 @@ pub const MAX_PEERS: usize = 256;
 /// The destination of a datagram that holds a box's [notice](crate::site::Notice).
 pub const NOTICE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
+/// The port from which tunnels send for agents, and by which agents know such datagrams in the log. Kernels assign only
+/// higher ports.
+pub const AGENTS_PORT: u16 = 27_083;
+
 /// A tunnel of this node.
 #[derive(Debug)]
 pub struct Tunnel {
@@ -506,6 +510,11 @@ impl Tunnel {
     /// The addresses of this host from which captured applications have sent.
     pub fn source_addresses(&self) -> BTreeSet<Ipv4Addr> {
         self.flows.addresses()
+    }
+
+    /// The address of the application that events name by this node's virtual address and a port.
+    pub fn application_at(&self, source: SocketAddr) -> Option<SocketAddr> {
+        self.flows.at_port(source.port()).filter(|_| source.ip() == self.me)
     }
 
     /// The number of known sources on this side.

@@ -134,7 +134,7 @@ fn a_join_hears_the_subnets_too_and_takes_no_unicast() {
         let application = listener(Ipv4Addr::UNSPECIFIED);
         let [all, subnet] = &open("255.255.255.255:20005%va").unwrap()[..] else { panic!() };
         assert_eq!(all.spec(), subnet.spec());
-        let voice = all.voice().unwrap();
+        let voice = all.spec().voice().unwrap();
         for (to, join) in [(ALL, all), (SUBNET, subnet)] {
             voice.send_to(b"x", (to, PORT)).unwrap();
             assert_eq!(

@@ -226,6 +226,11 @@ impl Host {
             ("prepared", []) => self.end_preparing(),
             ("not_loaded", []) => self.report_not_loaded(),
             ("print_loaded", [_]) => self.print_loaded(),
+            ("datagram_send", [to, data]) => {
+                let trigger =
+                    self.batch.handled_trigger().filter(|_| self.run.phase == Phase::Handler);
+                self.add_effect(Effect::datagram(to, data, trigger)?)?;
+            }
             (_, args) => self.add_effect(Effect::requested(name, args)?)?,
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! The parts of one agent that its task shares with others: its status, its queues and its sockets.
 
+pub(crate) mod conversations;
 pub(crate) mod exports;
 pub(crate) mod mailbox;
 pub(crate) mod missed;

@@ -1,12 +1,13 @@
 //! Receives from the multicast groups of an agent, and makes triggers of the datagrams.
 
+use super::conversations::Conversations;
 use super::mailbox::Mailbox;
 use crate::log::AgentLog;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use synod_agent_core::{swi_message, swi_term};
-use synod_api::{Code, ErrorBody, error};
+use synod_api::{Code, ErrorBody, error, lock};
 use synod_prolog::frame::Trigger;
 use synod_term::Term;
 use synod_term::swi::{Asked, Swi};
@@ -38,6 +39,7 @@ pub(crate) fn deliver(
     capture: Join,
     mailbox: &Arc<Mailbox>,
     log: &Arc<AgentLog>,
+    conversations: &Arc<Mutex<Conversations>>,
     is_swi: impl Fn() -> bool + Send + 'static,
     on_request: impl Fn(SocketAddr, Asked, Term) + Send + 'static,
 ) {
@@ -45,6 +47,7 @@ pub(crate) fn deliver(
         log.line("warning", &format!("{}: {warning}", capture.spec()));
     }
     let (mailbox, log) = (Arc::downgrade(mailbox), Arc::clone(log));
+    let conversations = Arc::clone(conversations);
     tokio::spawn(async move {
         let socket = capture.as_fd().try_clone_to_owned().map(std::net::UdpSocket::from);
         let socket = match socket.and_then(UdpSocket::from_std) {
@@ -59,6 +62,9 @@ pub(crate) fn deliver(
             });
             let Ok((from, bytes)) = taken.await else { continue };
             let Some(mailbox) = mailbox.upgrade() else { return };
+            if lock(&conversations).is_echo(from.port(), &bytes) {
+                continue;
+            }
             if let Ok(Swi::Request { term, .. }) = swi_message(&bytes, is_swi())
                 && let Ok(asked) = Asked::read(&bytes)
             {

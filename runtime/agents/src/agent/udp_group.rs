@@ -9,6 +9,7 @@ use synod_prolog::frame::Answer;
 use synod_store::folder::random;
 use synod_term::Term;
 use synod_term::swi::{self, DatagramError, Swi};
+use synod_udp_shim::JoinSpec;
 use tokio::net::UdpSocket;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::AbortHandle;
@@ -35,6 +36,7 @@ impl Drop for Groups {
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) address: SocketAddrV4,
+    pub(crate) spec: JoinSpec,
     pub(crate) socket: UdpSocket,
     /// Queues for the replies to open requests, by the request's number.
     requests: Mutex<BTreeMap<i64, mpsc::Sender<SideEvent>>>,
@@ -51,10 +53,11 @@ impl Groups {
 }
 
 impl Group {
-    pub(crate) fn new(address: SocketAddrV4, socket: UdpSocket) -> Self {
+    pub(crate) fn new(spec: JoinSpec, socket: UdpSocket) -> Self {
         let (requests, no_clause_since) = Default::default();
         Self {
-            address,
+            address: spec.group(),
+            spec,
             socket,
             requests,
             answering: Semaphore::new(MAX_ANSWERING),

@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_agent_core::goals::Share;
 use synod_agent_core::swi_message;
+use synod_api::lock;
 use synod_term::Term;
 use synod_term::swi::{Asked, Swi};
 use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
@@ -26,11 +27,11 @@ const MAX_REPLIES: usize = 1000;
 pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Context>) {
     let mut groups = Vec::new();
     for capture in captures {
-        let opened = capture.voice().map_err(|e| e.to_string());
+        let opened = capture.spec().voice().map_err(|e| e.to_string());
         let opened =
             opened.and_then(|socket| UdpSocket::from_std(socket).map_err(|e| e.to_string()));
         let group = match opened {
-            Ok(socket) => Some(Arc::new(Group::new(capture.spec().group(), socket))),
+            Ok(socket) => Some(Arc::new(Group::new(capture.spec().clone(), socket))),
             Err(e) => {
                 agent
                     .log
@@ -48,7 +49,14 @@ pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Cont
         let status = Arc::downgrade(&agent.status);
         let is_swi =
             move || status.upgrade().is_some_and(|it| it.has_spellings.load(Ordering::Relaxed));
-        multicast::deliver(capture, &agent.mailbox, &agent.log, is_swi, on_request);
+        multicast::deliver(
+            capture,
+            &agent.mailbox,
+            &agent.log,
+            &agent.conversations,
+            is_swi,
+            on_request,
+        );
         if let Some(group) = group {
             let name = agent.definition.name.clone();
             let receiving = receive(Arc::clone(&group), name, Arc::downgrade(context));
@@ -67,6 +75,9 @@ async fn receive(group: Arc<Group>, agent: String, context: Weak<Context>) {
         let Some(handle) = context.upgrade().and_then(|context| context.agent(&agent)) else {
             return;
         };
+        if lock(&handle.conversations).is_echo(from.port(), &buffer[..len]) {
+            continue;
+        }
         let is_swi = handle.status.has_spellings.load(Ordering::Relaxed);
         match swi_message(&buffer[..len], is_swi) {
             Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),

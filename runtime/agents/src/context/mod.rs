@@ -7,6 +7,7 @@ pub(crate) mod goals;
 mod host;
 pub(crate) mod listeners;
 
+use crate::agent::conversations::Conversations;
 use crate::agent::mailbox::Mailbox;
 use crate::agent::outside_calls::OutsideCalls;
 use crate::agent::partitions::Partitions;
@@ -105,6 +106,7 @@ pub(crate) struct AgentHandle {
     pub(crate) begun: Option<Begun>,
     topics: Arc<Mutex<BTreeSet<String>>>,
     topics_changed: Arc<Notify>,
+    pub(crate) conversations: Arc<Mutex<Conversations>>,
     groups: Arc<OnceLock<Groups>>,
 }
 
@@ -287,6 +289,7 @@ impl AgentHandle {
             begun: None,
             topics: Arc::default(),
             topics_changed: Arc::clone(&context.topics_changed),
+            conversations: Arc::default(),
             groups: Arc::default(),
         }
     }

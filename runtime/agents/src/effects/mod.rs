@@ -1,5 +1,6 @@
 //! Carries out the effects that leave an agent, whether a handler or a goal has caused them.
 
+pub(crate) mod datagrams;
 pub(crate) mod topics;
 
 use crate::ask::capability::ask_capability;
@@ -40,6 +41,11 @@ pub(crate) async fn perform(
             };
             if let Err(why) = sent {
                 log.line("error", &format!("nothing was sent to {scope}: {why}"));
+            }
+        }
+        Effect::Datagram { to, bytes, cause } => {
+            if let Err(why) = datagrams::send(context, agent, &to, &bytes, cause).await {
+                log.line("error", &format!("nothing was sent to {to}: {why}"));
             }
         }
         Effect::Capability { goal } => {

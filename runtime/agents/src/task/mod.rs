@@ -167,6 +167,7 @@ impl Task {
             engine.has_sockets || !options.sandbox || !options.allow_write.is_empty();
         match order {
             Order::Batch(batch, mut items, about) => {
+                crate::effects::datagrams::note_heard(&self.handle, &items);
                 self.dropped.mark(&self.handle, whole_name(&self.name), &mut items).await;
                 if calls_unseen {
                     engine.begin_outside_call(&self.handle.outside_calls)?;

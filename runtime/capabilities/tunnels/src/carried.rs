@@ -1,9 +1,9 @@
 //! What a tunnel carries, as an item in the list of a node's tunnels in the directory: `/NAME GROUPS PORTS`. That is no
 //! valid name of a tunnel, so nodes that do not know such items ignore them. No I/O.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use synod_net::MAX_NAME_BYTES;
-use synod_udp_shim::tunnel::Groups;
+use synod_udp_shim::tunnel::{GroupRange, Groups, Ports};
 
 /// The groups and the ports of a tunnel, each with commas. Equal ones have the same text.
 #[derive(Debug, PartialEq, Eq)]
@@ -41,6 +41,14 @@ impl Carried {
     pub(super) fn beacon_group(&self) -> Option<Ipv4Addr> {
         let groups = self.groups.split([',', '-']).filter_map(|group| group.parse().ok());
         groups.filter(|to: &Ipv4Addr| to.is_multicast() || to.is_broadcast()).min()
+    }
+
+    /// Whether a group and port are among them.
+    pub(super) fn has(&self, to: SocketAddrV4) -> bool {
+        let mut ends =
+            self.groups.split(',').flat_map(str::parse::<GroupRange>).map(|it| it.ends());
+        ends.any(|(first, last)| (first..=last).contains(to.ip()))
+            && self.ports.split(',').flat_map(str::parse::<Ports>).any(|it| it.has(to.port()))
     }
 
     /// Says how a peer's tunnel differs from this one, if it does.

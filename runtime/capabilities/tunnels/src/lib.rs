@@ -10,6 +10,7 @@
 //! by UDP or over a stream, or gossiped to all peers.
 
 mod admitted;
+mod agents;
 mod beacons;
 mod carried;
 mod detours;
@@ -102,6 +103,8 @@ pub(crate) struct Tunnels {
     reachability: Arc<Reachability>,
     /// The places in this node's block of transit addresses, which the tunnels that serve LANs share.
     slots: Arc<Mutex<Slots>>,
+    /// The ways of the datagrams of agents, to other nodes and from them.
+    agents: agents::Ways,
     /// Notified when a peer's tunnels have changed.
     peers_changed: Arc<Notify>,
     /// Whether the kept tunnels have been opened. The node is in the network before.

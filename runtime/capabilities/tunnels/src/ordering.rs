@@ -6,13 +6,14 @@ use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::Host;
+use synod_capability::{Host, lock};
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
 use synod_core::datagrams::{Captured, Counts, End, Endpoint, Publisher, label};
 use synod_core::time::Time;
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space};
 use synod_store::folder::random;
+use synod_udp_shim::Recent;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep;
 
@@ -27,12 +28,15 @@ const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long closing a tunnel waits until all captured datagrams are events, and how often it checks.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 const DRAIN_INTERVAL: Duration = Duration::from_millis(5);
+/// Sources that agents can answer, at least.
+const MAX_SOURCES: usize = 4096;
 
 /// Makes a tunnel's captured datagrams events of a space.
 pub(super) struct Ordering {
     space: String,
     started: Instant,
     publisher: Mutex<Publisher>,
+    sources: Mutex<Recent<SocketAddrV4, (), MAX_SOURCES>>,
     /// Notified when datagrams are waiting.
     woken: Notify,
     /// Why no datagrams become events, if none do.
@@ -57,6 +61,7 @@ impl Ordering {
             space: space.to_owned(),
             started: Instant::now(),
             publisher: Mutex::default(),
+            sources: Mutex::default(),
             woken: Notify::new(),
             trouble: Mutex::default(),
         }
@@ -67,11 +72,17 @@ impl Ordering {
         let at = self.now();
         let mut publisher = self.publisher();
         for (from, bytes) in datagrams {
+            lock(&self.sources).insert(from, ());
             let (to, from) = (endpoint(to), endpoint(from));
             publisher.offer(Captured { at, to, from, bytes });
         }
         drop(publisher);
         self.woken.notify_one();
+    }
+
+    /// Whether a datagram of this source was offered lately.
+    pub(super) fn has_source(&self, source: SocketAddrV4) -> bool {
+        lock(&self.sources).get(&source).is_some()
     }
 
     pub(super) fn info(&self) -> TunnelOrder {

@@ -3,7 +3,9 @@
 use super::{Tunnels, doctor, metrics, routes, verbs};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
-use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
+use synod_api::ErrorBody;
+use synod_capability::{Call, Capability, Host, Metrics, Part, Routes, Tab};
+use synod_term::Term;
 
 /// The tunnels, for the node's list of capabilities.
 pub static CAPABILITY: Capability = Capability {
@@ -24,6 +26,7 @@ impl Part for Tunnels {
             if let Some(courier) = host.courier() {
                 courier.deliver_to(Arc::<Self>::downgrade(&self));
             }
+            self.agents.set_host(&host);
             if let Err(e) = self.read() {
                 tracing::error!("no tunnel is opened: {}", e.message);
             }
@@ -42,6 +45,18 @@ impl Part for Tunnels {
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {
         routes::router(self, host)
+    }
+
+    fn predicates(&self) -> &'static [&'static str] {
+        &["tunnel_send"]
+    }
+
+    fn solve(
+        self: Arc<Self>,
+        host: Arc<dyn Host>,
+        call: Call,
+    ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
+        Box::pin(async move { self.send_for_agent(&*host, call).await.map(|()| Term::EMPTY) })
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -184,6 +184,16 @@ impl Shared {
         self.lock().tunnel.source_addresses()
     }
 
+    /// Where the source of an event receives: the reverse of [`Self::event_source`].
+    pub(super) fn actual_source(&self, source: SocketAddr) -> SocketAddr {
+        self.lock().tunnel.application_at(source).unwrap_or(source)
+    }
+
+    /// Whether the tunnel carries a group and port.
+    pub(super) fn carries(&self, to: SocketAddr) -> bool {
+        self.lock().tunnel.groups().contains(to)
+    }
+
     /// The addresses of peers' hosts whose datagrams are delivered without stand-ins.
     pub(super) fn reached(&self) -> Vec<Ipv4Addr> {
         self.lock().tunnel.reached()

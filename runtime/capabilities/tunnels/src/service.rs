@@ -1,13 +1,13 @@
 //! The tunnels' protocols between nodes.
 
-use super::{Tunnels, link, reachability, tcp, transport};
+use super::{Tunnels, agents, link, reachability, tcp, transport};
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
 use synod_net::{Net, Record, Service, Serving};
 
 impl Service for Tunnels {
     fn protocols(&self) -> &'static [&'static str] {
-        &[link::STREAM, reachability::STREAM, tcp::STREAM]
+        &[link::STREAM, reachability::STREAM, tcp::STREAM, agents::STREAM]
     }
 
     /// Frames are too many and too small to wake another thread for each of them.
@@ -25,6 +25,7 @@ impl Service for Tunnels {
         Box::pin(async move {
             match protocol {
                 reachability::STREAM => reachability::serve(stream).await,
+                agents::STREAM => self.serve_agents(peer, stream).await,
                 tcp::STREAM => self.serve_tcp(peer, stream).await,
                 _ => self.serve_frames(peer, stream).await,
             }

@@ -1,8 +1,9 @@
 //! What a run does beside writing facts, and the node carries out.
 
 use super::shared::Level;
+use super::trigger::{endpoint, octets};
 use super::wire::wire_enum;
-use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Trigger};
+use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Position, Trigger};
 use crate::terms::arguments::{
     arity_of, chars, encoded, encoded_within, indicator, is_true, number, unknown,
 };
@@ -106,6 +107,15 @@ wire_enum! {
             /// The encoded goal.
             goal: Vec<u8>,
         },
+        /// Send bytes to a multicast group, or to the sender of a datagram.
+        15 => Datagram {
+            /// The destination as `Address:Port` text.
+            to: String,
+            /// The payload.
+            bytes: Vec<u8>,
+            /// The ordered datagram whose handler sends this one. Senders at two sites may have the same address.
+            cause: Option<Position>,
+        },
     }
 }
 
@@ -160,6 +170,9 @@ impl Effect {
             Self::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
             Self::Send { agent, term: bytes } => ("send", vec![atom(agent), term(bytes)?]),
             Self::UdpSend { scope, term: bytes } => ("udp_send", vec![atom(scope), term(bytes)?]),
+            Self::Datagram { to, bytes, .. } => {
+                ("datagram_send", vec![endpoint(to), octets(bytes)])
+            }
             Self::After { micros, term: bytes } => ("after", vec![seconds(*micros), term(bytes)?]),
             Self::Every { micros, term: bytes } => ("every", vec![seconds(*micros), term(bytes)?]),
             Self::Cancel { term: bytes } => ("cancel", vec![term(bytes)?]),
@@ -175,10 +188,13 @@ impl Effect {
         Some(Term::Compound(name.into(), args))
     }
 
-    /// Returns what it sends as an encoded `publish(Topic, Term)`, `send(Agent, Term)` or `udp_send(Scope, Term)`. The
+    /// Returns what it sends as an encoded goal of `publish/2`, `send/2`, `udp_send/2` or `datagram_send/2`. The
     /// inner `None` is a term that cannot be encoded.
     pub fn sent_term(&self) -> Option<Option<Vec<u8>>> {
-        let sends = matches!(self, Self::Publish { .. } | Self::Send { .. } | Self::UdpSend { .. });
+        let sends = matches!(
+            self,
+            Self::Publish { .. } | Self::Send { .. } | Self::UdpSend { .. } | Self::Datagram { .. }
+        );
         sends.then(|| self.goal()?.encode().ok())
     }
 
@@ -214,6 +230,7 @@ impl Effect {
             | Self::Publish { .. }
             | Self::Send { .. }
             | Self::UdpSend { .. }
+            | Self::Datagram { .. }
             | Self::Capability { .. } => false,
         }
     }

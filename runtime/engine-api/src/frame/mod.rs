@@ -33,6 +33,7 @@
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
+mod datagram;
 mod effect;
 mod explanation;
 mod forked;

@@ -188,6 +188,11 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Effect::Unsubscribe { topic: "t".into() },
                 Effect::Log { level: Level::Warning, text: "hm".into() },
                 Effect::Output { bytes: b"hello\n".to_vec() },
+                Effect::Datagram {
+                    to: "10.0.0.1:7".into(),
+                    bytes: vec![0, 255],
+                    cause: Some(Position::new(4, 2, 9)),
+                },
                 Effect::UdpSend { scope: "239.0.0.2:20005".into(), term: term() },
                 Effect::WatchGoal { goal: term() },
                 Effect::UnwatchGoal { goal: term() },

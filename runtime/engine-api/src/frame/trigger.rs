@@ -305,7 +305,7 @@ fn place(position: &Position) -> Term {
 }
 
 /// Returns `bytes(String)`, of the characters 0 to 255.
-fn octets(bytes: &[u8]) -> Term {
+pub(super) fn octets(bytes: &[u8]) -> Term {
     let chars: String = bytes.iter().map(|byte| char::from(*byte)).collect();
     Term::structure("bytes", [Term::String(chars.into())])
 }
@@ -322,7 +322,7 @@ fn socket(host: &str, port: u16) -> Term {
     Term::structure(":", [address(host), Term::Integer(port.into())])
 }
 
-fn endpoint(text: &str) -> Term {
+pub(super) fn endpoint(text: &str) -> Term {
     match text.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
         Some((host, Ok(port))) => socket(host, port),
         _ => address(text),

@@ -1,0 +1,143 @@
+//! The datagrams of agents (`datagram_send/2`). A tunnel that orders into a space lets the agents of that space send to the
+//! tunnel's groups, and to the sources that the tunnel has ordered.
+//!
+//! The node that has captured a question sends the answer, as any program of that host would. So the agent's own node needs
+//! no tunnel, and the answer needs no alias or stand-in.
+
+mod relay;
+
+pub(super) use relay::STREAM;
+
+use crate::carried::Carried;
+use crate::{Running, Tunnels};
+use relay::{Outgoing, Queues};
+use std::net::{SocketAddr, SocketAddrV4};
+use std::sync::{Arc, OnceLock};
+use synod_api::{Code, ErrorBody, error};
+use synod_bridge::{Lane, PeerId};
+use synod_capability::{Call, Host, text_of};
+use synod_net::{Net, Place};
+use synod_space::Space;
+use synod_store::folder::LOCAL;
+use synod_term::Term;
+use synod_udp_shim::tunnel::{AGENTS_PORT, needs_its_port};
+use synod_udp_shim::{Interface, JoinSpec};
+
+const NO_TUNNEL: &str = "the agent has not joined this group, and no tunnel orders the group into the agent's space: \
+                         run the agent with `--multicast`, or add a tunnel with `--order`";
+
+#[derive(Default)]
+pub(super) struct Ways {
+    host: OnceLock<Arc<dyn Host>>,
+    queues: Queues,
+}
+
+impl Ways {
+    pub(super) fn set_host(&self, host: &Arc<dyn Host>) {
+        self.host.get_or_init(|| Arc::clone(host));
+    }
+}
+
+impl Tunnels {
+    /// Solves `tunnel_send(Node, Group, To, Bytes)`. Node has captured what is answered, and is empty if nothing is.
+    pub(super) async fn send_for_agent(
+        &self,
+        host: &dyn Host,
+        call: Call,
+    ) -> Result<(), ErrorBody> {
+        let failed = |why: String| error(Code::Multicast, why);
+        let (node, one) =
+            read_goal(&call).ok_or_else(|| failed("tunnel_send: wrong arguments".to_owned()))?;
+        let space = &call.space;
+        let is_here =
+            one.is_for_group() && self.lock().values().any(|it| orders(it, space, one.group));
+        if is_here || space.name() == LOCAL {
+            return self.send_here(space, None, &one).map_err(failed);
+        }
+        let net = host.net().await?;
+        let mut result = Err(NO_TUNNEL.to_owned());
+        // Members may have the same name. Each sends only to the sources that it has ordered itself.
+        for place in senders(&net, space, node, one.group) {
+            result = result.or(match place.peer == net.me() {
+                true => self.send_here(space, None, &one),
+                false => self.agents.queues.send(&net, place, &one),
+            });
+            if result.is_ok() && one.is_for_group() {
+                break;
+            }
+        }
+        result.map_err(failed)
+    }
+
+    /// Sends from this host, for an agent of a space that runs on a peer or on this node.
+    fn send_here(&self, space: &Space, peer: Option<PeerId>, one: &Outgoing) -> Result<(), String> {
+        let (shared, lans) = {
+            let all = self.lock();
+            let running = all.values().find(|it| orders(it, space, one.group)).ok_or(NO_TUNNEL)?;
+            (Arc::clone(&running.open.as_ref()?.shared), running.request.lans.clone())
+        };
+        if peer.is_some_and(|peer| !shared.allows(peer)) {
+            return Err(format!(
+                "the agent's node is not among the peers of the tunnel {}",
+                shared.name()
+            ));
+        }
+        let port = if needs_its_port(one.group.into(), &one.bytes) {
+            one.group.port()
+        } else {
+            AGENTS_PORT
+        };
+        let send = |interface, to: SocketAddr| {
+            let socket =
+                JoinSpec::new(one.group, interface).voice_at(port).map_err(|e| e.to_string())?;
+            socket.send_to(&one.bytes, to).map(drop).map_err(|e| e.to_string())
+        };
+        if !one.is_for_group() {
+            return match shared.ordering.as_ref().is_some_and(|it| it.has_source(one.to)) {
+                true => send(Interface::ByRoute, shared.actual_source(one.to.into())),
+                false => {
+                    Err(format!("the tunnel {} has not heard that sender lately", shared.name()))
+                }
+            };
+        }
+        // A box passes nothing of its own programs from one of its LANs to another.
+        let on_lans =
+            lans.iter().map(|lan| send(Interface::Name(lan.as_str().into()), one.to.into()));
+        on_lans.reduce(Result::or).unwrap_or_else(|| send(Interface::ByRoute, one.to.into()))
+    }
+}
+
+fn orders(running: &Running, space: &Space, group: SocketAddrV4) -> bool {
+    running.request.order.as_deref() == Some(space.name())
+        && running.open.as_ref().is_ok_and(|open| open.shared.carries(group.into()))
+}
+
+/// The members of a space with a name. Without a name, those whose records say that they carry a group.
+fn senders(net: &Net, space: &Space, node: &str, group: SocketAddrV4) -> Vec<Place> {
+    let membership = space.membership();
+    let all = membership.members().values().filter_map(|member| {
+        Some(Place { peer: PeerId::from_bytes(&member.peer).ok()?, node: member.node.clone() })
+    });
+    if !node.is_empty() {
+        return all.filter(|place| place.node == node).collect();
+    }
+    let carries = |items: &[String]| {
+        items.iter().filter_map(|name| Carried::find(items, name)).any(|it| it.has(group))
+    };
+    let mut all: Vec<_> =
+        all.filter(|it| net.record_of(it.peer).is_some_and(|it| carries(&it.tunnels))).collect();
+    // The record of a node outlasts the node, so connected nodes come first.
+    all.sort_by_cached_key(|it| {
+        net.bridge().and_then(|bridge| bridge.free(it.peer, Lane::Normal)).is_none()
+    });
+    all
+}
+
+fn read_goal(call: &Call) -> Option<(&str, Outgoing)> {
+    let Term::Compound(_, arguments) = &call.goal else { return None };
+    let [node, group, to, bytes] =
+        <&[Term; 4]>::try_from(&arguments[..]).ok()?.each_ref().map(text_of);
+    let bytes = bytes.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>()?;
+    let (group, to) = (group.parse().ok()?, to.parse().ok()?);
+    Some((node, Outgoing { space: call.space.id(), group, to, bytes }))
+}

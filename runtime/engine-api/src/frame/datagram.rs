@@ -1,0 +1,69 @@
+//! The arguments of `datagram_send/2`.
+
+use super::{Effect, Trigger};
+use crate::terms::errors::{self, Ball};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use synod_term::Term;
+
+/// The largest payload of UDP over IPv4.
+const MAX_DATAGRAM_BYTES: usize = 65_507;
+
+impl Effect {
+    /// Returns the effect of `datagram_send(To, Data)`, in the handler of a trigger or elsewhere.
+    pub fn datagram(to: &Term, data: &Term, trigger: Option<&Trigger>) -> Result<Self, Ball> {
+        let to = address(to).ok_or_else(|| wrong("udp_address", to))?.to_string();
+        let bytes = payload(data).ok_or_else(|| wrong("bytes", data))?;
+        if bytes.len() > MAX_DATAGRAM_BYTES {
+            return Err(errors::resource("datagram_bytes"));
+        }
+        let cause = match trigger {
+            Some(
+                Trigger::OrderedDatagram { position, .. } | Trigger::OrderedUdp { position, .. },
+            ) => Some(position.clone()),
+            _ => None,
+        };
+        Ok(Self::Datagram { to, bytes, cause })
+    }
+}
+
+fn wrong(domain: &str, culprit: &Term) -> Ball {
+    let mut pending = vec![culprit];
+    while let Some(part) = pending.pop() {
+        if let Term::Var(_) = part {
+            return errors::error(Term::atom("instantiation_error"));
+        }
+        pending.extend(part.parts());
+    }
+    errors::domain(domain, culprit.clone())
+}
+
+/// Reads `ip(A,B,C,D):Port`, or an atom such as the scope of `on(udp(..))`.
+fn address(term: &Term) -> Option<SocketAddrV4> {
+    if let Term::Atom(scope) = term {
+        return scope.parse().ok();
+    }
+    let [ip, port] = arguments(term, ":")?;
+    let [a, b, c, d] = arguments::<4>(ip, "ip")?.each_ref().map(integer);
+    Some(SocketAddrV4::new(Ipv4Addr::new(a?, b?, c?, d?), integer(port)?))
+}
+
+fn payload(data: &Term) -> Option<Vec<u8>> {
+    match arguments(data, "bytes")? {
+        [Term::List(items)] if matches!(items.first(), None | Some(Term::Integer(_))) => {
+            items.iter().map(integer).collect()
+        }
+        [Term::Atom(_)] => None,
+        [text] => text.as_text()?.chars().map(|c| u8::try_from(c).ok()).collect(),
+    }
+}
+
+fn arguments<'a, const N: usize>(term: &'a Term, name: &str) -> Option<&'a [Term; N]> {
+    match term {
+        Term::Compound(known, all) if **known == *name => all.as_slice().try_into().ok(),
+        _ => None,
+    }
+}
+
+fn integer<T: TryFrom<i64>>(term: &Term) -> Option<T> {
+    if let Term::Integer(n) = term { T::try_from(*n).ok() } else { None }
+}
