@@ -1,10 +1,11 @@
 //! What a box needs of its host: forwarding, which the node turns on itself, and no privileges beyond its own network.
 
 use super::places::Places;
-use super::sites::{assert_connects, joined, up};
+use super::sites::{assert_connects, joined, site, up};
 use crate::hosts::{is_silent, receive};
 use crate::support::cannot_run;
-use crate::world::{Node, SYNOD, World, wait_for};
+use crate::world::{Process, SYNOD, wait_for};
+use std::process::Command;
 
 #[test]
 fn a_box_forwards_for_its_tunnel_alone_and_only_while_it_runs() {
@@ -65,26 +66,49 @@ fn a_box_forwards_for_its_tunnel_alone_and_only_while_it_runs() {
 }
 
 #[test]
-fn tunnels_open_in_a_user_namespace() {
-    let world = World::new();
-    let lan = "ip link set lo up; ip link add eth0 type veth peer name wire; ip link set wire up
-               ip addr add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default dev eth0";
-    let inside = |then: &str| {
-        world.command_of("unshare", ["-rn", "sh", "-ec", &format!("{lan}; {then}"), SYNOD])
-    };
-    if !inside("nft list tables").status().is_ok_and(|status| status.success()) {
-        let test = "lans::forwarding::tunnels_open_in_a_user_namespace";
-        return cannot_run(test, "user namespaces with nftables cannot be made");
+fn a_box_works_in_a_user_namespace() {
+    let test = "lans::forwarding::a_box_works_in_a_user_namespace";
+    let Some(mut places) = Places::new(test, &["a2", "a10", "b10"], &["nsenter"]) else { return };
+    let mut rootless = places.inside("b", "sh");
+    rootless.args(["-c", "unshare -rn true && exec unshare -rn sh -c 'echo made; exec sleep 600'"]);
+    let mut container = Process::start(rootless, true);
+    if container.line() != "made" {
+        return cannot_run(test, "user namespaces cannot be made");
     }
-    let node = Node::start(inside("exec $0 up"), &world.data);
-    for line in [
-        "space create home",
-        "tunnel add a --space home --lan eth0 --alias 192.168.1.224/28 --preset ssdp",
-        "tunnel add b --group 239.0.0.2 --port 20005 --capture mirror",
-        "tunnel add c --group 239.0.0.3 --port 20006 --capture redirect",
-    ] {
-        world.run_ok(line.split(' '));
+    // The container's network takes the place of the host `b2`.
+    places.make("b2");
+    let (name, pid) = (places.sh("b2", "ip netns identify"), container.pid().to_string());
+    for words in [&["del", name.trim()][..], &["attach", name.trim(), &pid]] {
+        assert!(Command::new("ip").arg("netns").args(words).status().unwrap().success());
     }
-    wait_for("the LAN", || node.get("/v1/tunnels")[0]["lans"][0]["role"] == "forwarder");
-    node.down();
+    places.plug("b2", "eth0", "b", "192.168.1.2");
+    places.sh(
+        "b2",
+        "ip link set lo up; ip route add default via 192.168.1.1; sysctl -qw net.ipv4.ip_forward=0",
+    );
+    ["net", "a2"].into_iter().for_each(|host| up(&mut places, host));
+    let mut inside = Command::new("nsenter");
+    inside.args([
+        "-t",
+        &pid,
+        "-U",
+        "-n",
+        "--preserve-credentials",
+        SYNOD,
+        "up",
+        "--peer",
+        "203.0.113.1:4001",
+    ]);
+    places.start_by("b2", inside);
+    site(&places, "b2", &site(&places, "a2", "", "--preset swi"), "");
+    assert_connects(&places);
+
+    let (program, device) = (places.socket("b2", 6000, None), places.socket("a10", 6000, None));
+    let to = (places.alias("b2", 10), 6000);
+    for _ in 0..2 {
+        program.send_to(b"question", to).unwrap();
+        device.send_to(b"answer", receive(&device).1).unwrap();
+        assert_eq!(receive(&program), (b"answer".to_vec(), to.into()));
+    }
+    places.synod("b2", "tunnel add own --group 239.0.0.3 --port 20006 --capture redirect");
 }

@@ -34,7 +34,7 @@ pub(super) fn up(places: &mut Places, host: &str) {
 }
 
 /// Runs the page's second command for a host, with a ticket or further options. Returns the standard output.
-fn site(places: &Places, host: &str, ticket: &str, options: &str) -> String {
+pub(super) fn site(places: &Places, host: &str, ticket: &str, options: &str) -> String {
     let line = format!("{} {options}", commands(host)[1].replace("TICKET", ticket));
     places.world(host).run_ok(line.split_whitespace()).trim().to_owned()
 }

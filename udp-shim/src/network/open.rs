@@ -121,7 +121,16 @@ impl Opened {
             }
             Mode::Join => Self::join(spec),
             Mode::Redirect => Self::redirect(spec),
-            Mode::Mirror => Self::mirror(spec),
+            Mode::Mirror => Self::mirror(spec).map_err(|why| match why {
+                NetworkError::Command { stderr, .. }
+                    if stderr.contains("rule: Operation not permitted") =>
+                {
+                    let why =
+                        "the kernel lets no rule rewrite packets here, as in a user namespace";
+                    NetworkError::Cannot(why.to_owned())
+                }
+                why => why,
+            }),
         }
     }
 

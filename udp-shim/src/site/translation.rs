@@ -120,6 +120,21 @@ impl Translation {
         }
     }
 
+    /// The commands, after [`Self::commands`], that lead the marked datagrams of the box's programs to `lo`. Recent kernels let
+    /// no rule of a user namespace rewrite a packet. NAT does the same there, at the cost of tracking the flows.
+    pub fn lead_to_lo(&self, by_nat: bool) -> Vec<String> {
+        let (table, taken) = (self.table(), format!("meta mark {TAKEN}"));
+        let to = format!("ip daddr & {TAKEN_BITS} | {TAKEN_NET}");
+        match by_nat {
+            false => vec![format!("add rule {table} sent {taken} notrack ip daddr set {to}")],
+            // In a zone of their own, flows that began before these rules count as new.
+            true => vec![
+                format!("add rule {table} sent {taken} ct zone set {}", TAKEN as u16),
+                format!("insert rule {table} own {taken} dnat to {to}"),
+            ],
+        }
+    }
+
     /// The family and the name of its table.
     pub fn table(&self) -> String {
         format!("ip synod_lan_{}", self.tag)
@@ -207,8 +222,7 @@ impl Translation {
                 format!("{arrived} meta iifkind \"bridge\" notrack accept"),
                 format!("{arrived} drop"),
                 format!(
-                    "sent {aliases} meta l4proto udp fib daddr type != {{ local, broadcast }} notrack meta mark set {TAKEN} \
-                     ip daddr set ip daddr & {TAKEN_BITS} | {TAKEN_NET}"
+                    "sent {aliases} meta l4proto udp fib daddr type != {{ local, broadcast }} meta mark set {TAKEN}"
                 ),
                 // Nothing leads to an alias that is not translated.
                 format!("passed {aliases} drop"),

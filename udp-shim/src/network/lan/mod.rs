@@ -61,7 +61,10 @@ impl Translations {
                 new.insert((Forwarding::default(), OwnedTable::create(&translation.table())?))
             }
         };
-        if let Err(e) = table.apply(&translation.commands()) {
+        let mut apply = |by_nat| {
+            table.apply(&[translation.commands(), translation.lead_to_lo(by_nat)].concat())
+        };
+        if let Err(e) = apply(false).or_else(|_| apply(true)) {
             // The rules from before may let in what is to be kept out now.
             self.remove(&translation.tag);
             return Err(e);
