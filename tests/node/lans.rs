@@ -157,7 +157,9 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
     // A site that is removed from the space is out.
     places.synod("net", "space remove b2");
     places.wait_peers("a2", 0);
-    wait_for("the rules to follow", || !places.sh("a2", "nft list ruleset").contains("dnat"));
+    // The guard of forwarding only asks whether a packet was translated.
+    let rules = || places.sh("a2", "nft list ruleset").replace("ct status dnat", "");
+    wait_for("the rules to follow", || !rules().contains("dnat"));
     places.synod("a2", "tunnel rm t");
     assert_eq!(places.sh("a2", "nft list ruleset"), "");
     wait_for("the routes to go", || !places.sh("a2", "ip route").contains("/20"));
