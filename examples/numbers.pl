@@ -1,7 +1,10 @@
 /** Numbers: devices ask for a number in a binary protocol, and each gets one that no other device has.
 
-    synod run examples/numbers.pl --multicast 239.0.0.7:4007
-    printf '\001pump' | socat -t 1 - UDP-DATAGRAM:239.0.0.7:4007 | od -An -tu1
+    $ synod run examples/numbers.pl --multicast 239.0.0.7:4007
+
+Ask from a second terminal:
+
+    $ printf '\001pump' | socat -t 1 - UDP-DATAGRAM:239.0.0.7:4007 | od -An -tu1
 
 A request is the byte 1 and the device's name. The answer is the byte 2 and the number in two bytes. The group is told of a
 new device by the byte 3, the number and the name. Nothing is sent before the number is safely stored.

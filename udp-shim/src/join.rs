@@ -17,6 +17,7 @@
 //! - Programs that choose no interface, such as SWI-Prolog, reach a group on `lo` only by a route
 //!   (`ip route add 239.0.0.0/8 dev lo`); others can use `IP_MULTICAST_IF`.
 
+pub use crate::buffers::RECEIVE_BUFFER_BYTES;
 use crate::buffers::raise_receive_buffer;
 use crate::interface::{InterfaceInfo, Interfaces};
 use crate::spec::{Interface, JoinSpec};
@@ -32,10 +33,6 @@ use std::time::{Duration, Instant};
 
 /// The largest payload of a UDP datagram over IPv4: 65535 bytes without both headers.
 pub const MAX_DATAGRAM_BYTES: usize = 65_507;
-
-/// The receive buffer that is requested. The kernel grants twice as much, and counts its own overhead: 2,000 datagrams
-/// of 1,400 bytes take 4.6 MB.
-pub const RECEIVE_BUFFER_BYTES: usize = 8 << 20;
 
 /// A membership of one group on one interface. Dropping it leaves the group.
 #[derive(Debug)]
