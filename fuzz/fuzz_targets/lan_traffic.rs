@@ -25,6 +25,7 @@ fuzz_target!(|bytes: &[u8]| {
         lans,
         listed: [].into(),
         idle: 60 * NOW,
+        calls_roll: true,
         reserved: 60 * NOW,
         policy: Policy::default(),
     });

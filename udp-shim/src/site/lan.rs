@@ -20,6 +20,10 @@ const BEACON_ITEMS: usize = 12;
 const BEACON_DESCRIPTIONS: usize = 96;
 /// How often ARP is sent that nobody has asked for, since some may be lost.
 const REPEATS: u8 = 3;
+/// How often a device is asked for that has been silent for half of the idle time.
+const ROLL_CALL_INTERVAL: Duration = Duration::from_secs(30);
+/// Devices that are asked for at a time, at most.
+const MAX_CALLED: usize = 64;
 
 /// The interface of a box on a LAN.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,6 +106,8 @@ pub(super) struct Lan {
     reserved: Duration,
     /// Up to when the absence of far devices is counted.
     aged: Duration,
+    /// When silent devices were last asked whether they are there.
+    called: Duration,
     /// How many of the next beacons go with a probe of the range, and with an announcement of all aliases.
     probes: u8,
     announcements: u8,
@@ -131,6 +137,7 @@ impl Lan {
             is_changed: false,
             reserved: spec.reserved,
             aged: Duration::ZERO,
+            called: Duration::ZERO,
             probes: 0,
             announcements: 0,
             cursors: (0, 0),
@@ -180,6 +187,21 @@ impl Lan {
             true => self.waiting.push((mac, source), datagram),
             false => Err(Reason::FlowsFull),
         }
+    }
+
+    /// Asks silent devices whether they are there. A sleeping printer says nothing for days, but answers ARP.
+    pub(super) fn call_roll(&mut self, now: Duration) {
+        let is_due = now.saturating_sub(self.called) >= ROLL_CALL_INTERVAL;
+        let Some(interface) = self.interface.as_ref().filter(|_| is_due) else { return };
+        self.called = now;
+        let is_silent =
+            |it: &&Entry| it.device.has_spoken && it.until <= now + self.devices.idle / 2;
+        // Those that were heard last come first: the table also has every guest of the past.
+        let mut silent: Vec<_> = self.devices.all().filter(is_silent).collect();
+        silent.sort_by_key(|entry| std::cmp::Reverse(entry.until));
+        let question =
+            |it: &&Entry| Some(interface.question(it.device.address?).frame(it.device.id.mac));
+        self.frames.extend(silent.iter().filter_map(question).take(MAX_CALLED));
     }
 
     /// Asks whether devices in doubt are still at their addresses.

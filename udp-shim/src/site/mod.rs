@@ -73,6 +73,8 @@ pub struct SiteSpec {
     pub listed: BTreeSet<Ipv4Addr>,
     /// How long a device can be reached after it was last heard.
     pub idle: Duration,
+    /// Whether silent devices are asked by ARP, and so stay reachable for as long as they are there.
+    pub calls_roll: bool,
     /// How long the alias of an absent device is given to no other.
     pub reserved: Duration,
     /// The owner's rules.
@@ -193,6 +195,9 @@ impl Site {
     pub fn tick(&mut self, now: Duration, lan: usize, is_cut_off: bool) -> Option<SiteBeacon> {
         let had_forwarded = self.lans[lan].forwarding.is_some();
         let beacon = self.lans[lan].tick(now, is_cut_off)?;
+        if beacon.is_forwarder && self.spec.calls_roll {
+            self.lans[lan].call_roll(now);
+        }
         if beacon.is_forwarder && !had_forwarded {
             self.catch_up(lan);
         }

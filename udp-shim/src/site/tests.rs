@@ -50,6 +50,7 @@ impl Node {
             lans,
             listed: [ip(99)].into(),
             idle: IDLE,
+            calls_roll: true,
             reserved: IDLE,
             policy: Policy::default(),
         };

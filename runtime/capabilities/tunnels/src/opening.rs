@@ -99,9 +99,10 @@ impl Tunnels {
     ) -> Result<Open, ErrorBody> {
         let lan::Options { lans, listed, policy } = lan::Options::of(request)?;
         let (groups, me, idle) = (check(request)?, net.me().to_bytes(), idle_timeout(request));
-        let reserved = request.idle_ms.map_or(RESERVED, |_| idle);
+        // An owner who sets the idle time wants silent devices gone after that time.
+        let (calls_roll, reserved) = request.idle_ms.map_or((true, RESERVED), |_| (false, idle));
         let parts = lan::Parts {
-            spec: SiteSpec { groups, me, lans, listed, idle, reserved, policy },
+            spec: SiteSpec { groups, me, lans, listed, idle, calls_roll, reserved, policy },
             monitor: self.monitor.clone(),
             slots: Arc::clone(&self.slots),
             tag,

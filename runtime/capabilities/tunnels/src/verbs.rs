@@ -177,7 +177,7 @@ pub(crate) struct Add {
     ttl: u8,
     /// Close a sender's stand-ins after it has been silent for this long [default: 1h]
     ///
-    /// With --lan, a device stays reachable for this long after its last traffic.
+    /// With --lan, a device stays reachable for this long after its last traffic; by default, while it answers ARP.
     #[arg(long, env = "SYNOD_IDLE", hide_env = true, value_name = "TIME", value_parser = units::milliseconds)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     idle: Option<u64>,

@@ -84,6 +84,19 @@ fn any_traffic_keeps_a_device_awake_and_only_the_tunnels_opens_one() {
 }
 
 #[test]
+fn a_silent_device_stays_reachable_while_it_answers_arp() {
+    let (mut now, mut a, _) = two_sites(RANGE);
+    a.carries(now, 10, 10).unwrap();
+    for _ in 0..3 * IDLE.as_secs() {
+        run(&mut now, SECOND, &mut [&mut a]);
+        assert!(a.reaches(now, 10), "at {now:?}");
+        if a.arp().iter().any(|arp| arp.target == ip(10)) {
+            a.hears_reply(now, 10, 10);
+        }
+    }
+}
+
+#[test]
 fn a_second_address_or_interface_is_no_move() {
     let (mut now, mut a, mut b) = two_sites(WIDE);
     a.carries(now, 10, 10).unwrap();
