@@ -43,7 +43,12 @@ async fn check(
     State((tunnels, _)): State<Node>,
     JsonBody(request): JsonBody<TunnelRequest>,
 ) -> Answer<Value> {
-    let exists = tunnels.lock().get(&request.name).is_some_and(|it| it.request == request);
+    // Rules that the owner has added since do not make it another tunnel.
+    let is_same = |known: &TunnelRequest| {
+        request.rules.iter().all(|rule| known.rules.contains(rule))
+            && *known == TunnelRequest { rules: known.rules.clone(), ..request.clone() }
+    };
+    let exists = tunnels.lock().get(&request.name).is_some_and(|it| is_same(&it.request));
     if !exists {
         super::request::transport(&request)?;
         tunnels.check_here(&request)?;
