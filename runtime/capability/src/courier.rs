@@ -35,10 +35,22 @@ pub trait Recipient: Send + Sync {
 pub struct Message {
     /// Its content.
     pub bytes: Bytes,
-    /// Whether it goes before the messages that wait.
-    pub is_urgent: bool,
+    /// What becomes of it on a congested path.
+    pub priority: Priority,
     /// A counter, and what is added to it if the message is dropped before it has left this host.
     pub drops: Option<(Arc<AtomicU64>, u64)>,
+}
+
+/// How a message waits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Priority {
+    /// In its turn, until it is too late.
+    #[default]
+    Normal,
+    /// In its turn, however long that takes.
+    Kept,
+    /// Before the others.
+    Urgent,
 }
 
 impl Message {

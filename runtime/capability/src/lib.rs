@@ -22,7 +22,7 @@ mod threads;
 pub use arrival::ARRIVAL_TIME;
 pub use body::{BODY_TIMEOUT, JsonBody, MAX_BODY_BYTES, RawBody};
 pub use connection::{HEAD_TIMEOUT, MAX_HEAD_BYTES, serve_connection};
-pub use courier::{Courier, MAX_MESSAGE_BYTES, Message, Recipient};
+pub use courier::{Courier, MAX_MESSAGE_BYTES, Message, Priority, Recipient};
 pub use error::{ApiError, innermost};
 pub use flags::{Flag, Settings};
 use futures_util::future::BoxFuture;

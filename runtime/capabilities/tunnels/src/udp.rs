@@ -5,7 +5,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use synod_bridge::PeerId;
-use synod_capability::{Courier, MAX_MESSAGE_BYTES, Message};
+use synod_capability::{Courier, MAX_MESSAGE_BYTES, Message, Priority};
 use synod_net::{Net, Place};
 use synod_udp_shim::tunnel::{MAX_SINGLE_BYTES, split_frame};
 
@@ -41,7 +41,7 @@ impl Udp {
 
     pub(super) fn signal(&self, to: PeerId, kind: Kind) {
         let bytes = Signal { kind, is_box: self.is_box, tunnel: &self.tunnel }.encode().into();
-        self.courier.send(to, vec![Message { bytes, is_urgent: true, drops: None }]);
+        self.courier.send(to, vec![Message { bytes, priority: Priority::Urgent, drops: None }]);
     }
 }
 
@@ -59,8 +59,8 @@ impl UdpPath {
     pub(super) fn send(&self, frame: Bytes, datagrams: u64, room: usize, dropped: &Arc<AtomicU64>) {
         let message = |bytes: Bytes, datagrams: u64| Message {
             bytes,
-            // A box's notice counts as no datagram, and must not be dropped with those that depend on it.
-            is_urgent: datagrams == 0,
+            // A box's notice counts as no datagram. Later datagrams depend on it, and those that it overtook would seem stale.
+            priority: if datagrams == 0 { Priority::Kept } else { Priority::Normal },
             drops: Some((Arc::clone(dropped), datagrams)),
         };
         let messages = match frame.len() <= room || datagrams <= 1 {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
-use synod_capability::Message;
+use synod_capability::{Message, Priority};
 
 const MAX_BYTES: usize = 8 << 20;
 const MAX_URGENT: usize = 256;
@@ -22,7 +22,7 @@ pub(super) struct Backlog {
 
 impl Backlog {
     pub(super) fn push(&mut self, message: Message, now: Instant) {
-        if message.is_urgent && self.urgent.len() < MAX_URGENT {
+        if message.priority == Priority::Urgent && self.urgent.len() < MAX_URGENT {
             return self.urgent.push_back(message);
         }
         self.bytes += message.bytes.len();
@@ -58,8 +58,10 @@ impl Backlog {
     }
 
     fn drop_oldest(&mut self) {
-        if let Some(message) = self.pop_waiting() {
-            message.discard();
+        let Some(message) = self.pop_waiting() else { return };
+        match message.priority == Priority::Kept && self.urgent.len() < MAX_URGENT {
+            true => self.urgent.push_back(message),
+            false => message.discard(),
         }
     }
 }

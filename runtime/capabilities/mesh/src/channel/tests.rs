@@ -3,6 +3,7 @@ use proptest::prelude::*;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use synod_capability::Priority;
 
 const PACKET: usize = 1249;
 const SECONDS: u64 = 20;
@@ -58,7 +59,8 @@ impl Trial {
                 let mut bytes = vec![0; self.message_bytes];
                 bytes[..8].copy_from_slice(&ms.to_be_bytes());
                 let drops = Some((Arc::clone(&dropped), 1));
-                sender.push(Message { bytes: bytes.into(), is_urgent: false, drops }, now);
+                sender
+                    .push(Message { bytes: bytes.into(), priority: Priority::Normal, drops }, now);
                 sent += 1;
             }
             let mut arrived = Vec::new();
@@ -148,7 +150,7 @@ fn a_window_whose_packets_are_all_lost_opens_again_and_urgent_messages_go_first(
         (Channel::new(0, 90), Channel::new(0, 90), Instant::now());
     (0..100).for_each(|_| sender.push(message(&[0; 1000]), now));
     assert_eq!(std::iter::from_fn(|| sender.next_packet(PACKET, now)).count(), 32);
-    sender.push(Message { is_urgent: true, ..message(b"first") }, now);
+    sender.push(Message { priority: Priority::Urgent, ..message(b"first") }, now);
     let (later, mut arrived) = (now + Duration::from_millis(250), Vec::new());
     let probe = sender.next_packet(PACKET, later).unwrap();
     assert_eq!(sender.next_packet(PACKET, later), None);
@@ -156,6 +158,19 @@ fn a_window_whose_packets_are_all_lost_opens_again_and_urgent_messages_go_first(
     sender.receive(&ack, later, &mut arrived);
     assert_eq!(arrived[0], b"first");
     assert!(sender.next_packet(PACKET, later).is_some());
+}
+
+#[test]
+fn a_kept_message_overtakes_none_and_outlasts_the_others() {
+    for (seconds, expected) in [(0, &b"abc"[..]), (3, b"b")] {
+        let (mut channel, now, mut arrived) = (Channel::new(0, 90), Instant::now(), Vec::new());
+        let kept = Message { priority: Priority::Kept, ..message(b"b") };
+        [message(b"a"), kept, message(b"c")].into_iter().for_each(|it| channel.push(it, now));
+        let later = now + Duration::from_secs(seconds);
+        let packet = channel.next_packet(PACKET, later).unwrap();
+        channel.receive(&packet, later, &mut arrived);
+        assert_eq!(arrived.concat(), expected);
+    }
 }
 
 #[test]
