@@ -5,6 +5,7 @@ mod devices;
 mod forwarding;
 mod paths;
 mod places;
+mod real_link;
 mod sites;
 mod stock;
 mod upnp;

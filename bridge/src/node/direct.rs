@@ -6,7 +6,6 @@
 
 use super::Node;
 use crate::address::{host, is_loopback, is_quic, is_relayed, is_websocket};
-use crate::book::split_peer_id;
 use crate::conn::Conn;
 use crate::frame::{Kind, Lane};
 use crate::peer_exchange;
@@ -149,6 +148,7 @@ impl Node {
         let opts = opts.addresses(addresses).allocate_new_port().build();
         self.direct_dials.once.truncate(MAX_ONCE - 1);
         self.direct_dials.once.push_front(opts.connection_id());
+        self.swarm.behaviour_mut().links.dialing = Some(opts.connection_id());
         drop(self.swarm.dial(opts));
     }
 }
@@ -162,7 +162,7 @@ fn outside(listening: &[Multiaddr], seen: &Multiaddr) -> Vec<Multiaddr> {
         is_like && !is_loopback(own) && !is_websocket(own)
     });
     let moved = usable.filter_map(|own| own.replace(0, |_| Some(router.into())));
-    let all: BTreeSet<_> = moved.chain([split_peer_id(seen).0]).collect();
+    let all: BTreeSet<_> = moved.collect();
     all.into_iter().take(MAX_OFFERED).collect()
 }
 
@@ -177,7 +177,7 @@ mod tests {
             read(&["/ip4/10.0.0.2/tcp/1", "/ip4/10.0.0.2/udp/2/quic-v1", "/ip4/127.0.0.1/tcp/3"]);
         let all =
             read(&["/ip4/192.0.2.1/tcp/1", "/ip4/192.0.2.1/tcp/9", "/ip4/192.0.2.1/udp/2/quic-v1"]);
-        assert_eq!(outside(&own, &all[1]), all);
+        assert_eq!(outside(&own, &all[1]), [all[0].clone(), all[2].clone()]);
         assert_eq!(outside(&own, &own[0]), []);
     }
 

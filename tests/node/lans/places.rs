@@ -10,6 +10,7 @@ use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 use std::process::{Command, Stdio};
+use synod_bench::{Impairment, LossyLink};
 
 const INTRODUCER: &str = "/ip4/203.0.113.1/tcp/4001";
 pub(super) const ALIASES: &str = "192.168.1.200-192.168.1.209";
@@ -72,6 +73,17 @@ impl Places {
                 "nft insert rule ip nat out oifname wan meta l4proto tcp masquerade fully-random",
             );
         }
+    }
+
+    /// Leads what the sites send each other over a link with delay and loss.
+    pub(super) fn impair(&self, how: Impairment) -> LossyLink {
+        self.sh("net", "sysctl -qw net.ipv4.ip_forward=1");
+        let link = LossyLink::start(&self.name("net"), &["br0"], how).unwrap();
+        for (site, other) in [("a", 3), ("b", 2)] {
+            self.sh(site, &format!("ip route add 203.0.113.{other} via 203.0.113.1"));
+            self.sh(&format!("{site}2"), "ip route change default via 192.168.1.1 congctl cubic");
+        }
+        link
     }
 
     /// Connects a host with the bridge of another.

@@ -40,8 +40,11 @@ impl Recipient for Tunnels {
         }
         for frame in &frames {
             let Some(shared) = find(frame.head.tunnel) else { continue };
-            // Stand-ins start their tasks there.
+            // Stand-ins and probes start their tasks there.
             let _runtime = shared.bridge_runtime().enter();
+            if !shared.has_peer(from.peer) && shared.admit(from.peer).is_err() {
+                continue;
+            }
             match self.lans_of(shared.name()) {
                 Some(lans) => lans.deliver(from.peer, frame),
                 None => shared.deliver(from.peer, frame),

@@ -12,7 +12,7 @@ use synod_net::Net;
 use tokio::time::sleep;
 
 /// A member is dialed if it is missing at two checks in a row, so that the usual addresses come first.
-const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Dials the members that answer on a direct path and are not connected, until the network is closed.
 pub(super) async fn rescue(running: Weak<Running>, net: Arc<Net>) {

@@ -24,7 +24,7 @@ impl Shared {
         let Some(udp) = &self.udp else { return };
         let mut state = self.lock();
         state.heard.insert(from.peer, Heard { place: from.clone(), at: Instant::now(), is_box });
-        // Without a link, the peer's frames would not be accepted yet.
+        // Without a link, the peer is provisional at best, and gets no answer.
         let Some(link) = state.links.values().find(|link| link.place.peer == from.peer) else {
             return;
         };
