@@ -71,6 +71,7 @@ mod node;
 mod overlays;
 mod peer_exchange;
 pub mod peer_record;
+mod peers_at;
 mod policy;
 mod port;
 mod psk;

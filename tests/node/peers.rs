@@ -78,6 +78,35 @@ fn is_busy(node: &Node) -> bool {
 }
 
 #[test]
+fn a_peer_is_disconnected_by_any_spelling_of_its_address() {
+    let (a, b) = (World::new(), World::new());
+    let _alpha = a.up(&["--no-mdns", "--listen", "127.0.0.1:0", "--listen", "ws://127.0.0.1:0"]);
+    let _beta = b.up(&["--no-mdns", "--listen", "127.0.0.1:0"]);
+    let me: Value = serde_json::from_str(&a.run_ok(["peer", "id", "--json"])).unwrap();
+    let [tcp, ws] = [false, true].map(|is_ws| {
+        let mut all = me["listening"].as_array().unwrap().iter().filter_map(Value::as_str);
+        all.find(|it| it.contains("/ws") == is_ws).unwrap().split('/').nth(4).unwrap()
+    });
+    let id = me["peer"].as_str().unwrap();
+    for address in [
+        format!("127.0.0.1:{tcp}"),
+        format!("localhost:{tcp}"),
+        format!("tcp://localhost:{tcp}/p2p/{id}"),
+        format!("/ip4/127.0.0.1/tcp/{tcp}"),
+        format!("/dns4/localhost/tcp/{tcp}"),
+        format!("ws://localhost:{ws}"),
+    ] {
+        // The last connection may still be closing.
+        wait_for(&address, || {
+            b.run(["peer", "connect", &address]).code == 0
+                && b.run(["peer", "disconnect", &address]).stdout.trim() == id
+        });
+    }
+    assert!(b.run(["peer", "disconnect", "127.0.0.1:1"]).stderr.contains("no connection with"));
+    assert!(b.run(["peer", "disconnect", "localhost:port"]).stderr.contains("is not an address"));
+}
+
+#[test]
 fn peers_are_known_connected_and_forgotten() {
     let ((a, alpha), (b, _beta)) = (up("alpha"), up("beta"));
     let me: Value = serde_json::from_str(&a.run_ok(["peer", "id", "--json"])).unwrap();

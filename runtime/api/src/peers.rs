@@ -129,7 +129,7 @@ pub struct AddressRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PeerRequest {
-    /// The peer id, its node's name, or (for removal) an address.
+    /// The peer id, its node's name, or an address.
     pub peer: String,
 }
 

@@ -192,12 +192,23 @@ impl Net {
         peer.map(|peer| peer.to_string()).map_err(|e| error(Code::Unreachable, e.to_string()))
     }
 
-    /// Ends all connections with a peer.
+    /// Ends all connections with a peer, given by its id, its name or an address.
     pub async fn disconnect(&self, text: &str) -> Result<String, ErrorBody> {
-        let peer = self.peer(text)?;
-        match self.bridge().ok_or_else(stopping)?.disconnect(peer).await {
-            true => Ok(peer.to_string()),
-            false => Err(error(Code::NotFound, format!("there is no connection with {text}"))),
+        let bridge = self.bridge().ok_or_else(stopping)?;
+        let peers = match self.is_address(text) {
+            true => Vec::from_iter(bridge.peers_at(&read_address(text)?).await),
+            false => vec![self.peer(text)?],
+        };
+        match peers[..] {
+            [peer] if bridge.disconnect(peer).await => Ok(peer.to_string()),
+            [] | [_] => Err(error(Code::NotFound, format!("there is no connection with {text}"))),
+            _ => {
+                let ids = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+                Err(error(
+                    Code::Address,
+                    format!("several peers have the address {text}: give one of {ids}"),
+                ))
+            }
         }
     }
 
@@ -218,9 +229,7 @@ impl Net {
     /// Removes a peer or an address from the address book.
     pub async fn forget(&self, text: &str) -> Result<Option<String>, ErrorBody> {
         let bridge = self.bridge().ok_or_else(stopping)?;
-        // The name of a node may have a colon, too.
-        let is_address = text.starts_with('/') || text.contains(':') && self.peer(text).is_err();
-        let (peer, was_known) = if is_address {
+        let (peer, was_known) = if self.is_address(text) {
             (None, bridge.remove_address(read_address(text)?).await)
         } else {
             let peer = self.peer(text)?;
@@ -230,6 +239,11 @@ impl Net {
             true => Ok(peer),
             false => Err(error(Code::NotFound, format!("{text} is not in the address book"))),
         }
+    }
+
+    /// Whether a text is meant as an address. The name of a node may have a colon, too.
+    fn is_address(&self, text: &str) -> bool {
+        text.trim_start().starts_with('/') || text.contains(':') && self.peer(text).is_err()
     }
 
     /// Resolves a peer's id or a node's name.

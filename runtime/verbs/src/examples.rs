@@ -65,7 +65,7 @@ pub const EXAMPLES: Examples = &[
             "synod peer connect /ip4/192.0.2.1/tcp/4001",
         ],
     ),
-    ("peer disconnect", &["synod peer disconnect beta"]),
+    ("peer disconnect", &["synod peer disconnect beta", "synod peer disconnect 192.0.2.7:4001"]),
     ("peer add", &["synod peer add /ip4/192.0.2.1/tcp/4001"]),
     ("peer rm", &["synod peer rm /ip4/192.0.2.1/tcp/4001"]),
     ("peer stats", &["synod peer stats"]),

@@ -57,7 +57,7 @@ pub(crate) struct Address {
 /// A peer.
 #[derive(Debug, Args)]
 pub(crate) struct PeerArg {
-    /// Peer id or node name; `synod peer rm` also accepts an address
+    /// Peer id, node name, or an address as for `synod peer connect`
     peer: String,
 }
 
