@@ -21,15 +21,45 @@ pub async fn read_message(
     stream: &mut (impl AsyncRead + Unpin),
     max_len: usize,
 ) -> io::Result<Vec<u8>> {
+    let len = read_length(stream, max_len).await?;
+    // The buffer grows with the bytes that arrive, so that a length alone allocates nothing.
+    let mut bytes = Vec::new();
+    let read = stream.take(len as u64).read_to_end(&mut bytes).await?;
+    if read < len { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes) }
+}
+
+async fn read_length(stream: &mut (impl AsyncRead + Unpin), max_len: usize) -> io::Result<usize> {
     let len = stream.read_u32().await? as usize;
     if len > max_len {
         let why = format!("a message of {len} bytes, where {max_len} are the most");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
-    // The buffer grows with the bytes that arrive, so that a length alone allocates nothing.
-    let mut bytes = Vec::new();
-    let read = stream.take(len as u64).read_to_end(&mut bytes).await?;
-    if read < len { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes) }
+    Ok(len)
+}
+
+/// Reads a message that may take long on a slow link: the timeout is for each step.
+pub(super) async fn read_large(stream: &mut Stream, max_len: usize) -> io::Result<Vec<u8>> {
+    let (len, mut bytes) = (with_timeout(read_length(stream, max_len)).await?, Vec::new());
+    for start in (0..len).step_by(STEP_BYTES) {
+        bytes.resize(len.min(start + STEP_BYTES), 0);
+        with_timeout(stream.read_exact(&mut bytes[start..])).await?;
+    }
+    Ok(bytes)
+}
+
+/// Writes a message for [`read_large`].
+pub(super) async fn write_large(stream: &mut Stream, bytes: &[u8]) -> io::Result<()> {
+    let len = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+    write_in_steps(stream, &[&len.to_be_bytes(), bytes].concat()).await?;
+    with_timeout(stream.flush()).await
+}
+
+/// Writes bytes with a timeout for each step.
+pub(super) async fn write_in_steps(stream: &mut Stream, bytes: &[u8]) -> io::Result<()> {
+    for step in bytes.chunks(STEP_BYTES) {
+        within(CREDIT_TIMEOUT, stream.write_all(step)).await?;
+    }
+    Ok(())
 }
 
 /// Receives a value of [`send_json`].
@@ -46,7 +76,15 @@ pub async fn send_json(stream: &mut Stream, value: &impl Serialize) -> io::Resul
 
 /// Fails if reading or writing takes longer than [`IO_TIMEOUT`].
 pub(super) async fn with_timeout<T>(io: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    match tokio::time::timeout(IO_TIMEOUT, io).await {
+    within(IO_TIMEOUT, io).await
+}
+
+/// Fails if reading or writing takes longer than this.
+pub(super) async fn within<T>(
+    time: Duration,
+    io: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    match tokio::time::timeout(time, io).await {
         Ok(done) => done,
         Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the peer is silent")),
     }
@@ -54,6 +92,9 @@ pub(super) async fn with_timeout<T>(io: impl Future<Output = io::Result<T>>) -> 
 
 /// How long a peer may take to read or write one message.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a step may wait to be written. By QUIC, a receiver grants more only when it has read over a megabyte.
+const CREDIT_TIMEOUT: Duration = Duration::from_secs(60);
+const STEP_BYTES: usize = 32 << 10;
 
 const MAX_JSON_BYTES: usize = 1 << 20;
 

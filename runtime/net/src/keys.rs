@@ -4,8 +4,7 @@
 //! A stream carries a [`Request`] as JSON, with the keys if they are given, and then the answer: the keys, or nothing.
 
 use super::Net;
-use super::framing::{read_message, write_message};
-use crate::framing::{receive_json, send_json, with_timeout};
+use crate::framing::{read_large, receive_json, send_json, write_large};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Weak;
@@ -70,9 +69,9 @@ impl Net {
         let request = Request { token: hex(&token), gives: keys.is_some() };
         send_json(&mut stream, &request).await?;
         if let Some(keys) = keys {
-            with_timeout(write_message(&mut stream, &keys.encode())).await?;
+            write_large(&mut stream, &keys.encode()).await?;
         }
-        with_timeout(read_message(&mut stream, MAX_KEYS_BYTES)).await
+        read_large(&mut stream, MAX_KEYS_BYTES).await
     }
 
     /// Asks connected peers for the keys of a space.
@@ -120,7 +119,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
     let member = member.filter(|space| space.admits(&id));
     let answer = match (member, request.gives) {
         (Some(space), true) => {
-            let keys = with_timeout(read_message(&mut stream, MAX_KEYS_BYTES)).await?;
+            let keys = read_large(&mut stream, MAX_KEYS_BYTES).await?;
             let keys = KeyRing::decode(&keys).map_err(io::Error::other)?;
             if space.install_keys(keys).await? { ACCEPTED.to_vec() } else { Vec::new() }
         }
@@ -131,7 +130,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
         },
         (None, true) => return Err(io::Error::other("it is no member of a space here")),
     };
-    with_timeout(write_message(&mut stream, &answer)).await
+    write_large(&mut stream, &answer).await
 }
 
 fn keys_of(space: &Space) -> Vec<u8> {

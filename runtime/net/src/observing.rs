@@ -5,7 +5,7 @@
 
 use super::framing::{read_message, write_message};
 use super::{Net, snapshot};
-use crate::framing::with_timeout;
+use crate::framing::{read_large, with_timeout, write_large};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::io;
@@ -211,7 +211,7 @@ async fn send_request(
 ) -> io::Result<Answered> {
     let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
     with_timeout(write_message(&mut stream, &request.encode(proof))).await?;
-    let bytes = match with_timeout(read_message(&mut stream, MAX_ANSWER_BYTES)).await {
+    let bytes = match read_large(&mut stream, MAX_ANSWER_BYTES).await {
         Ok(bytes) => Bytes::from(bytes),
         Err(e) if e.kind() == io::ErrorKind::InvalidData => {
             return Ok(Fetched::Bad(format!("it answered with {e}")));
@@ -248,7 +248,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
         Request::Index => Answer::Busy,
         Request::Snapshot => return send_snapshot(net, &space, &mut stream).await,
     };
-    with_timeout(write_message(&mut stream, &answer.encode())).await
+    write_large(&mut stream, &answer.encode()).await
 }
 
 async fn behind(net: &Net, space: &Space, before: u64, chain: [u8; 32]) -> Answer {

@@ -4,10 +4,11 @@
 //! the file is complete, verified and on its disk.
 
 use super::routes::Routes;
-use crate::framing::{receive_json, send_json, with_timeout};
+use crate::framing::{receive_json, send_json, with_timeout, within, write_in_steps};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 use synod_api::hex::{fixed, hex};
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::group::{Frame, MAX_FRAME_BYTES};
@@ -19,6 +20,9 @@ pub(super) const STREAM: &str = "synod/snapshot/1";
 const CHUNK_BYTES: usize = 256 << 10;
 /// The receiver's answer.
 const ACCEPTED: u8 = 1;
+/// How long the answer may take. QUIC accepts megabytes that are still to cross the link, and a sender that gave up would send
+/// them again. A receiver that fails ends the stream.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Header {
@@ -51,7 +55,7 @@ pub(super) async fn send(
         stream.flush().await
     })
     .await?;
-    match with_timeout(stream.read_u8()).await? {
+    match within(ANSWER_TIMEOUT, stream.read_u8()).await? {
         ACCEPTED => Ok(()),
         _ => Err(io::Error::other("the member has refused it")),
     }
@@ -73,7 +77,7 @@ pub(super) async fn send_file(
                 "the snapshot has become shorter",
             ));
         }
-        with_timeout(stream.write_all(&chunk[..read])).await?;
+        write_in_steps(stream, &chunk[..read]).await?;
         left -= read as u64;
     }
     Ok(())
