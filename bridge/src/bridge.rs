@@ -3,13 +3,14 @@
 use crate::batch::{Batcher, PushError};
 use crate::book::{AddError, Book};
 use crate::busy_poll::BusyPoll;
-use crate::conn::{Connection, OpenError, Peers, SendError};
+use crate::conn::{Connection, OpenError, Peers};
 use crate::frame::{Kind, Lane};
 use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
 use crate::listeners::Listening;
 use crate::lock::lock;
 use crate::overlays::{Carried, Overlays};
+use crate::send_queue::SendError;
 use crate::stats::{Counters, Stats};
 use crate::stream::Stream;
 use crate::{Error, Identified, Listener, journal, raw};
@@ -159,7 +160,19 @@ impl Bridge {
     /// If the peer is not connected, its queue is full, or the message is too large.
     pub fn send(&self, peer: PeerId, lane: Lane, bytes: Vec<u8>) -> Result<(), SendError> {
         let conn = self.peers.get(&peer).ok_or(SendError::NotConnected(peer))?;
-        let sent = conn.send(lane, Kind::Message, bytes);
+        self.count_if_full(conn.send(lane, Kind::Message, bytes))
+    }
+
+    /// Queues a message on the normal lane. It stays in order with the messages of its flow, and need not wait for others.
+    ///
+    /// # Errors
+    /// As [`send`](Self::send).
+    pub fn send_in_flow(&self, peer: PeerId, flow: u64, bytes: Vec<u8>) -> Result<(), SendError> {
+        let conn = self.peers.get(&peer).ok_or(SendError::NotConnected(peer))?;
+        self.count_if_full(conn.send_in_flow(flow, bytes))
+    }
+
+    fn count_if_full(&self, sent: Result<(), SendError>) -> Result<(), SendError> {
         if matches!(sent, Err(SendError::Full { .. })) {
             self.counters.add(&self.counters.queue_full, 1);
         }
@@ -181,6 +194,12 @@ impl Bridge {
     /// Returns the free bytes of a lane's queue, or `None` if the peer is not connected.
     pub fn free(&self, peer: PeerId, lane: Lane) -> Option<usize> {
         self.peers.get(&peer).map(|conn| conn.out[lane as usize].free())
+    }
+
+    /// Returns how long an urgent message and its answer have lately taken at worst, with queues and lost packets. `None` if
+    /// the peer is not connected; zero if nothing was measured.
+    pub fn round_trip(&self, peer: PeerId) -> Option<Duration> {
+        Some(self.peers.get(&peer)?.pacer.get()?.round_trip())
     }
 
     /// Opens a stream. The peer receives it as [`Event::Incoming`](crate::Event::Incoming).

@@ -2,9 +2,11 @@
 
 use crate::address;
 use crate::budget::{Budget, Permit};
-use crate::frame::{HEADER_BYTES, Header, Kind, Lane};
+use crate::frame::{Kind, Lane};
 use crate::limits::{Limits, MAX_STREAM_REQUESTS};
 use crate::lock::lock;
+use crate::pacing::Pacer;
+use crate::send_queue::{SendError, SendQueue};
 use crate::stats::Traffic;
 use crate::stream::Stream;
 use libp2p::futures::task::AtomicWaker;
@@ -17,34 +19,6 @@ use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
-
-/// Queued messages are put together into one write until it has this size.
-const WRITE_BYTES: usize = 64 << 10;
-
-/// Why a message was not accepted.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum SendError {
-    /// The peer is not connected.
-    #[error("{0} is not connected")]
-    NotConnected(PeerId),
-    /// The queue is full.
-    #[error("the queue to {peer} is full: {free} bytes are free")]
-    Full {
-        /// The peer.
-        peer: PeerId,
-        /// The free bytes.
-        free: usize,
-    },
-    /// The message is too large for the lane.
-    #[error("a message of {length} bytes is over the lane's bound of {max}: open a stream for it")]
-    TooLarge {
-        /// Its length.
-        length: usize,
-        /// The maximum.
-        max: usize,
-    },
-}
 
 /// Why a stream was not opened.
 #[derive(Debug, thiserror::Error)]
@@ -111,6 +85,8 @@ pub(crate) struct Conn {
     pub(crate) relay: OnceLock<Multiaddr>,
     /// The last round trip in microseconds; 0 if none was measured.
     pub(crate) rtt: AtomicU64,
+    /// Known once the urgent lane is open.
+    pub(crate) pacer: OnceLock<Arc<Pacer>>,
     pub(crate) traffic: Arc<Traffic>,
 }
 
@@ -141,16 +117,35 @@ impl Conn {
             program: OnceLock::new(),
             relay: OnceLock::new(),
             rtt: AtomicU64::new(0),
+            pacer: OnceLock::new(),
             traffic: Arc::default(),
         })
     }
 
     pub(crate) fn send(&self, lane: Lane, kind: Kind, bytes: Vec<u8>) -> Result<(), SendError> {
+        self.send_on(lane, 0, kind, bytes)
+    }
+
+    pub(crate) fn send_in_flow(&self, flow: u64, bytes: Vec<u8>) -> Result<(), SendError> {
+        let (track, is_new) = self.out[Lane::Normal as usize].track_of(flow);
+        if is_new {
+            self.waker.wake();
+        }
+        self.send_on(Lane::Normal, track, Kind::Message, bytes)
+    }
+
+    fn send_on(
+        &self,
+        lane: Lane,
+        track: usize,
+        kind: Kind,
+        bytes: Vec<u8>,
+    ) -> Result<(), SendError> {
         let max = lane.max_message();
         if bytes.len() > max {
             return Err(SendError::TooLarge { length: bytes.len(), max });
         }
-        self.out[lane as usize].push(self.peer, kind, bytes)?;
+        self.out[lane as usize].push(self.peer, track, kind, bytes)?;
         self.lanes_waker.wake();
         Ok(())
     }
@@ -197,69 +192,6 @@ impl Conn {
     pub(crate) fn close(&self) -> u64 {
         lock(&self.stream_requests).clear();
         self.out.iter().map(SendQueue::close).sum()
-    }
-}
-
-/// The messages of a lane that wait to be written.
-#[derive(Debug)]
-pub(crate) struct SendQueue {
-    queue: Mutex<Queue>,
-    max: usize,
-}
-
-#[derive(Debug, Default)]
-struct Queue {
-    frames: VecDeque<(Kind, Vec<u8>)>,
-    bytes: usize,
-    is_closed: bool,
-}
-
-impl SendQueue {
-    fn new(max: usize) -> Self {
-        Self { queue: Mutex::default(), max }
-    }
-
-    fn push(&self, peer: PeerId, kind: Kind, bytes: Vec<u8>) -> Result<(), SendError> {
-        let mut queue = lock(&self.queue);
-        if queue.is_closed {
-            return Err(SendError::NotConnected(peer));
-        }
-        let size = bytes.len() + HEADER_BYTES;
-        // An empty queue accepts any message, however low the limit.
-        if !queue.frames.is_empty() && queue.bytes + size > self.max {
-            let free = self.max.saturating_sub(queue.bytes + HEADER_BYTES);
-            return Err(SendError::Full { peer, free });
-        }
-        queue.bytes += size;
-        queue.frames.push_back((kind, bytes));
-        Ok(())
-    }
-
-    pub(crate) fn free(&self) -> usize {
-        self.max.saturating_sub(lock(&self.queue).bytes + HEADER_BYTES)
-    }
-
-    /// Moves queued messages into a buffer for one write. Returns how many.
-    pub(crate) fn fill(&self, buffer: &mut Vec<u8>) -> u64 {
-        let mut queue = lock(&self.queue);
-        let mut taken = 0;
-        while buffer.len() < WRITE_BYTES {
-            let Some((kind, bytes)) = queue.frames.pop_front() else {
-                break;
-            };
-            queue.bytes -= bytes.len() + HEADER_BYTES;
-            buffer.extend_from_slice(&Header { kind, length: bytes.len() }.encode());
-            buffer.extend_from_slice(&bytes);
-            taken += 1;
-        }
-        taken
-    }
-
-    fn close(&self) -> u64 {
-        let mut queue = lock(&self.queue);
-        queue.is_closed = true;
-        queue.bytes = 0;
-        std::mem::take(&mut queue.frames).len() as u64
     }
 }
 
@@ -374,43 +306,5 @@ impl From<&Conn> for Connection {
             bytes_in: conn.traffic.bytes_in.load(Ordering::Relaxed),
             bytes_out: conn.traffic.bytes_out.load(Ordering::Relaxed),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_full_queue_refuses_until_some_of_it_is_written() {
-        let out = SendQueue::new(300 << 10);
-        let peer = PeerId::random();
-        let mut sent = 0;
-        while out.push(peer, Kind::Message, vec![0; 50 << 10]).is_ok() {
-            sent += 1;
-        }
-        assert_eq!(sent, 5);
-        let full = out.push(peer, Kind::Message, vec![0; 50 << 10]);
-        assert_eq!(full, Err(SendError::Full { peer, free: out.free() }));
-        let mut buffer = Vec::new();
-        assert_eq!(out.fill(&mut buffer), 2);
-        assert_eq!(buffer.len(), 2 * ((50 << 10) + HEADER_BYTES));
-        assert_eq!(out.push(peer, Kind::Message, vec![0; 50 << 10]), Ok(()));
-    }
-
-    #[test]
-    fn an_empty_queue_takes_any_message() {
-        let out = SendQueue::new(10);
-        assert_eq!(out.push(PeerId::random(), Kind::Message, vec![0; 100]), Ok(()));
-    }
-
-    #[test]
-    fn a_closed_queue_takes_nothing() {
-        let out = SendQueue::new(100);
-        let peer = PeerId::random();
-        assert_eq!(out.push(peer, Kind::Message, vec![1]), Ok(()));
-        assert_eq!(out.close(), 1);
-        let closed = out.push(peer, Kind::Message, vec![1]);
-        assert_eq!(closed, Err(SendError::NotConnected(peer)));
     }
 }

@@ -6,7 +6,8 @@ use crate::event::{Event, Refusal};
 use crate::frame::Lane;
 use crate::lane::{Reader, Writer};
 use crate::lane_task::LaneTask;
-use crate::limits::SETUP_TIMEOUT;
+use crate::limits::{MAX_TRACKS, SETUP_TIMEOUT};
+use crate::pacing::{exempt, marks};
 use crate::report::{Report, Shared};
 use crate::stream::Stream;
 use crate::upgrade::{Accept, Accepted, Open, Opened, SetupError};
@@ -21,10 +22,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::oneshot;
+use tokio::task::JoinSet;
 
 /// What an outbound stream is for.
 pub(crate) enum Purpose {
     Lane,
+    Marks,
+    Track(usize),
     Request { permit: Permit, reply: oneshot::Sender<Result<Stream, OpenError>> },
 }
 
@@ -34,7 +38,13 @@ pub(crate) struct Handler {
     lanes_to_open: VecDeque<Lane>,
     has_outbound: [bool; 2],
     has_inbound: [bool; 2],
+    /// Of the normal lane, with the first.
+    inbound_tracks: usize,
     lanes: LaneTask,
+    /// The tasks that send and answer marks. They end with the handler.
+    marks: JoinSet<std::io::Result<()>>,
+    has_requested_marks: bool,
+    answers_marks: bool,
     incoming: VecDeque<(String, libp2p::Stream, Permit)>,
     reports: VecDeque<Report>,
     /// False once a lane could not be opened, so that libp2p closes the connection when it is idle. That of a guest
@@ -52,6 +62,10 @@ impl Handler {
             lanes_to_open: Lane::ALL.into(),
             has_outbound: [false; 2],
             has_inbound: [false; 2],
+            inbound_tracks: 1,
+            marks: JoinSet::new(),
+            has_requested_marks: false,
+            answers_marks: false,
             incoming: VecDeque::new(),
             reports: [established].into(),
             keep_alive: true,
@@ -69,13 +83,23 @@ impl Handler {
 
     fn on_opened(&mut self, opened: Opened, purpose: Purpose) {
         match (opened, purpose) {
-            (Opened::Lane(lane, stream, hello), _) => {
+            (Opened::Marks(stream), _) => drop(self.marks.spawn(marks::send(stream))),
+            (Opened::Lane(lane, mut stream, hello), _) => {
+                if lane == Lane::Urgent
+                    && let Some(pacer) = exempt(&mut stream)
+                {
+                    self.conn.pacer.get_or_init(|| pacer);
+                }
                 self.has_outbound[lane as usize] = true;
-                self.lanes.add_writer(Writer::new(stream, lane));
+                self.lanes.add_writer(Writer::new(stream, lane, 0));
                 self.conn.lanes_waker.wake();
                 if self.has_outbound == [true; 2] {
                     self.reports.push_back(Report::Ready(hello));
                 }
+            }
+            (Opened::Track(track, stream), _) => {
+                self.lanes.add_writer(Writer::new(stream, Lane::Normal, track));
+                self.conn.lanes_waker.wake();
             }
             (Opened::Named(stream), Purpose::Request { permit, reply }) => {
                 let counters = &self.shared.counters;
@@ -83,12 +107,18 @@ impl Handler {
                 // If the caller no longer waits, this drops the stream.
                 let _ = reply.send(Ok(self.conn.stream(stream, permit)));
             }
-            (Opened::Named(_), Purpose::Lane) => {}
+            (Opened::Named(_), Purpose::Lane | Purpose::Marks | Purpose::Track(_)) => {}
         }
     }
 
     fn on_open_failed(&mut self, error: StreamUpgradeError<SetupError>, purpose: Purpose) {
         match purpose {
+            // Guests, and nodes up to 0.3.0, know neither marks nor tracks.
+            Purpose::Marks => {}
+            Purpose::Track(track) => {
+                self.conn.out[Lane::Normal as usize].give_up(track);
+                self.conn.lanes_waker.wake();
+            }
             Purpose::Lane => {
                 let is_guest = matches!(error, StreamUpgradeError::NegotiationFailed);
                 self.keep_alive &= is_guest && self.conn.inbound;
@@ -160,6 +190,10 @@ impl ConnectionHandler for Handler {
         }
         let (open, purpose) = if let Some(lane) = self.lanes_to_open.pop_front() {
             (Open::Lane(lane, self.shared.hello.clone()), Purpose::Lane)
+        } else if !std::mem::replace(&mut self.has_requested_marks, true) {
+            (Open::Marks, Purpose::Marks)
+        } else if let Some(track) = self.conn.out[Lane::Normal as usize].next_new_track() {
+            (Open::Track(track), Purpose::Track(track))
         } else if let Some(request) = self.conn.next_stream_request() {
             let StreamRequest { name, permit, reply } = request;
             (Open::Named(name), Purpose::Request { permit, reply })
@@ -186,6 +220,21 @@ impl ConnectionHandler for Handler {
                     } else {
                         self.lanes.add_reader(Reader::new(stream, lane));
                         self.conn.lanes_waker.wake();
+                    }
+                }
+                Accepted::Track(_) if self.inbound_tracks == MAX_TRACKS => {
+                    self.reports.push_back(Report::Refused(Refusal::Malformed));
+                }
+                Accepted::Track(stream) => {
+                    self.inbound_tracks += 1;
+                    self.lanes.add_reader(Reader::new(stream, Lane::Normal));
+                    self.conn.lanes_waker.wake();
+                }
+                Accepted::Marks(stream) => {
+                    if std::mem::replace(&mut self.answers_marks, true) {
+                        self.reports.push_back(Report::Refused(Refusal::Malformed));
+                    } else {
+                        self.marks.spawn(marks::answer(stream));
                     }
                 }
                 Accepted::Open(name, stream, permit) => {

@@ -39,14 +39,15 @@ impl From<io::Error> for LaneError {
 pub(crate) struct Writer {
     stream: Stream,
     lane: Lane,
+    track: usize,
     buffer: Vec<u8>,
     written: usize,
     is_unflushed: bool,
 }
 
 impl Writer {
-    pub(crate) fn new(stream: Stream, lane: Lane) -> Self {
-        Self { stream, lane, buffer: Vec::new(), written: 0, is_unflushed: false }
+    pub(crate) fn new(stream: Stream, lane: Lane, track: usize) -> Self {
+        Self { stream, lane, track, buffer: Vec::new(), written: 0, is_unflushed: false }
     }
 
     /// Writes as much as the stream takes. The caller has registered the waker for messages that are queued later.
@@ -61,7 +62,7 @@ impl Writer {
                 self.buffer.clear();
                 self.buffer.shrink_to(MAX_IDLE_CAPACITY);
                 self.written = 0;
-                let messages = conn.out[self.lane as usize].fill(&mut self.buffer);
+                let messages = conn.out[self.lane as usize].fill(self.track, &mut self.buffer);
                 if self.buffer.is_empty() {
                     break;
                 }

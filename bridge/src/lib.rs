@@ -26,6 +26,8 @@
 //! - **Gossip** ([`Bridge::publish`]) reaches all subscribers of a topic at most once, in no order, signed by its
 //!   author. Small messages are batched.
 //!
+//! All but the urgent lane share a window (`pacing`), which keeps the queues on the way to the peer short.
+//!
 //! Each connection moves its messages on a task of its own, from [`Bridge::send`] to the socket, and from the socket
 //! to [`Events`] or to a [`Deliver`], which is called on that task.
 //!
@@ -69,6 +71,7 @@ mod lock;
 mod muxer;
 mod node;
 mod overlays;
+mod pacing;
 mod peer_exchange;
 pub mod peer_record;
 mod peers_at;
@@ -80,6 +83,7 @@ mod relaying;
 mod report;
 mod router;
 mod self_dial;
+mod send_queue;
 mod spelling;
 mod stats;
 mod stream;
@@ -91,7 +95,7 @@ mod websocket;
 
 pub use address::{host, ip, is_loopback, is_relayed, is_websocket, most_useful};
 pub use bridge::{Bridge, ConnectError, PublishError, SubscribeError};
-pub use conn::{Connection, OpenError, SendError};
+pub use conn::{Connection, OpenError};
 pub use event::{Deliver, Event, Events, Payload, Refusal};
 pub use files::{BOOK_FILE, SEEDS_FILE};
 pub use frame::Lane;
@@ -107,6 +111,7 @@ pub use listeners::{Listener, Origin};
 pub use overlays::Carried;
 pub use port::try_bind;
 pub use psk::PrivateKey;
+pub use send_queue::SendError;
 pub use spelling::{AddressError, parse_address, parse_listen_address};
 pub use stats::Stats;
 pub use stream::Stream;

@@ -97,6 +97,8 @@ pub(crate) const SUBSCRIPTIONS_BYTES: usize = MAX_TOPICS * (MAX_NAME + 32);
 /// Message ids that a gossip router offers or requests at a time. By default routers accept 16 KiB of them, and ignore
 /// all further gossip after a larger list. An id is an author of 52 letters and a number.
 pub(crate) const MAX_GOSSIP_IDS: usize = ((16 << 10) - MAX_NAME - 64) / (52 + 20 + 2);
+/// The streams of the normal lane in each direction. Further flows share them.
+pub(crate) const MAX_TRACKS: usize = 8;
 /// Commands that may wait for the swarm.
 pub(crate) const MAX_COMMANDS: usize = 1024;
 /// Events other than messages that may wait for the user before the swarm is no longer polled.

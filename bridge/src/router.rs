@@ -23,6 +23,8 @@ type HandlerEvent = THandlerOutEvent<Gossip>;
 pub(crate) struct Router {
     inner: Gossip,
     unsigned: BTreeSet<PeerId>,
+    /// The connected peers from which a message has come, be it a duplicate, since [`Router::take_heard`].
+    heard: BTreeSet<PeerId>,
 }
 
 #[derive(Debug)]
@@ -35,7 +37,12 @@ pub(crate) enum RouterEvent {
 
 impl Router {
     pub(crate) fn new(inner: Gossip) -> Self {
-        Self { inner, unsigned: BTreeSet::new() }
+        Self { inner, unsigned: BTreeSet::new(), heard: BTreeSet::new() }
+    }
+
+    /// Whether gossip has come from a neighbour since the last call.
+    pub(crate) fn take_heard(&mut self, peer: &PeerId) -> bool {
+        self.heard.remove(peer)
     }
 }
 
@@ -80,6 +87,9 @@ impl NetworkBehaviour for Router {
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
         self.inner.on_swarm_event(event);
+        if let FromSwarm::ConnectionClosed(closed) = event {
+            self.heard.remove(&closed.peer_id);
+        }
         // It tells a peer of each subscription once, by any of their connections, and one that closes may take that with it.
         // It tells of all when it takes a connection for the first.
         if let FromSwarm::ConnectionClosed(closed) = event
@@ -100,6 +110,9 @@ impl NetworkBehaviour for Router {
             && invalid_messages.iter().any(|(_, why)| *why == ValidationError::InvalidSignature)
         {
             self.unsigned.insert(peer);
+        }
+        if matches!(&event, HandlerEvent::Message { rpc, .. } if !rpc.messages.is_empty()) {
+            self.heard.insert(peer);
         }
         self.inner.on_connection_handler_event(peer, id, event);
     }

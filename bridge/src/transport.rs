@@ -3,6 +3,7 @@
 use crate::Error;
 use crate::limits::SETUP_TIMEOUT;
 use crate::muxer::{MuxerGuard, SpawnedMuxer};
+use crate::pacing::PacedMuxer;
 use crate::psk::PrivateKey;
 use crate::websocket;
 use crate::websocket::Certificate;
@@ -56,7 +57,7 @@ pub(crate) fn build(
         let tcp = OrTransport::new(relayed, tcp).map(|either, _| either.into_inner());
         OrTransport::new(tcp, quic).map(|either, _| either.into_inner()).boxed()
     };
-    Ok((boxed, relay))
+    Ok((boxed.map(|(peer, muxer), _| (peer, PacedMuxer::around(muxer))).boxed(), relay))
 }
 
 /// Returns a function that moves a muxer to a task of its own.

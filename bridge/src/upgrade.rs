@@ -1,10 +1,12 @@
-//! The handshakes of streams: on a lane a hello from each side, on any other stream its name and an answer.
+//! The handshakes of streams: on a lane a hello from each side, on any other stream its name and an answer. Marks and
+//! further tracks have none.
 //!
 //! libp2p bounds their number and duration.
 
 use crate::budget::Permit;
 use crate::conn::Conn;
 use crate::frame::{HELLO_BYTES, Hello, Lane};
+use crate::pacing::marks;
 use libp2p::core::UpgradeInfo;
 use libp2p::core::upgrade::{InboundUpgrade, OutboundUpgrade};
 use libp2p::futures::future::BoxFuture;
@@ -15,6 +17,7 @@ use std::sync::Arc;
 
 pub(crate) const URGENT: StreamProtocol = StreamProtocol::new("/synod/urgent");
 const NORMAL: StreamProtocol = StreamProtocol::new("/synod/normal");
+const TRACK: StreamProtocol = StreamProtocol::new("/synod/track/1");
 const OPEN: StreamProtocol = StreamProtocol::new("/synod/open");
 
 /// The answers to a stream's name.
@@ -48,14 +51,16 @@ pub(crate) struct Accept {
 pub(crate) enum Accepted {
     Lane(Lane, Stream),
     Open(String, Stream, Permit),
+    Track(Stream),
+    Marks(Stream),
 }
 
 impl UpgradeInfo for Accept {
     type Info = StreamProtocol;
-    type InfoIter = std::array::IntoIter<StreamProtocol, 3>;
+    type InfoIter = std::array::IntoIter<StreamProtocol, 5>;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        [URGENT, NORMAL, OPEN].into_iter()
+        [URGENT, NORMAL, TRACK, OPEN, marks::PROTOCOL].into_iter()
     }
 }
 
@@ -66,6 +71,12 @@ impl InboundUpgrade<Stream> for Accept {
 
     fn upgrade_inbound(self, mut stream: Stream, protocol: StreamProtocol) -> Self::Future {
         Box::pin(async move {
+            if protocol == marks::PROTOCOL {
+                return Ok(Accepted::Marks(stream));
+            }
+            if protocol == TRACK {
+                return Ok(Accepted::Track(stream));
+            }
             if protocol == OPEN {
                 let mut length = [0];
                 stream.read_exact(&mut length).await?;
@@ -95,11 +106,15 @@ impl InboundUpgrade<Stream> for Accept {
 pub(crate) enum Open {
     Lane(Lane, Hello),
     Named(String),
+    Track(usize),
+    Marks,
 }
 
 pub(crate) enum Opened {
     Lane(Lane, Stream, Hello),
     Named(Stream),
+    Track(usize, Stream),
+    Marks(Stream),
 }
 
 impl UpgradeInfo for Open {
@@ -111,6 +126,8 @@ impl UpgradeInfo for Open {
             Self::Lane(Lane::Urgent, _) => URGENT,
             Self::Lane(Lane::Normal, _) => NORMAL,
             Self::Named(_) => OPEN,
+            Self::Track(_) => TRACK,
+            Self::Marks => marks::PROTOCOL,
         })
     }
 }
@@ -132,6 +149,8 @@ impl OutboundUpgrade<Stream> for Open {
                     }
                     Ok(Opened::Lane(lane, stream, theirs))
                 }
+                Self::Marks => Ok(Opened::Marks(stream)),
+                Self::Track(track) => Ok(Opened::Track(track, stream)),
                 Self::Named(name) => {
                     // `Bridge::open` has checked the length.
                     let length = u8::try_from(name.len()).unwrap_or(u8::MAX);

@@ -138,6 +138,8 @@ mod rollbacks;
 ))]
 mod scenario;
 mod signed;
+#[cfg(all(feature = "files", feature = "introducer", feature = "mesh", feature = "tunnels"))]
+mod slow_links;
 mod spellings;
 #[cfg(feature = "tunnels")]
 mod stock_apps;

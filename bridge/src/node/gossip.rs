@@ -93,6 +93,10 @@ impl Node {
     pub(super) fn send_beacons(&mut self, now: Instant) {
         let due = self.gossip_liveness.take_due(now);
         for peer in due.beacons {
+            // On a slow link the peer's beacons expire behind its other gossip, which proves as much as they would.
+            if self.swarm.behaviour_mut().gossip.take_heard(&peer) {
+                self.acknowledge_gossip(peer);
+            }
             let topic = IdentTopic::new(format!("{BEACON_TOPIC}{peer}"));
             // A beacon that cannot be sent counts as missed, like any that is not acknowledged.
             if self.swarm.behaviour_mut().gossip.publish(topic, [0]).is_ok() {
@@ -159,6 +163,11 @@ impl Node {
 
     fn acknowledge_beacon(&mut self, from: PeerId) {
         self.counters.add(&self.counters.beacons_in, 1);
+        self.swarm.behaviour_mut().gossip.take_heard(&from);
+        self.acknowledge_gossip(from);
+    }
+
+    fn acknowledge_gossip(&mut self, from: PeerId) {
         let count = self.gossip_liveness.count_beacon(&from);
         if let (Some(count), Some(conn)) = (count, self.peers.get(&from)) {
             // If the queue is full, the next acknowledgement will do.

@@ -61,7 +61,7 @@ impl GossipLiveness {
         }
     }
 
-    /// Counts a beacon from a peer. Returns how many have arrived since it connected.
+    /// Counts a beacon from a peer, or other gossip in its place. Returns how many have arrived since it connected.
     pub(super) fn count_beacon(&mut self, peer: &PeerId) -> Option<u64> {
         let neighbour = self.neighbours.get_mut(peer)?;
         neighbour.received += 1;

@@ -359,6 +359,11 @@ impl Node {
                 () = tokio::time::sleep_until(wake) => {}
             }
             self.handle_timers(Instant::now());
+            // Signing a flood of gossip must not keep the connections' tasks, with their heartbeats and receipts, from this thread.
+            let now = Instant::now();
+            if lock(&gossip.batcher).due(now).is_some_and(|due| due <= now) {
+                tokio::task::yield_now().await;
+            }
         };
         self.close().await;
         if let Some(reply) = closing {

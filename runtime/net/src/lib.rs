@@ -427,14 +427,19 @@ impl Net {
 
 impl Links for Net {
     fn send(&self, peer: &[u8], lane: Lane, frame: Bytes) -> bool {
-        let lane = match lane {
-            Lane::Urgent => synod_bridge::Lane::Urgent,
-            Lane::Normal => synod_bridge::Lane::Normal,
-        };
         let (Ok(peer), Some(bridge)) = (PeerId::from_bytes(peer), self.bridge()) else {
             return false;
         };
-        bridge.send(peer, lane, frame.into()).is_ok()
+        match lane {
+            Lane::Urgent => bridge.send(peer, synod_bridge::Lane::Urgent, frame.into()).is_ok(),
+            Lane::Normal => {
+                bridge.send_in_flow(peer, routes::flow_of(&frame), frame.into()).is_ok()
+            }
+        }
+    }
+
+    fn round_trip(&self, peer: &[u8]) -> Option<Duration> {
+        self.bridge()?.round_trip(PeerId::from_bytes(peer).ok()?)
     }
 
     fn expect(&self, within: Duration) {

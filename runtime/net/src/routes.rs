@@ -12,6 +12,11 @@ use synod_space::Space;
 /// The minimum time between two notices to a peer that a space was recovered.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A number for the space of a frame, so that the entries of one space do not hold up those of another.
+pub(super) fn flow_of(frame: &Bytes) -> u64 {
+    Frame::token(frame).map_or(0, |token| u128::from_le_bytes(token) as u64)
+}
+
 /// The spaces that this node is a member of, each with its members' key.
 pub(super) struct Routes {
     me: PeerId,

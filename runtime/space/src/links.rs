@@ -38,6 +38,12 @@ pub trait Links: Debug + Send + Sync {
         let _ = within;
     }
 
+    /// The longest recent round trip to a peer, if it is connected.
+    fn round_trip(&self, peer: &[u8]) -> Option<Duration> {
+        let _ = peer;
+        None
+    }
+
     /// Signs a message with this node's key. The signature is empty if it has none.
     fn sign(&self, message: &[u8]) -> Vec<u8>;
 

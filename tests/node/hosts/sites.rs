@@ -151,7 +151,8 @@ impl Sites {
         format!("{}h{n}", self.prefix)
     }
 
-    fn router(&self) -> String {
+    /// The name of the router's namespace. Its interface to host 0 is `r0`.
+    pub(crate) fn router(&self) -> String {
         format!("{}r", self.prefix)
     }
 }

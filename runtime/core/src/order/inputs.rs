@@ -28,6 +28,7 @@ impl Order {
             Ok(message) if !self.passes_probation(&message) => {}
             Ok(mut message) => {
                 self.reads.stamp(&mut message);
+                self.note_answer_to_probe(&message);
                 // Raft only fails for local messages and unknown senders, which were rejected before.
                 drop(self.raft.step(message));
             }
@@ -65,6 +66,7 @@ impl Order {
         if self.role() == Role::Leader || self.is_disk_ready_for_election() {
             self.set_election_timeout();
             if self.can_lead || self.is_leader_recent() {
+                self.extend_election_timeout();
                 self.raft.tick();
             }
         }

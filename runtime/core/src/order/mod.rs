@@ -40,6 +40,7 @@ mod propose;
 mod reads;
 mod ready;
 mod recovered;
+mod slow_links;
 mod start;
 mod store;
 mod types;
@@ -114,6 +115,7 @@ pub struct Order {
     applied: u64,
     next_tick: Time,
     commit_broadcast: CommitBroadcast,
+    slow_links: slow_links::SlowLinks,
     /// The time of the last input.
     now: Time,
     can_lead: bool,
@@ -162,6 +164,7 @@ impl Order {
             committed: applied,
             applied,
             commit_broadcast: CommitBroadcast::default(),
+            slow_links: slow_links::SlowLinks::default(),
             now,
             can_lead: true,
             can_vote: true,
@@ -199,6 +202,7 @@ impl Order {
                     self.drop_request(request_id, RequestError::Busy);
                 }
             }
+            Input::RoundTrips(round_trips) => self.slow_links.round_trips = round_trips,
             Input::SnapshotSent { to, ok } => self.snapshot_sent(to, ok),
             Input::Timeout => self.timeout(now),
             Input::Transfer { to } => self.transfer(to),

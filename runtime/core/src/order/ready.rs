@@ -154,6 +154,7 @@ impl Order {
         messages.sort_by_key(|message| message.to);
         for mut message in messages {
             Reads::unstamp(&mut message);
+            self.empty_repeated_probe(&mut message);
             let snapshot = Some(message.get_snapshot()).filter(|s| !s.is_empty());
             let snapshot = snapshot.map(snapshot_from_raft);
             let to = message.to;

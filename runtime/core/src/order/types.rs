@@ -2,6 +2,8 @@
 
 use super::members::{MemberChange, Members};
 use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::time::Duration;
 use synod_term::cbor;
 
 /// The part of Raft's state that must survive a restart.
@@ -80,6 +82,8 @@ pub enum Input {
     /// Whether this member declines leadership: it steps down and does not campaign, but still votes and follows. For a
     /// member whose log is correct but whose applied state is not.
     DeclineLeadership(bool),
+    /// The longest recent round trip to each connected member. Long ones extend the election timeout.
+    RoundTrips(BTreeMap<u64, Duration>),
     /// Campaign now, if this member may.
     Campaign,
     /// Add, promote, demote or remove members. The replies are those to a proposal. A leader that is removed steps down

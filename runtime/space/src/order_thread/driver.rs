@@ -214,6 +214,10 @@ impl SequencerDriver for OrderDriver {
         self.links.send(peer, if urgent { Lane::Urgent } else { Lane::Normal }, frame)
     }
 
+    fn round_trip(&self, peer: &[u8]) -> Option<Duration> {
+        self.links.round_trip(peer)
+    }
+
     fn send_snapshot(&mut self, peer: &Bytes, file: &Path, frame: Bytes, delivery: Delivery) {
         let (to_self, scrubber) = (self.to_self.clone(), Arc::clone(&self.scrubber));
         let done = Box::new(move |ok: bool| {

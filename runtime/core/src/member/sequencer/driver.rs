@@ -82,6 +82,10 @@ pub trait SequencerDriver: Sized {
 
     /// Sends a frame to a peer. Returns false if the peer is not connected.
     fn send(&mut self, peer: &Bytes, urgent: bool, frame: Bytes) -> bool;
+    /// The longest recent round trip to a peer, if it is connected.
+    fn round_trip(&self, _peer: &[u8]) -> Option<Duration> {
+        None
+    }
     /// Sends the file of a snapshot and then a frame, and passes the result of [`Delivery::ended`] back.
     fn send_snapshot(&mut self, peer: &Bytes, file: &Path, frame: Bytes, delivery: Delivery);
     /// Signs a statement with this node's key. Returns nothing if it has none.

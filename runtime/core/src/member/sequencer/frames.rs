@@ -17,6 +17,15 @@ impl<D: SequencerDriver> Sequencer<D> {
         frame.encode(&token(&self.key, self.generation(), &self.me().peer, peer))
     }
 
+    /// Tells Raft how slow the links to the voters are.
+    pub(super) fn report_round_trips(&mut self, driver: &D) {
+        let membership = driver.membership();
+        let round_trip =
+            |&id: &u64| Some((id, driver.round_trip(&self.coordinator.peer_of(&membership, id)?)?));
+        let round_trips = self.order.members().voters.iter().filter_map(round_trip).collect();
+        self.order.handle(driver.now(), order::Input::RoundTrips(round_trips));
+    }
+
     /// Sends a message of Raft.
     pub(super) fn send_message(&mut self, driver: &mut D, message: Message) {
         let Message { to, bytes, urgent, snapshot } = message;

@@ -361,6 +361,7 @@ impl<D: SequencerDriver> Sequencer<D> {
     /// Does what is due at [`Sequencer::poll_timeout`].
     pub fn tick(&mut self, driver: &mut D) {
         self.check_applied(driver);
+        self.report_round_trips(driver);
         self.order.handle(driver.now(), order::Input::Timeout);
         self.notify(driver, group::Input::Tick);
         self.take_census(driver);

@@ -1,4 +1,4 @@
-//! Members that decline leadership but still vote, and members that do not vote either.
+//! Members that decline leadership but still vote, and members that do not vote either. Leaders behind slow links.
 
 use super::member::Member;
 use crate::order::*;
@@ -9,6 +9,9 @@ use std::collections::BTreeMap;
 struct Group {
     members: BTreeMap<u64, Member>,
     down: Option<u64>,
+    /// The member whose appends do not arrive, and their size.
+    slow: Option<u64>,
+    delayed_bytes: usize,
     now: Time,
 }
 
@@ -19,7 +22,13 @@ impl Group {
             let config = Config::new(id, [7; 32], 42 + id);
             (id, Member::new(config, genesis.clone(), Time::ZERO))
         };
-        Self { members: (1..=3).map(member).collect(), down: None, now: Time::ZERO }
+        Self {
+            members: (1..=3).map(member).collect(),
+            down: None,
+            slow: None,
+            delayed_bytes: 0,
+            now: Time::ZERO,
+        }
     }
 
     fn handle(&mut self, id: u64, input: Input) {
@@ -41,7 +50,9 @@ impl Group {
                 return;
             }
             for packet in packets {
-                if ![packet.from, packet.to].iter().any(|id| self.down == Some(*id)) {
+                if self.slow == Some(packet.to) && !packet.urgent {
+                    self.delayed_bytes += packet.message.len();
+                } else if ![packet.from, packet.to].iter().any(|id| self.down == Some(*id)) {
                     let (from, bytes) = (packet.from, packet.message);
                     let to = self.members.get_mut(&packet.to).unwrap();
                     to.handle(self.now, Input::Message { from, bytes });
@@ -137,4 +148,57 @@ fn a_sole_voter_that_declines_leadership_does_not_elect_itself() {
     order.handle(Time::ZERO, Input::DeclineLeadership(false));
     settle(&mut order);
     assert_eq!(order.role(), Role::Leader);
+}
+
+/// Cuts the leader off from links with this round trip. Returns the group and the leader.
+fn with_silent_leader(millis: u64) -> (Group, u64) {
+    let mut group = Group::new();
+    group.pass(40);
+    let round_trips = [1, 2, 3].map(|id| (id, std::time::Duration::from_millis(millis)));
+    (1..=3).for_each(|id| group.handle(id, Input::RoundTrips(round_trips.into())));
+    let leader = group.leader().unwrap();
+    group.down = Some(leader);
+    (group, leader)
+}
+
+#[test]
+fn a_slow_link_extends_the_election_timeout_up_to_a_bound() {
+    for (millis, ticks) in [(1, 10), (300, 30), (60_000, 50)] {
+        let (mut group, first) = with_silent_leader(millis);
+        let mut followers_after = |ticks| {
+            for _ in 0..ticks {
+                group.pass(1);
+                group.handle(first, Input::Timeout);
+            }
+            let orders = group.members.values().map(|member| member.order.as_ref().unwrap());
+            orders.filter(|order| order.leader() == Some(first)).count()
+        };
+        assert_eq!((followers_after(ticks - 1), followers_after(12)), (3, 0), "{millis} ms");
+    }
+}
+
+#[test]
+fn nobody_waits_for_a_leader_whose_connection_has_ended() {
+    let (mut group, _) = with_silent_leader(500);
+    group.pass(20);
+    assert_eq!(group.leader(), None);
+    (1..=3).for_each(|id| group.handle(id, Input::RoundTrips(BTreeMap::new())));
+    group.pass(1);
+    assert!(group.leader().is_some());
+}
+
+#[test]
+fn a_large_append_is_repeated_only_when_it_is_lost() {
+    let mut group = Group::new();
+    group.pass(40);
+    let leader = group.leader().unwrap();
+    let behind = leader % 3 + 1;
+    group.slow = Some(behind);
+    group.handle(leader, Input::Unreachable { to: behind });
+    group.handle(leader, Input::Propose { request_id: 1, data: vec![1; 100_000].into() });
+    group.pass(20);
+    assert_eq!(group.delayed_bytes / 100_000, 1);
+    group.slow = None;
+    group.pass(3);
+    assert_eq!(group.members[&behind].committed, group.members[&leader].committed);
 }

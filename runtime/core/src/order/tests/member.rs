@@ -29,6 +29,7 @@ pub(super) struct Packet {
     pub(super) to: u64,
     pub(super) message: Bytes,
     pub(super) snapshot: Option<SnapshotMeta>,
+    pub(super) urgent: bool,
     after: Option<u64>,
 }
 
@@ -181,10 +182,17 @@ impl Member {
         while let Some(output) = self.order.as_mut().and_then(Order::poll_output) {
             match &output {
                 Output::Persist(persist) => self.writes.push_back(persist.clone()),
-                Output::Send { to, message, after, snapshot, urgent: _ } => {
+                Output::Send { to, message, after, snapshot, urgent } => {
                     let (to, message, after) = (*to, message.clone(), *after);
                     let snapshot = snapshot.clone();
-                    let packet = Packet { from: self.config.node, to, message, snapshot, after };
+                    let packet = Packet {
+                        from: self.config.node,
+                        to,
+                        message,
+                        snapshot,
+                        urgent: *urgent,
+                        after,
+                    };
                     match after {
                         Some(_) => self.waiting.push_back(packet),
                         None => self.outbox.push_back(packet),
