@@ -3,7 +3,8 @@
 //! People save addresses, as that of a printer. So an alias follows its device to a new lease, and leads nowhere while
 //! another device has the old address. An alias is given away only if the range is used up and its device is long gone.
 
-use super::devices::{DeviceId, Usage};
+use super::device_id::DeviceId;
+use super::devices::{Usage, add};
 use super::messages::{Alias, Far, SiteId};
 use super::packet::Mac;
 use super::range::AddressRange;
@@ -241,14 +242,4 @@ impl Aliases {
     pub(super) fn taken(&self) -> impl Iterator<Item = Ipv4Addr> {
         self.taken.keys().copied()
     }
-}
-
-/// Adds an item to a short list, in the place of the oldest if the list is full. Returns whether the item is new.
-pub(super) fn add<T: PartialEq>(all: &mut Vec<T>, item: T, most: usize) -> bool {
-    let is_new = !all.contains(&item);
-    if is_new {
-        all.drain(..(all.len() + 1).saturating_sub(most));
-        all.push(item);
-    }
-    is_new
 }

@@ -5,7 +5,7 @@
 //! The packet does not tell which, so the table has a *doubt*, and asks by ARP whether the known pair is still there.
 
 use super::access::Subject;
-use super::aliases::add;
+use super::device_id::DeviceId;
 use super::messages::Spoken;
 use super::packet::Mac;
 use super::transit::SLOTS;
@@ -28,15 +28,6 @@ const MAX_ASKING_PORTS: usize = 256;
 /// Ports at which a device takes events of UPnP, at most, and how long they outlast its last subscription or renewal.
 const MAX_DEVICE_CALLBACKS: usize = 8;
 const CALLBACK_TIME: Duration = Duration::from_secs(24 * 3600);
-
-/// Names a device for good, whatever address it has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DeviceId {
-    /// Its hardware address.
-    pub mac: Mac,
-    /// Tells apart the addresses of one interface. No two devices of a LAN have the same number.
-    pub number: u16,
-}
 
 /// What is remembered of a device from one run to the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -416,4 +407,14 @@ impl Devices {
 fn asked(all: &BTreeMap<DeviceId, Entry>, doubt: &Doubt) -> impl Iterator<Item = (Mac, Ipv4Addr)> {
     let ids = doubt.holder.into_iter().chain(doubt.mover);
     ids.filter_map(|id| Some((id.mac, all.get(&id)?.device.address?)))
+}
+
+/// Adds an item to a short list, in the place of the oldest if the list is full. Returns whether the item is new.
+pub(super) fn add<T: PartialEq>(all: &mut Vec<T>, item: T, most: usize) -> bool {
+    let is_new = !all.contains(&item);
+    if is_new {
+        all.drain(..(all.len() + 1).saturating_sub(most));
+        all.push(item);
+    }
+    is_new
 }

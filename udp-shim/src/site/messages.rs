@@ -13,7 +13,7 @@
 //!
 //! Only the later version of each has the parts marked with `+`.
 
-use super::devices::DeviceId;
+use super::device_id::DeviceId;
 use super::packet::Mac;
 use ipnet::Ipv4Net;
 use std::net::{Ipv4Addr, SocketAddrV4};

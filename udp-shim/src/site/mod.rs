@@ -12,6 +12,7 @@
 
 mod access;
 mod aliases;
+mod device_id;
 mod devices;
 mod documents;
 mod election;
@@ -31,7 +32,8 @@ mod waiting;
 
 pub use access::{Access, MAX_RULES, OpenPorts, Policy, Selector, mac_text, read_mac};
 pub use aliases::{FarDevice, MAX_ALIASES, RESERVED};
-pub use devices::{Device, DeviceId, MAX_DEVICES, Usage};
+pub use device_id::DeviceId;
+pub use devices::{Device, MAX_DEVICES, Usage};
 pub use documents::{Dictionary, Exchange};
 pub use election::BOX_TIMEOUT;
 pub use ipnet::Ipv4Net;

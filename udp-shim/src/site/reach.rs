@@ -1,7 +1,8 @@
 //! Which devices of a box's LANs take part, by the table of devices and the owner's rules.
 
 use super::access::{Access, Policy, Selector, Subject};
-use super::devices::{DeviceId, Entry, Sign};
+use super::device_id::DeviceId;
+use super::devices::{Entry, Sign};
 use super::lan::Lan;
 use super::packet::Mac;
 use super::range::AddressRange;

@@ -4,7 +4,7 @@
 //! block of 240.0.0.0/4, which no network uses: the low 16 bits of its address in the private network, and then 12 bits
 //! for a device.
 
-use super::devices::DeviceId;
+use super::device_id::DeviceId;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;

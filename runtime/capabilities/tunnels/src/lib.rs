@@ -14,6 +14,8 @@ mod agents;
 mod beacons;
 mod carried;
 mod detours;
+mod device_rules;
+mod device_types;
 mod devices;
 mod doctor;
 mod incoming;
@@ -49,7 +51,7 @@ mod way;
 
 use admitted::Admitted;
 use carried::Carried;
-pub use devices::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
+pub use device_types::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
 use info::info;
 pub use part::CAPABILITY;
 use reachability::Reachability;

@@ -1,7 +1,7 @@
 //! The control API's routes for tunnels.
 
 use super::Tunnels;
-use super::devices::{DeviceRule, ForgetDevice, TunnelDevice};
+use super::device_types::{DeviceRule, ForgetDevice, TunnelDevice};
 use super::types::{Scan, ScanRequest, TunnelInfo, TunnelRequest};
 use axum::Json;
 use axum::extract::rejection::PathRejection;

@@ -1,6 +1,6 @@
 //! The types of tunnels in the control API.
 
-use crate::devices::DeviceRule;
+use crate::device_types::DeviceRule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

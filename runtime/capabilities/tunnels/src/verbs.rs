@@ -1,6 +1,6 @@
 //! The verbs `synod tunnel add`, `list` and `rm`, and the list of all.
 
-use super::devices::DeviceRule;
+use super::device_types::DeviceRule;
 use super::devices::verbs::DeviceVerb;
 use super::presets::Preset;
 use super::scan_verb::ScanArgs;

@@ -1,5 +1,6 @@
 //! The numbers and texts of which the messages between node and monitor are made.
 
+use crate::tunnel::Ports;
 use std::net::Ipv4Addr;
 
 /// The version of the protocol. Both sides are the same program, unless it was replaced while the node ran.
@@ -71,4 +72,22 @@ impl<'a> Reader<'a> {
         let bytes = if len > max_bytes { Err(Refused::Malformed) } else { self.take(len) }?;
         std::str::from_utf8(bytes).map_err(|_| Refused::Malformed)
     }
+}
+
+/// `Groups` and the node's arguments limit the number of ports.
+pub(super) fn write_ports(w: &mut Vec<u8>, all: &[Ports]) {
+    w.extend((all.len() as u16).to_be_bytes());
+    for ports in all {
+        w.extend(ports.first().to_be_bytes());
+        w.extend(ports.last().to_be_bytes());
+    }
+}
+
+pub(super) fn read_ports(r: &mut Reader<'_>) -> Result<Vec<Ports>, Refused> {
+    let mut all = Vec::new();
+    for _ in 0..r.u16()? {
+        let ports = Ports::new(r.u16()?, r.u16()?);
+        all.push(ports.map_err(|e| Refused::Forbidden(e.to_string()))?);
+    }
+    Ok(all)
 }

@@ -1,7 +1,6 @@
 //! The arguments of the requests of a box, in the encoding of `message.rs`.
 
-use super::encoding::{Reader, Refused, parse_bool, write_text};
-use super::message::{read_ports, write_ports};
+use super::encoding::{Reader, Refused, parse_bool, read_ports, write_ports, write_text};
 use crate::network::lan::TapSpec;
 use crate::site::{AddressRange, Limit, OpenPorts, Served, Translation, Usage};
 use crate::tunnel::MAX_NAME_BYTES;

@@ -8,7 +8,9 @@
 //! ```
 //! Sockets come with a reply, or with `more` messages before it.
 
-use super::encoding::{MAX_TEXT_BYTES, Reader, Refused, VERSION, parse_bool, write_text};
+use super::encoding::{
+    MAX_TEXT_BYTES, Reader, Refused, VERSION, parse_bool, read_ports, write_ports, write_text,
+};
 use super::lan_message::{
     read_counted, read_tap, read_translation, write_counted, write_tap, write_translation,
 };
@@ -19,7 +21,7 @@ use crate::network::state::is_synod_table;
 use crate::network::{DeviceSpec, Gateway, MAX_DEVICE_NAME, Mode, Prefix, Resolver, Tcp};
 use crate::site::{Translation, Usage};
 use crate::spec::JoinSpec;
-use crate::tunnel::{Groups, MAX_NAME_BYTES, Ports, is_virtual};
+use crate::tunnel::{Groups, MAX_NAME_BYTES, is_virtual};
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 /// Bytes of a message, at most.
@@ -339,24 +341,6 @@ fn read_open(r: &mut Reader<'_>) -> Result<Open, Refused> {
         return Err(Refused::Malformed);
     }
     Ok(Open { name, tag, groups, address, capture, idle, tcp })
-}
-
-/// `Groups` and the node's arguments limit the number of ports.
-pub(super) fn write_ports(w: &mut Vec<u8>, all: &[Ports]) {
-    w.extend((all.len() as u16).to_be_bytes());
-    for ports in all {
-        w.extend(ports.first().to_be_bytes());
-        w.extend(ports.last().to_be_bytes());
-    }
-}
-
-pub(super) fn read_ports(r: &mut Reader<'_>) -> Result<Vec<Ports>, Refused> {
-    let mut all = Vec::new();
-    for _ in 0..r.u16()? {
-        let ports = Ports::new(r.u16()?, r.u16()?);
-        all.push(ports.map_err(|e| Refused::Forbidden(e.to_string()))?);
-    }
-    Ok(all)
 }
 
 fn write_answer(w: &mut Vec<u8>, answer: &Answer) {

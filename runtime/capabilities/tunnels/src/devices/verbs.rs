@@ -1,6 +1,6 @@
 //! The verbs `synod tunnel devices`, `allow`, `exclude` and `forget`.
 
-use super::{DeviceRule, ForgetDevice, TunnelDevice};
+use crate::device_types::{DeviceRule, ForgetDevice, TunnelDevice};
 use crate::types::TunnelInfo;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};

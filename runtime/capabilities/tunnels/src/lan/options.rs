@@ -71,7 +71,7 @@ impl Options {
         let lans = lans.iter().enumerate().map(|(n, name)| (name.clone(), ranges.get(n).copied()));
         Ok(Self {
             lans: lans.collect(),
-            policy: crate::devices::policy(&request.rules)?,
+            policy: crate::device_rules::policy(&request.rules)?,
             listed: listed.into_iter().flat_map(AddressRange::addresses).collect(),
         })
     }

@@ -1,7 +1,7 @@
 //! The state of a box, for people.
 
 use super::state::Lans;
-use crate::devices::{DeviceAlias, TunnelDevice};
+use crate::device_types::{DeviceAlias, TunnelDevice};
 use crate::types::{TunnelAlias, TunnelInfo, TunnelLan};
 use std::net::Ipv4Addr;
 use std::time::Duration;
