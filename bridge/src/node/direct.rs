@@ -1,4 +1,4 @@
-//! Dials peers that are connected only through a relay at their own addresses, again and again. libp2p punches holes only
+//! Dials peers that are connected only through a relay or an overlay at their own addresses, again and again. libp2p punches holes only
 //! when a connection begins, which is just when the direct path is down if that was the reason for the relay.
 //!
 //! A node behind NAT *offers* the addresses that it has if its router keeps the ports. Both nodes dial, so each opens its
@@ -94,10 +94,16 @@ impl DirectDials {
 }
 
 impl Node {
+    /// Whether a connection leads through a relay or an overlay, so that a direct one would be better.
+    pub(super) fn is_indirect(&self, conn: &Conn) -> bool {
+        let overlays = &self.swarm.behaviour().links.overlays;
+        conn.relay.get().is_some() || overlays.carried(conn.peer, &conn.address).is_some()
+    }
+
     pub(super) fn dial_directly(&mut self, now: Instant) {
         for peer in self.direct_dials.take_due(now) {
             let conns = self.peers.all_with(&peer);
-            if conns.is_empty() || conns.iter().any(|conn| conn.relay.get().is_none()) {
+            if conns.is_empty() || conns.iter().any(|conn| !self.is_indirect(conn)) {
                 self.direct_dials.attempts.remove(&peer);
                 continue;
             }
@@ -113,7 +119,12 @@ impl Node {
             }
             addresses.retain(|address| {
                 let is_own = self.swarm.listeners().any(|own| own == address);
-                !(is_own || is_relayed(address) || self.is_private && is_quic(address))
+                let is_carried =
+                    self.swarm.behaviour().links.overlays.carried(peer, address).is_some();
+                !(is_own
+                    || is_carried
+                    || is_relayed(address)
+                    || self.is_private && is_quic(address))
             });
             // libp2p's own attempts may take half a minute to fail.
             let opts = DialOpts::peer_id(peer).condition(PeerCondition::Always);

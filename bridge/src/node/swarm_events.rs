@@ -302,7 +302,7 @@ impl Node {
         }
         self.send_peers(conn);
         self.close_redundant(conn.peer);
-        if conn.relay.get().is_some() {
+        if self.is_indirect(conn) {
             self.direct_dials.begin(conn.peer, now);
             self.offer_outside(conn);
         }
@@ -357,7 +357,7 @@ impl Node {
         let newest = conns.last().filter(|conn| conn.inbound).and_then(|conn| host(&conn.address));
         let has_moved = |conn: &Conn| newest.is_some() && host(&conn.address) != newest;
         let keep = conns.iter().min_by_key(|conn| {
-            (conn.relay.get().is_some(), conn.inbound, conn.inbound && has_moved(conn))
+            (self.is_indirect(conn), conn.inbound, conn.inbound && has_moved(conn))
         });
         let keep = keep.map(|conn| conn.id);
         for conn in conns.iter().filter(|conn| Some(conn.id) != keep) {

@@ -3,20 +3,22 @@
 
 use super::Running;
 use crate::claim::Claim;
-use futures_util::future::join_all;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use synod_bridge::{Bridge, Multiaddr, PeerId, Protocol};
+use synod_bridge::{Bridge, Multiaddr, PeerId, Protocol, is_relayed};
 use synod_net::Net;
 use tokio::time::sleep;
 
-/// A member is dialed if it is missing at two checks in a row, so that the usual addresses come first.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// For how many checks the usual addresses come first, since a connection through the network ends with it. While this node
+/// has a relay, that is longer than a failed dial takes.
+const PATIENCE: u32 = 3;
+const PATIENCE_WITH_RELAY: u32 = 20;
 
 /// Dials the members that answer on a direct path and are not connected, until the network is closed.
 pub(super) async fn rescue(running: Weak<Running>, net: Arc<Net>) {
-    let mut missed = BTreeSet::<PeerId>::new();
+    let mut missed = BTreeMap::<PeerId, u32>::new();
     loop {
         sleep(CHECK_INTERVAL).await;
         let (Some(running), Some(bridge)) = (running.upgrade(), net.bridge()) else { return };
@@ -24,9 +26,18 @@ pub(super) async fn rescue(running: Weak<Running>, net: Arc<Net>) {
         missing.retain(|it| !net.is_connected(&it.peer.to_bytes()));
         missing.retain(|it| running.worker.plane().is_direct(&it.key));
         drop(running);
-        let due = missing.iter().filter(|it| missed.contains(&it.peer));
-        join_all(due.map(|member| dial(bridge, member))).await;
-        missed = missing.iter().map(|it| it.peer).collect();
+        missed =
+            missing.iter().map(|it| (it.peer, missed.get(&it.peer).unwrap_or(&0) + 1)).collect();
+        for member in &missing {
+            let has_relay = bridge.listening().await.iter().any(is_relayed);
+            if missed[&member.peer].is_multiple_of(if has_relay {
+                PATIENCE_WITH_RELAY
+            } else {
+                PATIENCE
+            }) {
+                dial(bridge, member).await;
+            }
+        }
     }
 }
 
