@@ -140,6 +140,14 @@ fn each_kind_alone(path: Path) {
     }
 }
 
+#[test]
+fn the_leader_outlasts_a_flood_of_a_tunnel_by_udp() {
+    let Some(hosts) = voters(Path::Tcp) else { return };
+    hosts.sites.filter(ROUTER, "flush ruleset");
+    let transfer = traffic::tunnel_by_udp(&hosts, 1_500_000);
+    println!("{}", write_during(&hosts, Path::Tcp, vec![transfer]));
+}
+
 macro_rules! on_paths {
     ($($module:ident: $path:ident),*) => {
         $(mod $module {

@@ -137,6 +137,12 @@ fn tunnel(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
     datagrams(hosts, hosts.member(1), TO.into(), bytes)
 }
 
+pub(super) fn tunnel_by_udp(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
+    (0..2).for_each(|n| drop(hosts.add(n, json!({}))));
+    wait_for("UDP", || hosts.tunnel(0)["peers"][0]["by_udp"] == true);
+    datagrams(hosts, hosts.member(1), TO.into(), bytes)
+}
+
 /// The router passes no UDP of the private network, so that uses a stream.
 fn network(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
     let [_, address] = [0, 1].map(|n| hosts.take_part(n, json!({})));
