@@ -134,6 +134,19 @@ fn the_owner_limits_ports_and_excludes_devices_while_the_tunnel_runs() {
         places.tunnel("b2")["rules"][1],
         json!({"device": excluded["mac"], "exclude": true})
     );
+
+    // A second tunnel is no way around the rules, and a device outlasts its rule.
+    let add = "tunnel add u --space home --lan eth0 --preset ssdp --alias 192.168.1.224/28";
+    let (_, refusal) = places.try_synod("b2", &format!("{add} --allow-port 1"));
+    assert!(refusal.contains("the same rules"), "{refusal}");
+    places.synod("b2", add);
+    let rules = |n: usize| places.node("b2").get("/v1/tunnels")[n]["rules"].clone();
+    assert_eq!(rules(1), rules(0));
+    places.synod("b2", "tunnel allow t 192.168.1.11 --port 80");
+    assert_eq!(rules(1), rules(0));
+    places.synod("b2", "tunnel forget t 192.168.1.11");
+    assert_eq!(device(&places, "b2", 11)["state"], "reachable");
+
     places.synod("a2", &format!("tunnel forget t {of_b}"));
     assert!(!places.tunnel("a2")["lans"][0]["aliases"].to_string().contains(&of_b.to_string()));
 }

@@ -1,6 +1,8 @@
-//! Validation of the owner's rules for devices.
+//! The owner's rules for devices: their validation, and the tunnels for which they hold.
 
 use crate::device_types::DeviceRule;
+use crate::types::TunnelRequest;
+use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
 use synod_udp_shim::site::{Access, MAX_RULES, OpenPorts, Policy, Selector};
 
@@ -32,4 +34,32 @@ pub(crate) fn policy(rules: &[DeviceRule]) -> Result<Policy, ErrorBody> {
         policy.0.push((selector, access));
     }
     Ok(policy)
+}
+
+/// Whether two tunnels open one LAN to the same nodes. They have the same rules, or each would be a way around the other's.
+pub(crate) fn share_rules(one: &TunnelRequest, other: &TunnelRequest) -> bool {
+    one.lans.iter().any(|lan| other.lans.contains(lan))
+        && one.space == other.space
+        && BTreeSet::from_iter(&one.peers) == BTreeSet::from_iter(&other.peers)
+}
+
+/// Gives a new tunnel the rules that it shares with others.
+pub(crate) fn inherit_rules(
+    new: &mut TunnelRequest,
+    others: &[TunnelRequest],
+) -> Result<(), ErrorBody> {
+    for other in others {
+        if !share_rules(new, other) {
+            continue;
+        }
+        if !new.rules.iter().all(|rule| other.rules.contains(rule)) {
+            return Err(wrong(format!(
+                "the tunnel {0} opens this LAN to the same nodes, so both have the same rules for devices: \
+                 set them first with `synod tunnel allow {0}` or `synod tunnel exclude {0}`",
+                other.name
+            )));
+        }
+        new.rules.clone_from(&other.rules);
+    }
+    Ok(())
 }

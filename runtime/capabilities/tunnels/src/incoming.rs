@@ -138,7 +138,7 @@ impl Tunnels {
         shared.admit(peer).map(|()| shared)
     }
 
-    fn lans_of(&self, name: &str) -> Option<Arc<Lans>> {
+    pub(super) fn lans_of(&self, name: &str) -> Option<Arc<Lans>> {
         self.lock().get(name)?.open.as_ref().ok()?.lans.clone()
     }
 

@@ -227,7 +227,7 @@ impl Tunnels {
         &self,
         net: &Arc<Net>,
         host: &Arc<dyn Host>,
-        request: TunnelRequest,
+        mut request: TunnelRequest,
     ) -> Result<TunnelInfo, ErrorBody> {
         let changing = self.changing.lock().await;
         let groups = check(&request)?;
@@ -237,6 +237,7 @@ impl Tunnels {
         }
         self.check_here(&request)?;
         let mut file = self.read()?;
+        device_rules::inherit_rules(&mut request, &file.tunnels)?;
         let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
         if file.tunnels.iter().chain([&request]).map(items).sum::<usize>() > MAX_TUNNELS {
             let text = format!(

@@ -3,10 +3,9 @@
 pub(crate) mod verbs;
 
 use crate::Tunnels;
-use crate::device_rules::{policy, wrong};
+use crate::device_rules::{policy, share_rules, wrong};
 use crate::device_types::{DeviceRule, TunnelDevice};
 use crate::lan::Lans;
-use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_udp_shim::site::{AddressRange, Device, FarDevice, Selector};
 
@@ -116,7 +115,7 @@ impl Tunnels {
         .await
     }
 
-    /// Removes a device with its rule, or frees the alias of a far device.
+    /// Removes the rule of a device, or else the device itself, or frees the alias of a far device.
     pub(crate) async fn forget_device(&self, tunnel: &str, text: &str) -> Result<(), ErrorBody> {
         self.change_rules(tunnel, |rules, lans| {
             let has_rule = text.parse().is_ok_and(|selector| remove_rules(rules, selector, &[]));
@@ -128,8 +127,8 @@ impl Tunnels {
                     return Err(unknown(text));
                 }
                 Named::Near(selector, devices) => {
-                    remove_rules(rules, selector, &devices);
-                    if let Some(lans) = lans {
+                    let has_rule = remove_rules(rules, selector, &devices) || has_rule;
+                    if let Some(lans) = lans.filter(|_| !has_rule) {
                         lans.change(|site| devices.iter().for_each(|it| site.forget_device(it.id)));
                     }
                 }
@@ -139,7 +138,7 @@ impl Tunnels {
         .await
     }
 
-    /// Changes the rules of a tunnel on disk, and returns when they are in force.
+    /// Changes the rules of a tunnel, and of those that share them, on disk, and returns when they are in force.
     async fn change_rules<T>(
         &self,
         tunnel: &str,
@@ -157,17 +156,19 @@ impl Tunnels {
                 "the tunnel {tunnel} has no --lan here, and so no devices: ask their box"
             )));
         }
-        let lans: Option<Arc<Lans>> =
-            self.lock().get(tunnel).and_then(|it| it.open.as_ref().ok()?.lans.clone());
-        let result = change(&mut request.rules, lans.as_deref())?;
-        let (policy, rules) = (policy(&request.rules)?, request.rules.clone());
+        let result = change(&mut request.rules, self.lans_of(tunnel).as_deref())?;
+        let (policy, changed) = (policy(&request.rules)?, request.clone());
+        let sharing = file.tunnels.iter_mut().filter(|it| share_rules(it, &changed));
+        sharing.for_each(|it| it.rules.clone_from(&changed.rules));
         self.write(&file)?;
-        if let Some(running) = self.lock().get_mut(tunnel) {
-            running.request.rules = rules;
-        }
-        if let Some(lans) = lans {
-            lans.change(|site| site.set_policy(policy));
-            lans.update_rules().await;
+        for request in file.tunnels.iter().filter(|it| share_rules(it, &changed)) {
+            if let Some(running) = self.lock().get_mut(&request.name) {
+                running.request.rules.clone_from(&request.rules);
+            }
+            if let Some(lans) = self.lans_of(&request.name) {
+                lans.change(|site| site.set_policy(policy.clone()));
+                lans.update_rules().await;
+            }
         }
         Ok(result)
     }

@@ -36,9 +36,9 @@ pub(crate) enum DeviceVerb {
     ///
     /// Other sites neither hear nor reach it, and it cannot connect to them. Its open connections stop.
     Exclude(Which),
-    /// Remove a device and its rule, or free the alias of a remote device
+    /// Remove a device's rule, or free the alias of a remote device
     ///
-    /// A device that is still there is learned again.
+    /// A device without a rule of its own is removed from the table, and counts as new if it is still there.
     Forget(Which),
 }
 
