@@ -18,7 +18,9 @@ Cents)` on the group does as well. Give it pairs of a currency and a price:
 main(Argv) :-
     (   phrase(prices(Prices), Argv)
     ->  udp_broadcast_initialize(ip(239,0,0,2), [method(multicast)]),
-        forall(member(Price, Prices), broadcast(udp(subnet, Price)))
+        forall(member(Price, Prices), broadcast(udp(subnet, Price))),
+        % SWI-Prolog 9.0 prints an error if it halts while the library's thread is still receiving these.
+        sleep(0.2)
     ;   format(user_error, "usage: swipl sender.pl CURRENCY CENTS [CURRENCY CENTS]...~n", []),
         halt(2)
     ).
