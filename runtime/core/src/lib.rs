@@ -24,6 +24,7 @@ pub mod receipt;
 pub mod registry;
 pub mod replies;
 pub mod retention;
+pub mod runs;
 #[cfg(test)]
 #[allow(dead_code, reason = "the tests of terms use the rest")]
 #[path = "../../term/src/samples.rs"]

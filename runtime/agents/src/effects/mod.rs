@@ -21,6 +21,7 @@ pub(crate) async fn perform(
     let (from, log) = (&agent.definition.name, &agent.log);
     match effect {
         Effect::Output { bytes } => log.output(&bytes),
+        Effect::Unrecorded { .. } => {}
         Effect::Log { level, text } => log.line(level_name(level), &text),
         Effect::Publish { topic, term } => {
             if let Err(why) = topics::publish(context, &topic, from, &term) {

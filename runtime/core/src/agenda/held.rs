@@ -17,11 +17,14 @@ pub enum Held {
     Occurrences,
     /// The activities that it has started, and whose results it has not got.
     Activities,
+    /// One entry, which says how far it has repeated the history.
+    Progress,
 }
 
 impl Held {
     /// All of them.
-    pub const ALL: [Self; 3] = [Self::Schedules, Self::Occurrences, Self::Activities];
+    pub const ALL: [Self; 4] =
+        [Self::Schedules, Self::Occurrences, Self::Activities, Self::Progress];
 
     /// Returns the owner of these entries for the rebuild of an agent.
     pub fn owner(self, agent: &str) -> String {
@@ -29,6 +32,7 @@ impl Held {
             Self::Schedules => format!("{HELD_SCHEDULES}{agent}"),
             Self::Occurrences => format!("{HELD}occurrences:{agent}"),
             Self::Activities => format!("{HELD}activities:{agent}"),
+            Self::Progress => format!("{HELD}progress:{agent}"),
         }
     }
 }

@@ -116,6 +116,11 @@ wire_enum! {
             /// The ordered datagram whose handler sends this one. Senders at two sites may have the same address.
             cause: Option<Position>,
         },
+        /// Say that a repeated run has asked for something that its record lacks. A rollback keeps it.
+        16 => Unrecorded {
+            /// What it was, such as `the clock` or `calls to seats`, without any data of the run.
+            what: String,
+        },
     }
 }
 
@@ -183,7 +188,7 @@ impl Effect {
             Self::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
             Self::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
             Self::Capability { goal } => return term(goal),
-            Self::Log { .. } | Self::Output { .. } => return None,
+            Self::Log { .. } | Self::Unrecorded { .. } | Self::Output { .. } => return None,
         };
         Some(Term::Compound(name.into(), args))
     }
@@ -227,6 +232,7 @@ impl Effect {
             | Self::Unsubscribe { .. } => true,
             Self::Output { .. }
             | Self::Log { .. }
+            | Self::Unrecorded { .. }
             | Self::Publish { .. }
             | Self::Send { .. }
             | Self::UdpSend { .. }

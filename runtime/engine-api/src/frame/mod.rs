@@ -55,7 +55,7 @@ pub use to_engine::{
     Alias, CallResult, Caller, GoalContext, GoalKind, Limits, Member, Outcome, Predicate, Role,
     Sandbox, SealedFacts, Start, Swi, ToEngine,
 };
-pub use trigger::{Source, Trigger, What, trigger_term};
+pub use trigger::{PAST_CALL, PastWrite, Source, Trigger, What, trigger_term};
 
 use std::io::{self, Read, Write};
 use synod_term::cbor::{self, Reader, Writer};

@@ -43,13 +43,15 @@ wire_struct! {
         pub is_traced: bool,
         /// Whether it is work from before a change of the program, and so becomes a letter if no clause matches it.
         pub needs_clause: bool,
+        /// When a past run is repeated: the encoded list of what that run took from outside. Empty if nothing is recorded.
+        pub taken: Vec<u8>,
     }
 }
 
 impl Position {
     /// Returns a position without an origin.
     pub const fn new(index: u64, n: u32, time: u64) -> Self {
-        Self { index, n, time, origin: 0, is_traced: false, needs_clause: false }
+        Self { index, n, time, origin: 0, is_traced: false, needs_clause: false, taken: Vec::new() }
     }
 }
 

@@ -2,7 +2,7 @@
 //! [`Properties`] in which it differs from the default. The name `_` stands for the only argument itself.
 
 use super::shared::Position;
-use super::wire::wire_enum;
+use super::wire::{wire_enum, wire_struct};
 use crate::terms::value::Value::{self, Encoded};
 use Letter::{AtError, AtLimit};
 use std::any::Any;
@@ -224,11 +224,45 @@ triggers! {
         /// The time of a letter's event, if that was kept.
         time: Option<u64>,
     } is _(Encoded(term)) from Record;
+    /// A past run of a handler whose trigger had no position, such as `start`, a timer or a retried letter.
+    16 => PastHandler {
+        /// Only its time, and what it took.
+        position: Position,
+        /// The argument of `on/1`, encoded.
+        term: Vec<u8>,
+    } is _(Encoded(term)) from Record;
+    /// A past call of a predicate, which runs once in place of `on/1`.
+    17 => PastCall {
+        /// Only its time, and what it took.
+        position: Position,
+        /// The encoded goal.
+        goal: Vec<u8>,
+        /// What `caller/1` gave, encoded; `[]` if that failed.
+        caller: Vec<u8>,
+    } is _(tagged(PAST_CALL, goal)) from Record;
+    /// Past writes that a rebuild carries over, all or none. The host makes them, without the program.
+    18 => PastWrites {
+        /// In their order.
+        writes: Vec<PastWrite>,
+    } is _(atom("$writes")) from Record;
     /// What a capability of the node tells, such as `group(Name, Change)`.
     14 => Capability {
         /// The argument of `on/1`, encoded.
         term: Vec<u8>,
     } is _(Encoded(term)) from Asked;
+}
+
+/// The functor around the goal of a [`Trigger::PastCall`], by which a machine tells it from an argument of `on/1`.
+pub const PAST_CALL: &str = "$past_call";
+
+wire_struct! {
+    /// One of [`Trigger::PastWrites`].
+    pub struct PastWrite {
+        /// The kind of write.
+        pub what: What,
+        /// The encoded fact.
+        pub fact: Vec<u8>,
+    }
 }
 
 /// The terms that capabilities tell by [`Trigger::Capability`].

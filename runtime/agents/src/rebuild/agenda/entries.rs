@@ -106,7 +106,7 @@ impl Agendas {
         if space.subjects().lacks_keys() {
             return Err(error(Code::Busy, SealError::NoKeys.to_string()));
         }
-        let [schedules, occurrences, activities] = Held::ALL.map(|it| it.owner(agent));
+        let [schedules, occurrences, activities, _] = Held::ALL.map(|it| it.owner(agent));
         let owners = [SCHEDULES.to_owned(), agent.to_owned(), schedules, activities, occurrences];
         let rebuild = format!("{agent}{REBUILD_SUFFIX}");
         let look = move |state: &State, _| {
