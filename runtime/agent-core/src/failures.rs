@@ -42,7 +42,9 @@ impl Failures {
         skipped: &[u32],
     ) {
         let handled = (0..).zip(items).skip(first as usize).take(done as usize);
-        for (n, item) in handled.filter(|(n, _)| skipped.binary_search(n).is_err()) {
+        for (n, item) in
+            handled.filter(|(n, it)| it.is_for_handler() && skipped.binary_search(n).is_err())
+        {
             let has_failed = failed.iter().any(|failure| failure.item == n);
             let count = |row: &mut u64| *row = if has_failed { *row + 1 } else { 0 };
             count(&mut self.in_a_row);

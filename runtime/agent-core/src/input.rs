@@ -137,6 +137,10 @@ pub trait View {
     fn has_event_from(&self, from: Position) -> bool;
     /// Whether the space takes notes, and the other commands of the second feature level.
     fn has_second_level(&self) -> bool;
+    /// Whether it takes the notes of runs.
+    fn has_third_level(&self) -> bool {
+        self.has_second_level()
+    }
     /// Whether it keeps the spellings of what comes from outside, such as the messages in records.
     fn keeps_spellings(&self) -> bool {
         false

@@ -1,8 +1,9 @@
 //! Reads changes from the feed or, if the agent is far behind, from the log's files.
 
 use synod_agent_core::{Read, Unread};
+use synod_core::command::Command;
 use synod_space::{History, Space};
-use synod_store::past::PastError;
+use synod_store::past::{At, Past, PastError};
 
 /// Changes read from the log's files at a time.
 const MAX_HISTORY_CHANGES: usize = 4096;
@@ -36,7 +37,9 @@ impl Reader {
         self.has_needed_facts |= needs_facts;
         let events = || (!self.has_needed_facts).then(|| space.earlier_events(after, begun))?;
         let (changes, history) = match whole.or_else(events) {
-            Some(read) => (Read { changes: read.changes, to: read.to, has_facts }, None),
+            Some(read) => {
+                (Read { changes: read.changes, to: read.to, has_facts, steps: None }, None)
+            }
             None => read_history(space, open, after).await.map_err(|e| match e {
                 PastError::Gone { first } => Unread::Gone(first),
                 e => Unread::Failed(e.to_string()),
@@ -67,7 +70,27 @@ async fn read_history(
             changes.push(change);
             has_more = changes.len() == MAX_HISTORY_CHANGES || effects >= MAX_HISTORY_EFFECTS;
         }
-        Ok((Read { changes, to: history.index(), has_facts: true }, has_more.then_some(history)))
+        Ok((
+            Read { changes, to: history.index(), has_facts: true, steps: None },
+            has_more.then_some(history),
+        ))
     });
     read.await.map_err(|_| PastError::Closed)?
+}
+
+/// Passes on the commands that a log still has, each with its index. Blocks.
+pub(crate) fn each_command(
+    past: &Past,
+    mut take: impl FnMut(u64, Command),
+) -> Result<(), PastError> {
+    let (place, mut commands) = match past.place_before(At::Index(0)) {
+        Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
+        whole => whole,
+    }?;
+    let mut index = place.index;
+    while let Some((_, command)) = commands.next_command()? {
+        index += 1;
+        Command::decode(&command).into_iter().for_each(|command| take(index, command));
+    }
+    Ok(())
 }

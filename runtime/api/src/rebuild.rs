@@ -65,7 +65,13 @@ pub struct RebuildInfo {
     /// The predicates that differ, if a subject of the agent was forgotten: its events may have changed them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recounted: Vec<String>,
-    /// The predicates whose facts differ and that were written without an event: an exchange would undo these.
+    /// The calls and writes that it could not repeat, or that do not fit, in words. A strict swap is refused for these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
+    /// The writes that it has carried over as they were, in words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub carried: Vec<String>,
+    /// The predicates of the writes that do not fit: an exchange would undo these.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undone: Vec<String>,
     /// The events for which the agent has sent nothing yet and the rebuild would not, in words.

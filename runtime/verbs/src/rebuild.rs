@@ -15,7 +15,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 
 /// Recompute an agent's facts with a changed program
 ///
-/// Runs the changed program over the agent's past events. The rebuild writes to separate facts while the agent keeps
+/// Runs the changed program over the agent's past events and recorded calls, and carries other writes over.
+/// The rebuild writes to separate facts while the agent keeps
 /// running. Review the result with `synod rebuild diff`, and then swap in the program and its facts atomically with
 /// `synod rebuild accept`. The swap also brings the agent's schedules in line with the new facts. For a deployed agent it
 /// is a new version. Run these commands on the node that runs the agent.
@@ -42,7 +43,7 @@ pub(crate) struct Rebuild {
     with: Vec<PathBuf>,
     /// Accept the rebuild as soon as it has caught up, if that is safe
     ///
-    /// The swap is refused if handlers have failed, if facts or terms would be lost, if the two programs differ in
+    /// The swap is refused if handlers or calls have failed or were skipped, if facts or terms would be lost, if the two programs differ in
     /// their pending activities, or if the differences may have another cause than the changed program.
     #[arg(long, env = "SYNOD_SWAP", hide_env = true, value_parser = units::switch())]
     swap: bool,
@@ -111,6 +112,7 @@ impl Rebuild {
         super::lines::print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
+            info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
             if !self.force {
                 check_swap(&info)?;
             }
@@ -172,12 +174,8 @@ fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
             "facts of {} differ, perhaps because the events of forgotten subjects are missing",
             info.recounted.join(", ")
         )
-    } else if !info.undone.is_empty() {
-        format!(
-            "the swap would undo what transactions, other agents, or handlers of messages and \
-             timers have written to {}",
-            info.undone.join(", ")
-        )
+    } else if !info.skipped.is_empty() {
+        info.skipped.join("; and ")
     } else if !info.unwritten.is_empty() {
         format!(
             "writes to {}, which other agents declare as well, were held back",
@@ -257,6 +255,7 @@ fn show(info: &RebuildInfo, told: &[Problem], out: &mut Out) -> Result<Verdict, 
         out.line(format_args!(
             "{lag} commands behind, {held_back} terms held back, {failed} handlers failed"
         ))?;
+        info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
         let new = rebuild.warnings.iter().filter(|warning| !told.contains(warning));
         super::lines::print_warnings(&new.cloned().collect::<Vec<_>>());
     }

@@ -1,5 +1,6 @@
 //! What follows the end of an engine: a fresh one after a delay, a letter for the trigger that kills them, or a pause.
 
+use super::rebuilding::{notes_of_failure, notes_of_steps};
 use super::{Agent, Pending, Phase, Purpose};
 use crate::action::{Action, Failure, LettersFirst, Note, Order, Question};
 use crate::input::View;
@@ -174,6 +175,11 @@ impl<C: Clone> Agent<C> {
             place,
         ) {
             Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item.into(), letter)),
+            None if item.step.is_some() => {
+                let mut notes = notes_of_failure(&item, Some(&format!("the engine {why}")));
+                notes.extend(notes_of_steps(&[item], |_| true));
+                self.actions.extend(notes.into_iter().map(Action::Note));
+            }
             None => {
                 self.log(Level::Error, "on(engine) is skipped, because three engines died on it")
             }
@@ -194,7 +200,8 @@ impl<C: Clone> Agent<C> {
         mut new: NewLetter,
         among: &Letters,
     ) {
-        match self.letter_command(view, &mut new, item.position.map(|(_, to)| to), among) {
+        let to = item.cursor(true).map(|to| self.moved_to(to));
+        match self.letter_command(view, &mut new, to, among) {
             Ok(command) => {
                 self.is_started |= item.trigger == Trigger::Start;
                 self.commit(command, Purpose::Letter(Box::new(item), new));
@@ -240,7 +247,8 @@ impl<C: Clone> Agent<C> {
             self.log(Level::Error, text);
             return self.keep_suspect(item);
         }
-        self.tenure.cursor = item.position.map_or(self.tenure.cursor, |(_, to)| to);
+        self.tenure.cursor = item.cursor(true).map_or(self.tenure.cursor, |to| self.moved_to(to));
+        self.actions.extend(notes_of_steps(&[item], |_| true).into_iter().map(Action::Note));
         // The delay before the next engine does not grow over a series of such events.
         self.deaths.in_a_row = 0;
         self.phase = Phase::Down(self.now + back_off(&mut self.deaths.in_a_row));

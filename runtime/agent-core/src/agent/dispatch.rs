@@ -118,7 +118,7 @@ impl<C: Clone> Agent<C> {
             (!items.is_empty()).then_some(Next::Batch(items))
         };
         let (checked, newer) = serving.modules;
-        if self.is_started && newer.is_some_and(|at| self.queue.next().index > at) {
+        if self.is_started && newer.is_some_and(|at| self.queue.next_index() > at) {
             self.note(Note::Reached(self.queue.next().index - 1));
             return Next::Renewal;
         }
@@ -205,7 +205,9 @@ impl<C: Clone> Agent<C> {
             let terms = triggers.iter().filter_map(trigger_term);
             terms.for_each(|term| subjects.find_subjects(&term, &mut named));
         }
-        let is_known = named.is_empty() || self.queue.destroyed == view.destroyed_keys();
+        // The inputs of a call do not show which subjects it is about.
+        let is_known = (named.is_empty() || self.queue.destroyed == view.destroyed_keys())
+            && items.iter().all(Item::is_for_handler);
         self.queue.batch = Batch { items, done: 0, about: is_known.then(|| named.clone()) };
         self.batches += 1;
         self.with_engine(|it| (it.is_idle, it.has_had_batch) = (false, true));
@@ -216,7 +218,11 @@ impl<C: Clone> Agent<C> {
     /// start, and retention need not wait.
     fn rest(&mut self, view: &impl View) {
         let Phase::Serving(serving) = &mut self.phase else { return };
-        let (from, to, now) = (self.tenure.cursor, self.queue.scan.next(), self.now);
+        let (from, end, now) = (self.tenure.cursor, self.queue.scan.end, self.now);
+        let to = match self.settings.rebuild_prefix {
+            Some(_) => end.filter(|it| it.0.next == self.queue.scan.next()).map_or(from, |it| it.1),
+            None => self.queue.scan.next(),
+        };
         let is_old = serving.cursor_due.take_if(|due| *due <= now).is_some();
         serving.unread = None;
         // A new member's log begins at a snapshot. To its standby, an older cursor would look like a gap.
@@ -240,7 +246,9 @@ impl<C: Clone> Agent<C> {
         };
         if is_due {
             let origin = self.tenure.origin(to, Record::default(), None);
-            let empty = Transaction::new(origin, 0, Vec::new(), Vec::new());
+            let note = end.and_then(|(progress, _)| self.progress_note(view, &progress));
+            self.actions.extend(end.map(|(progress, _)| Action::Note(Note::Repeated(progress))));
+            let empty = Transaction::new(origin, 0, Vec::new(), Vec::from_iter(note));
             self.commit(Command::Transact(empty), Purpose::Cursor(to));
         }
     }

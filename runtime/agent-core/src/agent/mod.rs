@@ -4,6 +4,7 @@ mod commit;
 mod deaths;
 mod dispatch;
 mod partition;
+mod rebuilding;
 mod retries;
 mod runs;
 mod standby;
@@ -135,6 +136,8 @@ impl<C: Clone> Agent<C> {
             tenure,
             now,
         };
+        agent.queue.go_to(agent.first_unread());
+        agent.is_started = agent.is_rebuild();
         if agent.tenure.is_partition() {
             agent.claim_partition();
         } else if agent.tenure.epoch > 0 {
@@ -298,8 +301,10 @@ impl<C: Clone> Agent<C> {
 
     /// Drops what is left of an earlier epoch, and goes on at the cursor.
     fn reset(&mut self) {
-        self.queue = Queue::new(&self.tenure.agent, self.tenure.cursor, self.program.datagrams);
-        (self.is_started, self.timers) = (self.tenure.is_partition(), Timers::default());
+        self.queue = Queue::new(&self.tenure.agent, self.first_unread(), self.program.datagrams);
+        // A rebuild finds `start` among its steps.
+        self.is_started = self.tenure.is_partition() || self.is_rebuild();
+        self.timers = Timers::default();
         self.act(Action::Reset);
     }
 

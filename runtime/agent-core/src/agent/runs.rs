@@ -1,8 +1,10 @@
 //! What becomes of the runs of an engine: their commands, which also move the cursor, and then their effects.
 
+use super::rebuilding::{notes_of_failure, notes_of_steps};
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
-use crate::held::{held_note, note_arrivals};
+use crate::held::note_arrivals;
+use crate::history::Reason;
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::{Letters, NewLetter, PROGRAM_CHANGED, recorded, storable};
 use crate::reports::Endings;
@@ -18,7 +20,8 @@ use synod_core::command::{
     Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Origin, Record, Transaction,
     whole_name,
 };
-use synod_core::kb::{Indicator, Position};
+use synod_core::kb::Position;
+use synod_core::runs::RunNote;
 use synod_core::subject::Subjects;
 use synod_engine_api::frame::{self, Effect, Failed, FromEngine, Level, Renewal, Run, Trigger};
 use synod_engine_api::trigger_term;
@@ -95,7 +98,13 @@ impl<C: Clone> Agent<C> {
 
     /// Returns the cursor after a run, or `None` if no trigger of it has a position.
     fn cursor_after(&self, run: &Proposal) -> Option<Position> {
-        self.items_of(run).iter().rev().find_map(|item| item.position).map(|(_, after)| after)
+        let last = self.items_of(run).iter().rev().find_map(|it| it.cursor(run.letter.is_some()));
+        last.map(|to| self.moved_to(to))
+    }
+
+    /// A rebuild repeats the events of partitions out of their order, and its cursor never goes back.
+    pub(super) fn moved_to(&self, to: Position) -> Position {
+        if self.is_rebuild() { to.max(self.tenure.cursor) } else { to }
     }
 
     /// Returns the position of the letter that a run has handled successfully.
@@ -103,38 +112,16 @@ impl<C: Clone> Agent<C> {
         self.retries.current().filter(|_| !run.items.is_empty() && run.failed.is_empty())
     }
 
-    /// Returns what a draft writes to the agent's own facts. A rebuild emits no events, and writes no facts of others.
+    /// Returns what is committed of a draft.
     fn own_writes(&mut self, view: &impl View, mut draft: Draft) -> Draft {
-        // Only a replay needs the time, so older members must not keep the handler from committing.
-        let is_time = |op: &Op| matches!(op, Op::Note { note } if time_in(note).is_some());
-        draft.ops.retain(|op| !is_time(op) || view.has_second_level());
-        let Some(prefix) = &self.settings.rebuild_prefix else { return draft };
-        let is_own = |predicate: &Indicator| predicate.name.starts_with(&**prefix);
-        let (agent, mut others) = (self.holds_agenda_of(view), Vec::new());
-        for op in std::mem::take(&mut draft.ops) {
-            match &op {
-                Op::Assert { fact, .. } if Indicator::of(fact).is_some_and(|of| is_own(&of)) => {
-                    draft.ops.push(op)
-                }
-                Op::Retract { predicate, .. } if is_own(predicate) => draft.ops.push(op),
-                Op::Note { note } => {
-                    let (held, is_schedule) =
-                        agent.and_then(|agent| held_note(agent, note)).unzip();
-                    draft.ops.extend(held);
-                    // A schedule is not lost: the swap makes it.
-                    others.extend((is_schedule != Some(true)).then_some(op));
-                }
-                _ => others.push(op),
-            }
-        }
-        self.actions.extend(others.into_iter().map(|op| Action::Note(Note::HeldWrite(op))));
+        // Only a replay needs these notes, so older members must not keep the handler from committing.
+        draft.ops.retain(|op| match op {
+            Op::Note { note } if time_in(note).is_some() => view.has_second_level(),
+            Op::Note { note } if RunNote::is_one(note) => view.has_third_level(),
+            _ => true,
+        });
+        self.hold_back(view, &mut draft);
         draft
-    }
-
-    /// Returns the agent that this one rebuilds, if the space keeps the agenda of the rebuild.
-    fn holds_agenda_of(&self, view: &impl View) -> Option<&str> {
-        let of = self.settings.options.rebuild.as_ref()?;
-        (of.holds_agenda && view.has_second_level()).then_some(of.agent.as_str())
     }
 
     /// Takes a run that wrote nothing, of triggers without a position. The log records it only if the program
@@ -198,7 +185,7 @@ impl<C: Clone> Agent<C> {
                 self.items_of(&run).iter().find_map(|it| it.position).map_or(*from, |(at, _)| at);
         }
         let Draft { version, reads, mut ops } = Draft::clone(draft);
-        if self.settings.rebuild_prefix.is_none() {
+        if !self.is_rebuild() {
             let (first, items) = (run.items.start as u32, self.items_of(&run));
             let endings = Endings { first, items, failed: &run.failed, skipped: &run.skipped };
             endings.report(&mut ops, view.subjects().as_deref());
@@ -206,6 +193,8 @@ impl<C: Clone> Agent<C> {
         } else if let Some(agent) = self.holds_agenda_of(view) {
             note_arrivals(agent, self.items_of(&run), &mut ops);
         }
+        let last_step = self.items_of(&run).iter().rev().find_map(|item| item.step.as_ref());
+        ops.extend(last_step.and_then(|step| self.progress_note(view, &step.progress)));
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         let transaction = Transaction { origin, version, reads, ops, on_commit };
         self.commit_run(view, run, Command::Transact(transaction));
@@ -238,7 +227,7 @@ impl<C: Clone> Agent<C> {
 
     fn commit_run(&mut self, view: &impl View, run: Box<Proposal>, command: Command) {
         let (about, applied) = (self.queue.batch.about.as_ref(), view.applied());
-        let keys = about.filter(|ids| !ids.is_empty()).and_then(|_| view.subjects());
+        let keys = about.is_none_or(|ids| !ids.is_empty()).then(|| view.subjects()).flatten();
         let is_destroyed =
             |of: &Subjects| about.into_iter().flatten().any(|id| of.keys.only([*id]).is_missing());
         let is_forgotten = self.queue.destroyed != view.destroyed_keys()
@@ -323,11 +312,28 @@ impl<C: Clone> Agent<C> {
         self.failures.note(&batch.items, done, first, &run.failed, &run.skipped);
         let failed =
             run.failed.iter().filter_map(|it| Some((it, batch.items.get(it.item as usize)?)));
+        let (of_handlers, others): (Vec<_>, Vec<_>) = failed.partition(|it| it.1.is_for_handler());
         let (failures, lines): (Vec<Failure>, Vec<Note>) =
-            failed.map(|it| report(view, it)).unzip();
+            of_handlers.into_iter().map(|it| report(view, it)).unzip();
         let mut notes = vec![Note::Handled(done.into(), failures)];
         notes.extend(lines);
+        for (failed, item) in others {
+            // The error of a call may tell of any subject.
+            let is_plain =
+                matches!(item.trigger, Trigger::PastWrites { .. }) || view.subjects().is_none();
+            notes.extend(notes_of_failure(item, is_plain.then_some(&failed.text)));
+        }
         if let Some(of) = &self.settings.options.rebuild {
+            notes.extend(notes_of_steps(self.items_of(run), |n| {
+                run.failed.iter().any(|it| it.item == first + n)
+            }));
+            let index = self.items_of(run).iter().find_map(Item::place).map(|at| at.index);
+            notes.extend(run.effects.iter().filter_map(|effect| match effect {
+                Effect::Unrecorded { what } => {
+                    Some(Note::Unrepeated(Reason::Missing, [what.clone()].into(), index?))
+                }
+                _ => None,
+            }));
             notes.extend(self.items_of(run).iter().filter_map(|item| match &item.trigger {
                 Trigger::Event { from, term, .. } if *from == of.agent => {
                     Some(Note::OwnEvent(term.clone()))
@@ -419,7 +425,7 @@ fn report(view: &impl View, (failed, item): (&Failed, &Item)) -> (Failure, Note)
         Trigger::Gap { from, to } => to.saturating_sub(from) + 1,
         _ => 0,
     };
-    let skipped = item.position.filter(|_| !failed.is_letter).map(|(at, _)| at);
+    let skipped = item.place().filter(|_| !failed.is_letter);
     let mut line = format!("the handler of {of} did not succeed: {}", failed.text);
     line.extend(
         failed.place.iter().map(|it| format!(" at {}", storable(it, view.subjects().is_some()))),

@@ -37,8 +37,8 @@ impl<C: Clone> Agent<C> {
         next.clients.extend(client);
         let is_requested = next.reason != LoadReason::Renew;
         // The fresh engine may get what is left of the batch.
-        let left = self.queue.batch.items.get(self.queue.batch.done).and_then(|it| it.position);
-        let at = left.map_or(self.queue.next(), |(at, _)| at).index;
+        let left = self.queue.batch.items.get(self.queue.batch.done).and_then(|it| it.place());
+        let at = left.map_or(self.queue.next_index(), |at| at.index).max(self.tenure.cursor.index);
         let (epoch, begins_at) = match self.phase {
             Phase::Standby(_) => (0, None),
             _ => (self.tenure.epoch, Some(if at <= view.applied() { at } else { 0 })),

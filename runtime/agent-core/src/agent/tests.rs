@@ -153,7 +153,12 @@ fn answer(question: Question) -> Answer {
                 vec![(0, Logged::Emitted { event: Term::atom("a").encode().unwrap().into() })];
             let change =
                 Change { index: EVENT, by: String::new(), is_by_agent: false, effects, time: 0 };
-            Answer::Changes(Ok(Read { changes: vec![Arc::new(change)], to: END, has_facts: true }))
+            Answer::Changes(Ok(Read {
+                changes: vec![Arc::new(change)],
+                to: END,
+                has_facts: true,
+                steps: None,
+            }))
         }
         other => panic!("{other:?}"),
     }

@@ -1,5 +1,6 @@
 //! A trigger on its way to an engine, and the room that it takes.
 
+use crate::history::{Step, event_of};
 use synod_core::kb::Position;
 use synod_engine_api::frame::Trigger;
 
@@ -20,17 +21,37 @@ pub(crate) struct Item {
     pub(crate) deaths: u32,
     /// Whether it is an event whose sender waits for a report.
     pub(crate) is_awaited: bool,
+    /// In a rebuild: its step, whose place it has as its position.
+    pub(crate) step: Option<Box<Step>>,
 }
 
 impl Item {
     /// Returns the item of a trigger without a position in the log.
     pub(crate) fn unpositioned(trigger: Trigger) -> Self {
-        Self { trigger, position: None, deaths: 0, is_awaited: false }
+        Self { trigger, position: None, deaths: 0, is_awaited: false, step: None }
     }
 
     /// Returns the item of a trigger at position `at`. Handling it moves the cursor to `after`.
     pub(crate) fn positioned(trigger: Trigger, at: Position, after: Position) -> Self {
-        Self { trigger, position: Some((at, after)), deaths: 0, is_awaited: false }
+        Self { trigger, position: Some((at, after)), deaths: 0, is_awaited: false, step: None }
+    }
+
+    /// Returns the cursor after it. The cursor after a letter names the letter's event.
+    pub(crate) fn cursor(&self, is_letter: bool) -> Option<Position> {
+        let Some(step) = &self.step else { return Some(self.position?.1) };
+        let event = event_of(&self.trigger).filter(|_| is_letter);
+        Some(event.map_or(step.cursor, |at| Position { n: at.n + 1, ..at }))
+    }
+
+    /// Returns where its trigger is in the log. That also decides which versions of modules it gets.
+    pub(crate) fn place(&self) -> Option<Position> {
+        let event = self.step.as_ref().and_then(|_| event_of(&self.trigger));
+        event.or(self.position.map(|(at, _)| at))
+    }
+
+    /// Whether `on/1` is called for it.
+    pub(crate) fn is_for_handler(&self) -> bool {
+        !matches!(self.trigger, Trigger::PastCall { .. } | Trigger::PastWrites { .. })
     }
 
     /// Whether it was selected from the changes in the log.

@@ -4,13 +4,11 @@ mod item;
 mod mailbox;
 mod queue;
 mod scan;
-mod selection;
 mod timers;
 mod window;
 
 pub(crate) use item::Item;
 pub use mailbox::{MAILBOX_BYTES, Mailbox};
 pub(crate) use queue::{Batch, Queue};
-pub use scan::Read;
-pub use selection::{Watches, swi_message, swi_term, trigger_of};
+pub use scan::{Read, Steps};
 pub(crate) use timers::{MAX_TIMERS, Timers};

@@ -38,6 +38,12 @@ impl Queue {
         self.suspects.iter().find_map(|item| item.position).map_or(self.scan.next(), |(at, _)| at)
     }
 
+    /// Returns the index whose modules the first trigger after the batch gets.
+    pub(crate) fn next_index(&self) -> u64 {
+        let waiting = self.suspects.iter().chain(&self.scan.ready).find_map(Item::place);
+        waiting.or(self.scan.end.map(|(it, _)| it.floor)).unwrap_or(self.scan.next()).index
+    }
+
     /// Drops what waits of the log, and has it read from a position.
     pub(crate) fn go_to(&mut self, from: Position) {
         let first = self.suspects.iter().find_map(|item| Some((item.position?.0, item.deaths)));

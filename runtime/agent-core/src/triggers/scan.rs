@@ -1,12 +1,12 @@
 //! Reads ahead in the log for one agent.
 
 use super::item::{Item, batch_len};
-use super::selection::{Watches, trigger_of};
 use super::window::Window;
+use crate::history::{Progress, Step};
 use crate::partitions::Router;
+use crate::selection::{Watches, trigger_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use synod_api::REBUILD_SUFFIX;
 use synod_api::json::text_of;
 use synod_core::agenda::{Displaced, result_in};
 use synod_core::apply::{Change, Effect};
@@ -30,6 +30,17 @@ pub struct Read {
     pub to: u64,
     /// Whether they are whole, and not only events and notes.
     pub has_facts: bool,
+    /// What a rebuild gets in their place.
+    pub steps: Option<Steps>,
+}
+
+/// Consecutive steps of a rebuild.
+#[derive(Debug)]
+pub struct Steps {
+    /// In order.
+    pub all: Vec<(Trigger, Step)>,
+    /// See [`Course::end`](crate::history::Course::end).
+    pub end: Option<(Progress, Position)>,
 }
 
 /// The triggers of the log that are read and not taken yet.
@@ -61,6 +72,8 @@ pub(crate) struct Scan {
     reads: VecDeque<Read>,
     /// The last index of what was read without facts.
     without_facts: Option<u64>,
+    /// The progress and the cursor of a rebuild after all steps that were read.
+    pub(crate) end: Option<(Progress, Position)>,
 }
 
 impl Scan {
@@ -79,12 +92,14 @@ impl Scan {
         let (first, after) = (self.next().index, self.next.index.saturating_sub(1));
         self.reads.retain(|read| read.to >= first);
         let has_room = self.ready.len() < self.window.len() && self.reads.len() < MAX_READS;
-        (has_room && after < until).then_some(after)
+        // One step may have all writes of a command.
+        let has_steps = self.ready.front().is_some_and(|item| item.step.is_some());
+        (has_room && !has_steps && after < until).then_some(after)
     }
 
     /// Drops what was read, and goes on at a position.
     pub(super) fn go_to(&mut self, from: Position) {
-        self.next = from;
+        (self.next, self.end) = (from, None);
         self.ready.clear();
         self.reads.clear();
     }
@@ -105,7 +120,7 @@ impl Scan {
     /// Takes a batch of triggers, up to an index.
     pub(crate) fn take(&mut self, until: u64) -> Vec<Item> {
         let until = until.min(self.last.unwrap_or(u64::MAX));
-        let is_wanted = |item: &&Item| item.position.is_none_or(|(at, _)| at.index <= until);
+        let is_wanted = |item: &&Item| item.place().is_none_or(|at| at.index <= until);
         let len = batch_len(
             self.ready.iter().take_while(is_wanted).map(|item| &item.trigger),
             self.window.len(),
@@ -121,7 +136,8 @@ impl Scan {
     }
 
     /// Selects triggers from changes. Returns warnings about datagrams and keys that cannot be read, and replaced schedules.
-    pub(crate) fn read(&mut self, read: Read) -> Vec<String> {
+    pub(crate) fn read(&mut self, mut read: Read) -> Vec<String> {
+        read.steps.take().into_iter().for_each(|steps| self.add_steps(steps));
         let mut warnings = Vec::new();
         for change in &read.changes {
             for (n, effect) in &change.effects {
@@ -156,6 +172,19 @@ impl Scan {
         warnings
     }
 
+    fn add_steps(&mut self, Steps { all, end }: Steps) {
+        self.end = end;
+        for (trigger, step) in all {
+            let is_datagram =
+                matches!(trigger, Trigger::OrderedUdp { .. } | Trigger::OrderedDatagram { .. });
+            if step.at >= self.next && (self.datagrams || !is_datagram) {
+                let after = Position { n: step.at.n + 1, ..step.at };
+                let item = Item::positioned(trigger, step.at, after);
+                self.ready.push_back(Item { step: Some(step.into()), ..item });
+            }
+        }
+    }
+
     /// Returns a warning if this agent has replaced the schedule of another, or another has replaced one of its own.
     fn displaced_schedule(&self, effect: &Effect) -> Option<String> {
         let Effect::Noted { note } = effect else { return None };
@@ -180,10 +209,9 @@ impl Scan {
     fn selects(&self, change: &Change, at: Position, effect: &Effect) -> bool {
         match effect {
             Effect::Emitted { event } => self.datagrams || !Datagram::is_one(&change.by, event),
-            // A rebuild gets the results that its agent got.
-            Effect::Noted { note } => result_in(note).is_some_and(|(agent, ..)| {
-                agent == self.agent.strip_suffix(REBUILD_SUFFIX).unwrap_or(&self.agent)
-            }),
+            Effect::Noted { note } => {
+                result_in(note).is_some_and(|(agent, ..)| agent == self.agent)
+            }
             Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
                 at >= self.watches_from
                     && self.watches.includes(predicate, change.is_by(&self.agent))

@@ -56,8 +56,6 @@ pub(crate) struct Status {
     catches_up: Mutex<Option<(u64, Instant, u64)>>,
     /// What a rebuild would have sent, published or broadcast.
     held_back: AtomicU64,
-    /// The index at which it is exchanged with its rebuild, once that is known.
-    last_index: Mutex<Option<u64>>,
     /// Whether its task ends for a swap, after which another one takes its place.
     is_replaced: AtomicBool,
     pub(crate) doubts: Arc<Mutex<Doubts>>,
@@ -362,16 +360,6 @@ impl Status {
 
     pub(crate) fn handled_index(&self) -> u64 {
         *self.handled_index.borrow()
-    }
-
-    pub(crate) fn set_last_index(&self, index: Option<u64>) {
-        *lock(&self.last_index) = index;
-    }
-
-    /// Whether it has handled all triggers up to an index that it ever will.
-    pub(crate) fn is_through(&self, index: u64) -> bool {
-        let index = lock(&self.last_index).map_or(index, |last| index.min(last));
-        !self.is_running() || self.handled_index() >= index
     }
 
     /// Waits until the agent has handled its triggers up to an index.

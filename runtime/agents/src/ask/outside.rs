@@ -18,10 +18,6 @@ use tokio::time::{Instant, sleep};
 
 /// The functor of the facts: `once_outside(Key, Agent, Goal)`.
 const FUNCTOR: &str = "once_outside";
-/// How long a rebuild waits for its agent, which may be about to solve the same goal.
-const REBUILD_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often it looks for the answer meanwhile.
-const REBUILD_INTERVAL: Duration = Duration::from_millis(5);
 /// How long an answer may wait for a quorum. The other system has done its part, so this is worth some patience.
 const KEEP_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long beyond the engine's time limit a goal may wait for a quorum. An error would cost the event, but an engine
@@ -57,18 +53,9 @@ pub(crate) async fn known(
         let found = find(space, agent, key).await?;
         return Ok(found.map_or(Term::atom("none"), |goal| Term::structure("done", [goal])));
     };
-    let (original, index) = (context.agent(&of.agent), space.feed().applied());
-    let since = Instant::now();
-    loop {
-        let is_through = original.as_ref().is_none_or(|agent| agent.status.is_through(index));
-        if let Some(goal) = find(space, &of.agent, key).await? {
-            return Ok(Term::structure("done", [goal]));
-        }
-        if is_through || since.elapsed() > REBUILD_TIMEOUT {
-            return Err(no_outside(key));
-        }
-        sleep(REBUILD_INTERVAL).await;
-    }
+    // The agent has stored the answer before the commit that the rebuild repeats.
+    let found = find(space, &of.agent, key).await?;
+    found.map(|goal| Term::structure("done", [goal])).ok_or_else(|| no_outside(key))
 }
 
 /// Waits until nobody else solves the goal of a key. Returns `done(Goal)` if somebody has, or `none`, after which the engine

@@ -40,6 +40,8 @@ pub(crate) struct Doubts {
     /// How many events of each kind it would have broadcast, and how many it has got from its agent.
     pub(crate) broadcast: BTreeMap<String, u64>,
     pub(crate) received: BTreeMap<String, u64>,
+    /// What it has not repeated as it happened.
+    pub(crate) unrepeated: synod_agent_core::history::Tally,
     /// The index at which it was told to begin.
     pub(crate) begins_at: Option<u64>,
     /// Whether it was loaded anew with another text.

@@ -26,7 +26,9 @@ pub async fn hold_retention(agents: &Agents, space: &Space) {
     });
     let Some((index, cursors)) = look.await else { return };
     let waiting = cursors.into_iter().filter(|(name, cursor)| {
-        is_of_this_node(&agents.context, space, whole_name(name)) && has_event_from(space, *cursor)
+        // A rebuild also repeats calls, which are no events.
+        is_of_this_node(&agents.context, space, whole_name(name))
+            && (name.ends_with(REBUILD_SUFFIX) || has_event_from(space, *cursor))
     });
     space.keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
 }

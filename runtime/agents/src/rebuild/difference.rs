@@ -55,7 +55,7 @@ pub(super) async fn of(
     let pairs = pairs
         .filter(|(known, _)| *known != rebuilt::predicate(agent) && !known.name.starts_with(MARKS));
     let pairs: Vec<[Indicator; 2]> = pairs.map(Into::into).collect();
-    let (moment, space) = (moment::read(handle, pairs.clone()).await?, space.clone());
+    let (moment, space) = (moment::read(handle, rebuild, pairs.clone()).await?, space.clone());
     let predicates = pairs.concat();
     let compared = spawn_blocking(move || compare(&space, pairs, moment, has_forgotten)).await;
     let mut difference = compared.map_err(|_| stopping())?;

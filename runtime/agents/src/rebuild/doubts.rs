@@ -72,7 +72,7 @@ pub(super) async fn of_handlers(agent: &AgentHandle, rebuild: &AgentHandle) -> V
             unsent,
         ),
         listed(
-            "on(changed) is not called in a rebuild, and the program watches",
+            "on(changed) gets only the recorded changes of the old facts, and the program watches",
             doubts.watched.iter().cloned(),
         ),
         doubts

@@ -1,11 +1,11 @@
 //! Where an agent's history begins: the same program makes the same facts from there.
 
+use crate::change_reader::each_command;
 use crate::load::beginning::{self, BEGINNING};
 use crate::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::command::Command;
 use synod_space::Space;
-use synod_store::past::{At, Past, PastError};
 
 /// Returns where a rebuild begins unless it is told. Its facts would lack what the log has lost.
 pub(super) async fn beginning_of(space: &Space, agent: &str) -> Result<String, ErrorBody> {
@@ -22,33 +22,20 @@ pub(super) async fn beginning_of(space: &Space, agent: &str) -> Result<String, E
 
 /// Returns the first index whose events the agent's present facts come from. The log has to be whole.
 pub(super) async fn start_of(space: &Space, agent: &str) -> Result<Option<u64>, ErrorBody> {
-    let (past, agent) = (space.past().await.map_err(|e| e.body())?, agent.to_owned());
-    let found = tokio::task::spawn_blocking(move || first_index(&past, &agent)).await;
-    found.map_err(|_| stopping())?.map_err(|e| e.body())
-}
-
-/// Finds that index in the log. Blocks.
-fn first_index(past: &Past, agent: &str) -> Result<Option<u64>, PastError> {
-    let (place, mut commands) = past.place_before(At::Index(0))?;
-    let rebuild = format!("{agent}{REBUILD_SUFFIX}");
-    let (mut own, mut of_rebuild, mut index) = (None, None, place.index);
-    while let Some((_, command)) = commands.next_command()? {
-        index += 1;
-        match Command::decode(&command) {
-            Ok(Command::Claim(claim)) if claim.agent == agent => own = own.or(Some(index)),
-            Ok(Command::Rewind(rewind)) if rewind.agent == agent => own = Some(rewind.to.index),
-            Ok(Command::Rewind(rewind)) if rewind.agent == rebuild => {
-                of_rebuild = Some(rewind.to.index)
+    let (agent, rebuild) = (agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}"));
+    let found =
+        all_commands(space, (None, None), move |(own, of_rebuild), index, command| match command {
+            Command::Claim(claim) if claim.agent == agent => *own = own.or(Some(index)),
+            Command::Rewind(rewind) if rewind.agent == agent => *own = Some(rewind.to.index),
+            Command::Rewind(rewind) if rewind.agent == rebuild => {
+                *of_rebuild = Some(rewind.to.index)
             }
-            Ok(Command::Exchange(exchange))
-                if [&exchange.agent.0, &exchange.with.0].contains(&&rebuild) =>
-            {
-                std::mem::swap(&mut own, &mut of_rebuild);
+            Command::Exchange(it) if [&it.agent.0, &it.with.0].contains(&&rebuild) => {
+                std::mem::swap(own, of_rebuild);
             }
             _ => {}
-        }
-    }
-    Ok(own)
+        });
+    Ok(found.await?.0)
 }
 
 /// Folds the commands that the log still has, each with its index.
@@ -59,18 +46,7 @@ pub(super) async fn all_commands<T: Send + 'static>(
 ) -> Result<T, ErrorBody> {
     let past = space.past().await.map_err(|e| e.body())?;
     let read = tokio::task::spawn_blocking(move || {
-        let (place, mut commands) = match past.place_before(At::Index(0)) {
-            Err(PastError::Gone { first }) => past.place_before(At::Index(first - 1)),
-            whole => whole,
-        }?;
-        let mut index = place.index;
-        while let Some((_, command)) = commands.next_command()? {
-            index += 1;
-            if let Ok(command) = Command::decode(&command) {
-                add(&mut found, index, command);
-            }
-        }
-        Ok::<_, PastError>(found)
+        each_command(&past, |index, command| add(&mut found, index, command)).map(|()| found)
     });
     read.await.map_err(|_| stopping())?.map_err(|e| e.body())
 }

@@ -23,7 +23,6 @@ mod previous;
 mod sealing;
 mod stop;
 mod swap;
-mod transactions;
 mod unsent;
 mod warnings;
 
@@ -44,6 +43,7 @@ use futures_util::future::BoxFuture;
 use std::path::Path;
 use std::sync::Arc;
 pub use swap::{accept, take_back};
+use synod_agent_core::history::Reason;
 use synod_api::{
     AgentInfo, AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf,
     RebuildRequest, RunRequest, error,
@@ -157,8 +157,10 @@ async fn describe(
     difference: &Difference,
     told: &mut RebuildInfo,
 ) -> Result<(), ErrorBody> {
-    let undone = transactions::undone(agent, &difference.predicates).await?;
     let met = rebuild.status.doubts().clone();
+    (told.skipped, told.carried) = (met.unrepeated.skipped(), met.unrepeated.carried());
+    let lost = [Reason::Unfit, Reason::Reshaped].map(|why| met.unrepeated.names(why));
+    told.undone.extend(lost.into_iter().flatten().cloned());
     told.read_now.extend(met.called.into_iter().chain(met.impure));
     told.refused_calls.extend(met.refused);
     told.unwritten.extend(met.unwritten);
@@ -171,7 +173,7 @@ async fn describe(
     }
     told.doubts = doubts::doubts(&agents.letters, agent, rebuild, &difference.predicates).await?;
     told.newly_failed = Some(events::newly_failed(agent, rebuild).await?).filter(|n| *n > 0);
-    let work = agenda::difference(&agent.space, &rebuild.definition, Some(&agent.status)).await?;
+    let work = agenda::difference(&agent.space, &rebuild.definition, Some(&rebuild.status)).await?;
     (told.schedules, told.unmatched) = (work.schedules(), work.unmatched());
     told.held_back = rebuild.status.held_back();
     let info = told.rebuild.insert(info(&agents.context, rebuild).await);
@@ -179,12 +181,10 @@ async fn describe(
     info.warnings.extend(told.unmatched.iter().map(|text| warning(&info.program, text.clone())));
     info.warnings.extend(warnings::of_difference(rebuild, difference));
     info.warnings.extend(warnings::of_doubts(rebuild, &told.doubts));
-    info.warnings.extend(transactions::warning_of(rebuild, &undone));
     if let Some(why) = nodes::why_overtaken(&agents.context.node, &agent.space, &told.agent).await?
     {
         info.warnings.push(warning(&info.program, why));
     }
-    told.undone.extend(undone.into_keys());
     Ok(())
 }
 

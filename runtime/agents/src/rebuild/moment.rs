@@ -1,56 +1,117 @@
-//! The facts of an agent and of its rebuild at one moment, if possible one at which both have handled the same events.
+//! The facts of an agent and of its rebuild after the same commands. The rebuild follows the agent, and under load it is
+//! always a little behind.
 
 use crate::agent::status::Status;
 use crate::context::AgentHandle;
 use crate::stopping;
 use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use synod_agent_core::history::Progress;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
-use synod_core::apply::{Change, State};
+use synod_core::apply::{Change, Effect, State};
 use synod_core::kb::{Indicator, Position};
 use synod_space::Space;
 use tokio::time::sleep;
 
-/// For how long such a moment is waited for, and how often it is looked for.
+/// For how long a good moment is waited for, and how often it is looked for.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const INTERVAL: Duration = Duration::from_millis(3);
-/// With more commands between them, one of the two is not about to catch up, and its lag is shown.
+/// With more commands between them, the rebuild is not about to catch up, and its lag is shown.
 const MAX_DISTANCE: u64 = 1000;
 
 pub(super) struct Moment {
     /// For each pair of predicates, the facts of both in their order.
     pub(super) facts: Vec<[Vec<Bytes>; 2]>,
-    /// Whether one of the two was a few events ahead.
+    /// Whether the agent's facts are those after further commands.
     pub(super) is_apart: bool,
 }
 
 /// Reads the facts of these predicates of an agent and its rebuild.
 pub(super) async fn read(
     agent: &AgentHandle,
+    rebuild: Option<&AgentHandle>,
     pairs: Vec<[Indicator; 2]>,
 ) -> Result<Moment, ErrorBody> {
-    let look = move |state: &State, is_apart| {
+    let known: Vec<Indicator> = pairs.iter().map(|[known, _]| known.clone()).collect();
+    let look = move |state: &State, next: Option<Position>, may_wait: bool| {
+        // The writes of a command cannot be taken back in part.
+        let is_apart = next.is_some_and(|it| it.n > 0);
         let of_pair = |pair: &[Indicator; 2]| pair.each_ref().map(|of| facts_of(state, of));
-        Moment { facts: pairs.iter().map(of_pair).collect(), is_apart }
+        let ahead = next.map(|it| it.index..=state.index());
+        (!is_apart || !may_wait).then(|| (pairs.iter().map(of_pair).collect(), ahead, is_apart))
     };
-    when_level(&agent.space, &agent.definition.name, Some(&agent.status), look).await
+    let status = rebuild.map(|it| &it.status);
+    let (mut facts, ahead, mut is_apart): (Vec<_>, _, _) =
+        look_until(&agent.space, &agent.definition.name, status, look).await?;
+    if let Some(ahead) = ahead.filter(|it| !it.is_empty()) {
+        let own = known.iter().zip(facts.iter_mut().map(|[own, _]| own)).collect();
+        is_apart |= take_back(&agent.space, ahead, own).await.is_none();
+    }
+    let facts = facts.into_iter().map(|both| both.map(|it| it.into_values().collect())).collect();
+    Ok(Moment { facts, is_apart })
 }
 
-/// Calls `look` at such a moment, or else with `true`. Without the agent's status both have ended, and it is called at once.
+/// Undoes what some commands have done to facts, if the feed still has them.
+async fn take_back(
+    space: &Space,
+    commands: RangeInclusive<u64>,
+    mut facts: BTreeMap<&Indicator, &mut BTreeMap<i64, Bytes>>,
+) -> Option<()> {
+    space.wait_for_index(*commands.end()).await;
+    let changes = space.feed().changes_after(commands.start() - 1, usize::MAX)?.changes;
+    let changes = changes.iter().filter(|it| commands.contains(&it.index));
+    for (_, effect) in changes.flat_map(|it| &it.effects).rev() {
+        match effect {
+            Effect::Asserted { predicate, order, .. } => {
+                facts.get_mut(predicate).and_then(|it| it.remove(order));
+            }
+            Effect::Retracted { predicate, order, fact } => {
+                facts.get_mut(predicate).and_then(|it| it.insert(*order, fact.clone()));
+            }
+            Effect::Emitted { .. } | Effect::Noted { .. } => {}
+        }
+    }
+    Some(())
+}
+
+/// Calls `look` when a rebuild has repeated all that was written, or after a while. Without the rebuild's status both have
+/// stopped, and it is called at once.
 pub(super) async fn when_level<T: Send + 'static>(
     space: &Space,
     agent: &str,
     status: Option<&Arc<Status>>,
-    look: impl Fn(&State, bool) -> T + Send + Sync + 'static,
+    look: impl Fn(&State) -> T + Send + Sync + 'static,
+) -> Result<T, ErrorBody> {
+    let (here, rebuild) = (space.clone(), format!("{agent}{REBUILD_SUFFIX}"));
+    let look = move |state: &State, next: Option<Position>, may_wait: bool| {
+        let is_ahead = |change: &Change| {
+            !change.is_by(&rebuild) && change.effects.iter().any(|(_, it)| !it.is_trigger())
+        };
+        let is_apart = next.and_then(|it| here.feed().any_after(it.index - 1, is_ahead));
+        (is_apart != Some(true) || !may_wait).then(|| look(state))
+    };
+    look_until(space, agent, status, look).await
+}
+
+/// Calls `look` until it has a result, with the next step of a rebuild that is near, and whether there is time to wait.
+async fn look_until<T: Send + 'static>(
+    space: &Space,
+    agent: &str,
+    status: Option<&Arc<Status>>,
+    look: impl Fn(&State, Option<Position>, bool) -> Option<T> + Send + Sync + 'static,
 ) -> Result<T, ErrorBody> {
     let (look, since) = (Arc::new(look), Instant::now());
     loop {
-        let (look, here, agent) = (Arc::clone(&look), space.clone(), agent.to_owned());
-        let (handled, may_wait) = (status.map(|it| it.handled_index()), since.elapsed() < TIMEOUT);
+        let (look, agent) = (Arc::clone(&look), agent.to_owned());
+        let handled = status.filter(|it| it.is_running()).map(|it| it.handled_index());
+        let may_wait = since.elapsed() < TIMEOUT;
         let found = space.read_state(move |state| {
-            let is_apart = handled.is_some_and(|handled| are_apart(&here, state, &agent, handled));
-            (!is_apart || !may_wait).then(|| look(state, is_apart))
+            let stored = Progress::of(state, &agent).unwrap_or_default().next;
+            let next = handled.map(|index| stored.max(Position { index: index + 1, n: 0 }));
+            look(state, next.filter(|it| state.index() < it.index + MAX_DISTANCE), may_wait)
         });
         match found.await.ok_or_else(stopping)? {
             Some(found) => return Ok(found),
@@ -59,28 +120,7 @@ pub(super) async fn when_level<T: Send + 'static>(
     }
 }
 
-fn facts_of(state: &State, predicate: &Indicator) -> Vec<Bytes> {
+fn facts_of(state: &State, predicate: &Indicator) -> BTreeMap<i64, Bytes> {
     let facts = state.kb().predicate(predicate).into_iter().flat_map(|of| of.facts_after(None));
-    facts.map(|(_, fact)| fact.bytes.clone()).collect()
-}
-
-/// Whether there is an event between the cursors of an agent and its rebuild, which run close to each other. The cursor of a
-/// partition stays behind while no event is for it, so `handled` says how far all have come.
-fn are_apart(space: &Space, state: &State, agent: &str, handled: u64) -> bool {
-    let cursor =
-        |name: &str| state.agents().get(name).filter(|it| it.holder.is_some()).map(|it| it.cursor);
-    let (Some(main), Some(other)) = (cursor(agent), cursor(&format!("{agent}{REBUILD_SUFFIX}")))
-    else {
-        return false;
-    };
-    let first = state.cursor_of(agent).unwrap_or(main).max(Position { index: handled + 1, n: 0 });
-    let last = state.parts_of(agent).map(|it| it.cursor).fold(first, Position::max);
-    let between = first.min(other)..last.max(other);
-    let has_event = |change: &Change| {
-        change.effects.iter().any(|(n, effect)| {
-            effect.is_trigger() && between.contains(&Position { index: change.index, n: *n })
-        })
-    };
-    state.index().saturating_sub(between.start.index) <= MAX_DISTANCE
-        && space.feed().any_after(between.start.index.saturating_sub(1), has_event) == Some(true)
+    facts.map(|(order, fact)| (order, fact.bytes.clone())).collect()
 }

@@ -31,27 +31,46 @@ pub(super) async fn together(
         if is_partitioned(agent).await? {
             regroup(agents, agent, Grouping::Joined).await?;
         }
-        // Neither begins another event while the last one is chosen. The rebuild may wait for the agent, so it is first.
-        stop_after(rebuild, 0).await?;
+        // The agent begins no other event while the last one is chosen. The rebuild only follows its commits.
         stop_after(agent, 0).await?;
         let last = agent.space.feed().applied();
-        agent.status.set_last_index(Some(last));
         stop_after(agent, last).await?;
-        stop_after(rebuild, last).await?;
         while !agent.status.is_paused()
             && timeout(PAUSE_INTERVAL, agent.status.wait_until_handled(last)).await.is_err()
         {
         }
-        rebuild.status.wait_until_handled(last).await;
+        if agent.status.is_paused() && is_partitioned(agent).await? {
+            let name = &agent.definition.name;
+            let text = format!(
+                "nothing has changed, because {name} has paused at events that its partitions have \
+                 left: run `synod agent reload {name}` until it has passed them, and try again"
+            );
+            return Err(error(Code::Refused, text));
+        }
+        catch_up(rebuild).await?;
         Ok(last)
     };
     let text = "timed out while the events before the swap were being handled: try again";
     timeout(TIMEOUT, stopped).await.map_err(|_| error(Code::Busy, text))?
 }
 
+/// Waits until a rebuild has repeated all commands that are applied here. Returns the index of the last one.
+pub(super) async fn catch_up(rebuild: &AgentHandle) -> Result<u64, ErrorBody> {
+    let last = rebuild.space.feed().applied();
+    let reached = async {
+        while timeout(PAUSE_INTERVAL, rebuild.status.wait_until_handled(last)).await.is_err() {
+            if rebuild.status.is_paused() || !rebuild.status.is_alive() {
+                return Err(not_running(rebuild));
+            }
+        }
+        Ok(last)
+    };
+    let text = "timed out while the rebuild was catching up for the swap: try again";
+    timeout(TIMEOUT, reached).await.map_err(|_| error(Code::Busy, text))?
+}
+
 /// Undoes [`together`], however far that has come.
 pub(super) async fn resume(agents: &Agents, agent: &AgentHandle, rebuild: &AgentHandle) {
-    agent.status.set_last_index(None);
     let was_joined = agent.partitions.known().grouping.is_some();
     let divided = async {
         if was_joined && let Err(why) = regroup(agents, agent, Grouping::Divided).await {

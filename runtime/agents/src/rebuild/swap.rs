@@ -8,7 +8,7 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use super::previous::{PREVIOUS_FILE, PREVIOUS_FILES, has_previous};
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
-use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt, transactions};
+use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt};
 use super::{nodes, options_for, rebuild_of, rebuildable, stop, unsent, warnings};
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
@@ -157,8 +157,6 @@ async fn swap(
     let shared = shared_by(&rebuild.definition);
     let difference = difference::of(&agent, Some(&rebuild), shared).await?;
     let remarks = of_difference(&rebuild, &difference);
-    let undone = transactions::undone(&agent, &difference.predicates).await?;
-    let lost = transactions::warning_of(&rebuild, &undone);
     let held_back = of_held_back(&rebuild, &difference);
     let doubts = of_doubts(
         &rebuild,
@@ -168,7 +166,7 @@ async fn swap(
     let swapped =
         tokio::spawn(async move { stop_and_swap(&agents, &agent, &rebuild, is_strict).await });
     let mut told = swapped.await.map_err(|_| stopping())??;
-    told.warnings.extend(remarks.into_iter().chain(lost).chain(held_back).chain(doubts));
+    told.warnings.extend(remarks.into_iter().chain(held_back).chain(doubts));
     Ok(told)
 }
 
@@ -280,6 +278,9 @@ async fn stop_and_check(
         );
         return Err(error(Code::Refused, text));
     }
+    if is_strict {
+        warnings::check_nothing_skipped(name, rebuild)?;
+    }
     if !work.notes()?.is_empty() {
         check_level(space, "changes schedules")?;
     }
@@ -377,8 +378,7 @@ async fn check_way_back(
 async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
     let difference = difference::of(agent, Some(rebuild), shared_by(&rebuild.definition)).await?;
-    let undone: Vec<_> =
-        transactions::undone(agent, &difference.predicates).await?.into_keys().collect();
+    warnings::check_nothing_skipped(name, rebuild)?;
     let of = name.clone();
     let look =
         space.read_state(move |state| (last_forgotten(state), rebuilt::stopped_at(state, &of)));
@@ -386,15 +386,12 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
     let since = exchanged_at.unwrap_or(0);
     let mut doubts = doubts::of_handlers(agent, rebuild).await;
     doubts.extend(doubts::of_dropped(agent, rebuild, &difference.predicates, since).await?);
+    let resumed = "the node was restarted while the previous program caught up";
+    doubts.extend(rebuild.status.doubts().is_resumed.then(|| resumed.to_owned()));
     if let failed @ 1.. = events::newly_failed(agent, rebuild).await? {
         doubts.push(format!("{failed} of the previous program's handlers failed or threw"));
     }
-    let why = if !undone.is_empty() {
-        format!(
-            "what transactions, other agents, or handlers of messages and timers have written to {}",
-            undone.join(", ")
-        )
-    } else if !difference.recounted.is_empty() && forgotten_at > exchanged_at {
+    let why = if !difference.recounted.is_empty() && forgotten_at > exchanged_at {
         format!(
             "the changes to {} by events of a subject that has since been forgotten",
             difference.recounted.join(", ")

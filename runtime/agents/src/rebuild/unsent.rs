@@ -1,5 +1,5 @@
-//! Events for which an agent has sent nothing yet, and which its rebuild has handled: letters, and those that wait for a
-//! paused agent. After an exchange nobody handles them again, so what the rebuild has held back for them is never sent.
+//! The letters of an agent that its rebuild has handled. After an exchange nobody handles them again, so what the rebuild has
+//! held back for them is never sent.
 
 use super::letters::{names, only_in};
 use super::previous::has_previous;
@@ -18,20 +18,14 @@ pub(super) async fn unsent(
     let (mut old, new) =
         (agents.letters.list(name).await?, agents.letters.list(&rebuild.definition.name).await?);
     let of = name.clone();
-    let look = agent.space.read_state(move |state| {
-        (rebuilt::stopped_at(state, &of), state.cursor_of(&of).map(|it| it.index))
-    });
-    let (exchanged_at, next) = look.await.ok_or_else(stopping)?;
+    let look = agent.space.read_state(move |state| rebuilt::stopped_at(state, &of));
+    let exchanged_at = look.await.ok_or_else(stopping)?;
     if has_previous(&agents.context.folders.of(&rebuild.definition.name)) {
         // The program from before was the agent for the events of older letters, and has sent what was due.
         old.retain(|letter| letter.index > exchanged_at.unwrap_or(0));
     }
     let letters = names(only_in(&old, &new)).map(|named| format!("the dead letters {named}"));
-    let waiting =
-        next.filter(|_| agent.status.is_paused() || !agent.partitions.paused().is_empty());
-    let waiting =
-        waiting.map(|next| format!("the events from index {next} on, where the agent is paused"));
-    Ok(letters.into_iter().chain(waiting).collect())
+    Ok(letters.into_iter().collect())
 }
 
 /// Refuses to go back if terms may be lost. `is_fresh`: the rebuild has counted all that it held back for those events.

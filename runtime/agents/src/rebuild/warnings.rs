@@ -11,7 +11,7 @@ use crate::load::hash_of;
 use crate::program::definition::Definition;
 use crate::program::warning;
 use crate::{Agents, stopping};
-use synod_api::{ErrorBody, Problem};
+use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::kb::Indicator;
 use synod_space::Space;
 
@@ -26,6 +26,7 @@ pub(super) async fn of_exchange(
 ) -> Result<Vec<Problem>, ErrorBody> {
     let mut texts = of_predicates(agent, rebuild).await?;
     texts.extend(of_failures(rebuild));
+    texts.extend(rebuild.status.doubts().unrepeated.skipped());
     texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
     texts.extend(of_dropped_letters(rebuild));
     texts.extend(of_calls(rebuild));
@@ -243,4 +244,15 @@ async fn of_programs(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<Vec<S
         ));
     }
     Ok(texts)
+}
+
+/// Refuses a swap that nobody has reviewed, if the rebuild has skipped something.
+pub(super) fn check_nothing_skipped(agent: &str, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
+    let skipped = rebuild.status.doubts().unrepeated.skipped();
+    let text = format!(
+        "nothing has changed, because {}. See `synod rebuild diff {agent}`. To swap anyway, run \
+         `synod rebuild accept {agent}`",
+        skipped.join("; and ")
+    );
+    if skipped.is_empty() { Ok(()) } else { Err(error(Code::Refused, text)) }
 }

@@ -7,6 +7,7 @@ mod notes;
 mod partitions;
 mod questions;
 mod start;
+mod steps;
 mod unmigrated;
 mod view;
 
@@ -54,6 +55,7 @@ struct Task {
     unmigrated: Option<unmigrated::Unmigrated>,
     log_end: Option<oneshot::Receiver<(Time, u64)>>,
     reader: crate::change_reader::Reader,
+    steps: steps::StepReader,
     dropped: crate::agenda::in_flight::DroppedClauses,
     watches: effects::Watches,
     activities: Option<crate::agenda::activities::Running>,

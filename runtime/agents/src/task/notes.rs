@@ -80,6 +80,10 @@ impl Task {
             Note::Shared(hash) => kept::write(file(kept::SHARED_PROGRAM), Some(hash)).await,
             Note::HeldEffect(effect) => self.held_effect(&effect),
             Note::HeldWrite(op) => self.held_write(op),
+            Note::Repeated(progress) => self.steps.set_progress(progress),
+            Note::Unrepeated(why, names, index) => {
+                status.doubts().unrepeated.add(why, names, index)
+            }
             Note::OwnEvent(event) => self.count_event(&event, &mut status.doubts().received),
         }
     }

@@ -47,7 +47,10 @@ impl Task {
                 Answer::Letters(look.await.unwrap_or_default())
             }
             Question::Changes(after, needs_facts) => {
-                Answer::Changes(self.reader.read(space, after, needs_facts).await)
+                Answer::Changes(match &self.handle.definition.options.rebuild {
+                    Some(of) => self.steps.read((&self.handle, of), &self.loaded, after).await,
+                    None => self.reader.read(space, after, needs_facts).await,
+                })
             }
             Question::NewerModule => Answer::NewerModule(match &self.engine {
                 Some(engine) => engine.newer_module().await,

@@ -253,6 +253,7 @@ impl Task {
             unmigrated: None,
             log_end: None,
             reader: Default::default(),
+            steps: Default::default(),
             dropped: Default::default(),
             watches: Default::default(),
             activities: None,

@@ -27,6 +27,10 @@ impl View for Task {
         self.handle.space.level() >= Level::SECOND
     }
 
+    fn has_third_level(&self) -> bool {
+        self.handle.space.level() >= Level::THIRD
+    }
+
     fn keeps_spellings(&self) -> bool {
         self.handle.space.keeps_spellings()
     }

@@ -38,11 +38,15 @@ pub(super) enum Pace {
     Instant,
 }
 
-#[derive(Serialize)]
-struct Summary<'a> {
-    agent: &'a str,
+#[derive(Default, Serialize)]
+struct Summary {
+    agent: String,
     #[serde(flatten)]
-    summary: Told,
+    told: Told,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    remarks: Vec<String>,
 }
 
 impl Replay {
@@ -89,7 +93,7 @@ impl Replay {
         let work = move || self.replay(source, program, &agent, out).map(|summary| (self, summary));
         let replayed = tokio::task::spawn_blocking(work).await;
         let (replay, summary) = replayed.map_err(|e| Failure::error(e.to_string()))??;
-        if summary.runs == 0 && replay.name.is_some() {
+        if summary.told.runs == 0 && replay.name.is_some() {
             let agents = replay.agents(replay.source(global).await?).await?;
             if !agents.contains(&name) {
                 return Err(no_agent(&agents));
@@ -98,22 +102,28 @@ impl Replay {
         drop(files);
         let mut out = global.out().for_verdict();
         if json {
-            out.json(&Summary { agent: &name, summary })?;
+            out.json(&summary)?;
         } else {
-            let Told { runs, triggers, differ, .. } = summary;
+            let Told { runs, triggers, differ, .. } = summary.told;
             out.line(format_args!(
                 "{name}: {triggers} triggers replayed; {differ} of {runs} runs give a different \
                  result"
             ))?;
         }
-        if summary.left_out > 0 {
+        if summary.told.left_out > 0 {
             say(format_args!(
                 "synod: {} runs and their triggers were not compared, because each was about a \
                  forgotten subject",
-                summary.left_out
+                summary.told.left_out
             ));
         }
-        Ok(if summary.differ == 0 { Verdict::Yes } else { Verdict::No })
+        summary.remarks.iter().for_each(|what| say(format_args!("synod: {what}")));
+        summary.skipped.iter().for_each(|what| say(format_args!("synod: skipped: {what}")));
+        Ok(if summary.told.differ == 0 && summary.skipped.is_empty() {
+            Verdict::Yes
+        } else {
+            Verdict::No
+        })
     }
 
     /// Returns the subjects of the space, whose keys are not in an export.
@@ -171,7 +181,7 @@ impl Replay {
         program: Program,
         agent: &str,
         mut out: Out,
-    ) -> Result<Told, Failure> {
+    ) -> Result<Summary, Failure> {
         let mut progress = Progress::new("replaying");
         let mut replay: Option<synod::replay::Replay> = None;
         let (mut last_time, mut is_over) = (None, false);
@@ -210,7 +220,9 @@ impl Replay {
         if let Some(replay) = &replay {
             self.warn_of_sealed(replay.kb(), program.subjects.as_deref());
         }
-        Ok(replay.map(|replay| replay.told()).unwrap_or_default())
+        let (told, skipped, remarks) =
+            replay.map(|it| (it.told(), it.skipped(), it.remarks())).unwrap_or_default();
+        Ok(Summary { agent: agent.to_owned(), told, skipped, remarks })
     }
 }
 

@@ -342,6 +342,9 @@ impl Handled {
             self.would.notes.extend(failed.iter().map(note));
         }
         for effect in effects {
+            if let Effect::Unrecorded { what } = &effect {
+                self.would.unrecorded.push(what.clone());
+            }
             if let Some(term) = effect.sent_term() {
                 let unrecorded = || Term::atom(UNRECORDED).encode().unwrap_or_default();
                 self.would.sent.push(Line::sent(&term.unwrap_or_else(unrecorded)));

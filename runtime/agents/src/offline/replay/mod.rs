@@ -2,10 +2,6 @@
 //! agent handled something, the program handles the same triggers, at the same version of the knowledge base. What
 //! it writes and sends is compared with the record. The facts stay those of the log, so that one difference does
 //! not cause others.
-//!
-//! The log has the triggers of an agent's transactions: the events between two positions of its cursor, and
-//! triggers without a position as `core::command::Record` keeps them. Messages and timers for which it wrote
-//! nothing are there only if its program says `record(true)`.
 
 mod engine;
 mod modules;
@@ -18,56 +14,41 @@ use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;
 use modules::Modules;
+use run::NewRun;
 pub use run::{Comparison, Line, Mark};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
+use std::collections::VecDeque;
 use std::sync::Arc;
-use synod_agent_core::partitions::Router;
-use synod_agent_core::{Watches, trigger_of};
+use synod_agent_core::Watches;
+use synod_agent_core::history::{Commit, History, Reason, Run, Tally};
 use synod_api::EngineKind;
-use synod_core::agenda::{result_in, time_in};
-use synod_core::apply::{Change, Effect, Outcome, State};
-use synod_core::command::{Command, Exchange, Origin, Record, split_name, whole_name};
+use synod_core::apply::{Change, Effect, State};
+use synod_core::command::{Command, Exchange, Origin, Transaction};
 use synod_core::invariant;
-use synod_core::kb::{Kb, Position};
-use synod_core::subject::{FORGOTTEN, KeyId, Opened, find_keys, number_in};
+use synod_core::kb::{Fact, Indicator, Kb};
 use synod_prolog::frame::Trigger;
-use synod_term::Term;
 
-/// Bytes of events that the agent has not handled yet, at most: it may have been stopped for long.
-const MAX_WAITING_BYTES: usize = 1 << 30;
+/// The most changes that the replica may lack. An agent that does nothing for long would have them pile up.
+const MAX_UNAPPLIED: usize = 16_384;
 
 /// A replay of one agent's runs with another program.
 pub struct Replay {
     program: Program,
-    agent: String,
-    state: State,
+    history: History,
     /// The knowledge base at the version of the run that is replayed.
     replica: Kb,
     version: u64,
     /// Changes that the replica lacks.
     unapplied: VecDeque<Arc<Change>>,
-    /// Changes with triggers of the agent that its cursor has not passed.
-    waiting: VecDeque<Arc<Change>>,
-    waiting_bytes: usize,
-    is_claimed: bool,
-    /// The engine of the last claim.
-    recorded: EngineKind,
-    /// The earliest one of its partitions. One engine replays them all, in the order of their commits.
-    cursor: Position,
-    router: Router,
-    /// The position of the newest event.
-    last_event: Option<Position>,
-    watches: Watches,
+    /// The engine of the last claim, if there was one.
+    recorded: Option<EngineKind>,
     modules: Modules,
     engine: Option<Engine>,
     /// Whether sent messages are compared: one of the two programs asks for a record of them.
     knows_sent: bool,
+    /// The runs of earlier commands are not run.
+    first: u64,
     counts: Told,
-    /// The events about subjects that are forgotten, with the keys that they need.
-    forgotten: BTreeMap<Position, BTreeSet<KeyId>>,
-    /// The keys that the log has destroyed so far, and at which index.
-    destroyed: BTreeMap<KeyId, u64>,
+    unrepeated: Tally,
 }
 
 /// Counters of a replay.
@@ -75,7 +56,7 @@ pub struct Replay {
 pub struct Told {
     /// Runs of the agent that were replayed.
     pub runs: u64,
-    /// Triggers in these runs.
+    /// Triggers and calls in these runs.
     pub triggers: u64,
     /// Runs in which the program did something else.
     pub differ: u64,
@@ -89,18 +70,11 @@ pub enum ReplayError {
     /// The program's engine cannot start or go on.
     #[error(transparent)]
     Engine(#[from] EngineFailure),
-    /// A command of the log cannot be read.
-    #[error("index {index}: {why}")]
-    Command {
-        /// The command's index.
-        index: u64,
-        /// What is wrong with it.
-        why: synod_term::cbor::Error,
-    },
     /// Too many events wait for the agent.
     #[error(
-        "at index {index}, more than {MAX_WAITING_BYTES} bytes of events are queued for the \
-         agent: replay a part of the log in which the agent was running"
+        "at index {index}, more than {} bytes of events are queued for the \
+         agent: replay a part of the log in which the agent was running",
+        History::MAX_WAITING_BYTES
     )]
     Behind {
         /// The index at which that was.
@@ -108,46 +82,52 @@ pub enum ReplayError {
     },
 }
 
-fn last_event(change: &Change) -> Option<Position> {
-    let (n, _) = change.effects.iter().rfind(|(_, e)| e.is_trigger())?;
-    Some(Position { index: change.index, n: *n })
-}
-
-fn size(change: &Change) -> usize {
-    let bytes = change.effects.iter().map(|(_, effect)| match effect {
-        Effect::Emitted { event: bytes }
-        | Effect::Noted { note: bytes }
-        | Effect::Asserted { fact: bytes, .. }
-        | Effect::Retracted { fact: bytes, .. } => bytes.len() + size_of::<Effect>(),
-    });
-    bytes.sum()
-}
-
 impl Replay {
     /// Returns a replay of the runs of `agent`. `space` is the id of the log's space.
     pub fn new(program: Program, agent: &str, space: [u8; 32]) -> Self {
+        Self::at(program, agent, State::new(space))
+    }
+
+    /// Returns a replay that begins after a state. Runs with earlier events are left out.
+    pub fn at(program: Program, agent: &str, state: State) -> Self {
+        let mut modules = Modules::default();
+        for (name, it) in state.modules() {
+            modules.publish(name.clone(), it.text.clone(), it.index, 0);
+        }
+        let recorded = state.agents().get(agent).map(|it| engine_in(&it.program));
+        let mut history = History::new(agent, state, program.subjects.clone());
+        let (replica, version) = (opened(&history), history.state.index());
+        (history.watches, history.is_swi) =
+            (Some(Watches::default()), recorded == Some(EngineKind::Swi));
         Self {
             program,
-            agent: agent.to_owned(),
-            state: State::new(space),
-            replica: Kb::new(),
-            version: 0,
+            history,
+            replica,
+            version,
             unapplied: VecDeque::new(),
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
-            is_claimed: false,
-            recorded: EngineKind::default(),
-            cursor: Position::default(),
-            router: Router::default(),
-            last_event: None,
-            watches: Watches::default(),
-            modules: Modules::default(),
+            recorded,
+            modules,
             engine: None,
             knows_sent: false,
+            first: 0,
             counts: Told::default(),
-            forgotten: BTreeMap::new(),
-            destroyed: BTreeMap::new(),
+            unrepeated: Tally::default(),
         }
+    }
+
+    /// Passes over the runs before an index, without running them.
+    pub fn compare_from(&mut self, index: u64) {
+        self.first = index;
+    }
+
+    /// Describes the runs that could not be repeated, although the program might have changed them.
+    pub fn skipped(&self) -> Vec<String> {
+        self.unrepeated.skipped()
+    }
+
+    /// Describes what else was not repeated as it happened.
+    pub fn remarks(&self) -> Vec<String> {
+        [self.unrepeated.missing(), self.unrepeated.carried()].concat()
     }
 
     /// Returns the counters so far.
@@ -157,50 +137,55 @@ impl Replay {
 
     /// Counts only the runs from now on.
     pub fn reset_counts(&mut self) {
-        self.counts = Told::default();
+        (self.counts, self.unrepeated) = Default::default();
     }
 
     /// Returns the index of the last command.
     pub fn index(&self) -> u64 {
-        self.state.index()
+        self.history.state.index()
     }
 
     /// Returns the facts after the last command.
     pub fn kb(&self) -> &Kb {
-        self.state.kb()
+        self.history.state.kb()
     }
 
     /// Applies the next command of the log; `time` is that of its batch. Returns the comparison if the command was
     /// a run of the agent.
     pub fn command(&mut self, time: u64, bytes: &Bytes) -> Result<Option<Comparison>, ReplayError> {
-        let index = self.state.index() + 1;
-        let command = Command::decode(bytes);
-        let applied = self.state.apply(time, bytes);
-        let change = applied.change.map(|change| Arc::new(self.opened(change)));
-        // A command that was sent twice has the index of its first copy.
-        let is_done = applied.outcome == Outcome::Committed(index);
-        let compared = match command {
-            // A malformed command is refused when it is applied, and does no harm.
-            Err(why) if is_done => return Err(ReplayError::Command { index, why }),
-            Ok(Command::Exchange(exchange)) if applied.is_break => {
-                self.exchange(index, &exchange);
-                None
-            }
-            Ok(command) if is_done => self.compare(index, time, command, change.as_deref())?,
-            _ => None,
-        };
-        let Some(change) = change else { return Ok(compared) };
-        self.last_event = last_event(&change).or(self.last_event);
-        if self.concerns(&change) {
-            self.waiting_bytes += size(&change);
-            self.waiting.push_back(Arc::clone(&change));
-            if self.waiting_bytes > MAX_WAITING_BYTES {
-                return Err(ReplayError::Behind { index });
-            }
+        let mut commit = self.history.apply(time, bytes);
+        let (index, agent) = (commit.index, self.history.agent());
+        if commit.is_overfull {
+            return Err(ReplayError::Behind { index });
         }
-        self.unapplied.push_back(change);
+        let mut compared = None;
+        match commit.command.take() {
+            Some(Command::Exchange(exchange)) => self.exchange(index, &exchange),
+            Some(Command::Claim(claim)) if claim.agent == agent => {
+                let recorded = engine_in(&claim.program);
+                self.history.is_swi = recorded == EngineKind::Swi;
+                self.history.watches = Some(Watches::default());
+                self.engine.take_if(|_| Some(recorded) != self.recorded);
+                self.recorded = Some(recorded);
+            }
+            Some(Command::PublishModule { name, text, .. }) => {
+                let handled = self.history.state.cursor_of(agent).unwrap_or_default();
+                self.modules.publish(name, text, index, handled.index);
+            }
+            _ if index < self.first => {}
+            Some(Command::Letter(_)) => compared = self.compare(&mut commit, index - 1, &[])?,
+            Some(Command::Transact(Transaction { origin, version, .. })) => {
+                let sent = match origin {
+                    Origin::Agent { record, .. } if commit.is_of_handlers => record.sent,
+                    _ => Vec::new(),
+                };
+                compared = self.compare(&mut commit, version, &sent)?;
+            }
+            _ => {}
+        }
+        self.unapplied.extend(commit.change);
         // Engines begin with the facts of the agent's first claim or later.
-        if !self.is_claimed {
+        if self.recorded.is_none() || index < self.first || self.unapplied.len() > MAX_UNAPPLIED {
             self.follow(index);
         }
         Ok(compared)
@@ -214,175 +199,67 @@ impl Replay {
         let of = invariant::predicate();
         let old: Vec<i64> = invariant::stored(&self.replica).map(|(order, _)| order).collect();
         old.into_iter().for_each(|order| drop(self.replica.retract(&of, order)));
-        invariant::stored(self.state.kb())
+        invariant::stored(self.history.state.kb())
             .for_each(|(order, it)| self.replica.place(&of, order, it.clone()));
     }
 
-    /// Returns a change as it was written, and notes which of its events nobody can read any more.
-    fn opened(&mut self, mut change: Change) -> Change {
-        let Some(subjects) = &self.program.subjects else { return change };
-        let mut stored = BTreeMap::new();
-        for (n, effect) in &change.effects {
-            match effect {
-                Effect::Emitted { event } => drop(stored.insert(*n, event.clone())),
-                Effect::Noted { note } if effect.is_trigger() => {
-                    drop(stored.insert(*n, note.clone()))
-                }
-                Effect::Asserted { predicate, fact, .. } if &*predicate.name == FORGOTTEN => {
-                    if let Some(id) = number_in(fact) {
-                        self.destroyed.entry(KeyId(id)).or_insert(change.index);
-                    }
-                }
-                _ => {}
-            }
-        }
-        for n in subjects.open_change(&mut change) {
-            let keys = self.forgotten.entry(Position { index: change.index, n }).or_default();
-            if let Some(event) = stored.get(&n) {
-                find_keys(event, keys);
-            }
-        }
-        change
-    }
-
-    /// Whether a run has handled an event that nobody can read any more. It has passed over those that were forgotten at its
-    /// version, as the replay does.
-    fn has_handled_forgotten(&self, handled: &Range<Position>, version: u64) -> bool {
-        let was_gone = |key: &KeyId| self.destroyed.get(key).is_some_and(|at| *at <= version);
-        let mut events = self.forgotten.range(handled.clone());
-        events.any(|(_, keys)| !keys.iter().any(was_gone))
-    }
-
-    /// Opens the triggers and messages in a record. Returns whether all can be read.
-    fn open_record(&self, record: &mut Record) -> bool {
-        let Some(subjects) = &self.program.subjects else { return true };
-        record.triggers.iter_mut().chain(&mut record.sent).all(|term| match subjects.open(term) {
-            Opened::Same => true,
-            Opened::As(opened) => {
-                *term = opened;
-                true
-            }
-            Opened::Forgotten => false,
-        })
-    }
-
-    /// Whether a change may have triggers of the agent.
-    fn concerns(&self, change: &Change) -> bool {
-        // The handler of an event that waits may begin a watch. That is rare, and gets little of the room.
-        let may_be_watched = self.last_event.is_some_and(|at| at >= self.cursor)
-            && self.waiting_bytes < MAX_WAITING_BYTES / 16;
-        may_be_watched
-            || last_event(change).is_some()
-            || change.predicates().any(|predicate| self.watches.includes(predicate, false))
-    }
-
+    /// Has the program repeat the runs of a command, which have read a version and sent some terms.
     fn compare(
         &mut self,
-        index: u64,
-        time: u64,
-        command: Command,
-        change: Option<&Change>,
+        commit: &mut Commit,
+        version: u64,
+        sent: &[Bytes],
     ) -> Result<Option<Comparison>, ReplayError> {
-        let (name, version, handled, mut record) = match command {
-            Command::Claim(claim) if claim.agent == self.agent => {
-                self.cursor = self.state.cursor_of(&self.agent).unwrap_or(self.cursor);
-                self.router = Router::of(&self.state, &self.agent);
-                self.watches = Watches::default();
-                let recorded = engine_in(&claim.program);
-                self.engine.take_if(|_| recorded != self.recorded);
-                self.recorded = recorded;
-                self.follow(index);
-                self.is_claimed = true;
-                return Ok(None);
-            }
-            Command::Rewind(rewind) if rewind.agent == self.agent => {
-                self.cursor = rewind.to;
-                return Ok(None);
-            }
-            Command::PublishModule { name, text, .. } => {
-                self.modules.publish(name, text, index, self.cursor.index);
-                return Ok(None);
-            }
-            Command::Letter(letter) if whole_name(&letter.agent) == self.agent => {
-                (letter.agent, index - 1, letter.from..letter.to, Record::default())
-            }
-            Command::Transact(transaction) => match transaction.origin {
-                Origin::Agent { name, from, to, record, .. } if whole_name(&name) == self.agent => {
-                    (name, transaction.version, from..to, record)
-                }
-                _ => return Ok(None),
-            },
-            _ => return Ok(None),
-        };
-        self.knows_sent |= !record.sent.is_empty();
-        let is_known =
-            self.open_record(&mut record) && !self.has_handled_forgotten(&handled, version);
-        let triggers = self.triggers(split_name(&name).1, &handled, &record);
-        self.pass(self.state.cursor_of(&self.agent).unwrap_or(handled.end));
+        self.knows_sent |= !sent.is_empty();
+        let sent: Option<Vec<Bytes>> = sent.iter().map(|it| self.history.open_term(it)).collect();
         // What the agent did about a subject that is forgotten cannot be done again.
-        self.counts.left_out += u64::from(!is_known);
-        if triggers.is_empty() || !is_known {
+        let Some(sent) = sent.filter(|_| !commit.has_forgotten) else {
+            self.counts.left_out += 1;
+            return Ok(None);
+        };
+        if commit.has_earlier_events {
+            return Ok(None);
+        }
+        self.count_carried(commit);
+        let repeated = commit.runs.iter().filter(|run| run.carried.is_empty());
+        let shown: Vec<String> = repeated.map(|run| run::trigger_text(&run.trigger)).collect();
+        if shown.is_empty() {
             return Ok(None);
         }
         self.follow(version);
-        let effects = change.map_or(&[][..], |change| &change.effects);
-        let noted_time = effects.iter().find_map(|(_, effect)| match effect {
-            Effect::Noted { note } => time_in(note),
-            _ => None,
-        });
-        let would = self.run(&triggers, noted_time.unwrap_or(time))?.with_replies(effects);
-        let mut was: Vec<Line> =
-            effects.iter().filter_map(|(_, effect)| Line::of(effect)).collect();
-        let mut would_be = would.lines;
-        if self.knows_sent {
-            was.extend(record.sent.iter().map(|term| Line::sent(term)));
-            would_be.extend(would.sent);
+        let effects = commit.change.as_ref().map_or(&[][..], |change| &change.effects);
+        let triggers: Vec<Trigger> = commit.runs.iter().map(|run| run.trigger.clone()).collect();
+        let mut would = self.run(&triggers, commit.time)?.with_replies(effects);
+        let mut was: Vec<Line> = match commit.is_of_handlers {
+            true => effects.iter().filter_map(|(_, effect)| Line::of(effect)).collect(),
+            false => commit.runs.iter().flat_map(|run| lines_of(run, effects)).collect(),
+        };
+        if self.knows_sent && commit.is_of_handlers {
+            was.extend(sent.iter().map(|term| Line::sent(term)));
+            would.lines.append(&mut would.sent);
+        }
+        for what in would.unrecorded {
+            self.unrepeated.add(Reason::Missing, [what], commit.index);
         }
         self.counts.runs += 1;
-        self.counts.triggers += triggers.len() as u64;
-        let triggers = triggers.iter().map(run::trigger_text).collect();
-        let compared = Comparison::new(index, time, triggers, &was, &would_be, would.notes);
+        self.counts.triggers += shown.len() as u64;
+        let time = self.history.state.time();
+        let compared = Comparison::new(commit.index, time, shown, &was, &would.lines, would.notes);
         self.counts.differ += u64::from(compared.differs());
         Ok(Some(compared))
     }
 
-    /// Returns the triggers of a run that moved the cursor of a partition over some positions.
-    fn triggers(&self, partition: u32, handled: &Range<Position>, record: &Record) -> Vec<Trigger> {
-        let unpositioned = record.triggers.iter().map(|term| match Term::decode(term) {
-            Ok(Term::Atom(name)) if &*name == "start" => Trigger::Start,
-            _ => Trigger::Recorded { term: term.to_vec(), time: None },
-        });
-        let mut triggers: Vec<Trigger> = unpositioned.collect();
-        let first = self.waiting.partition_point(|it| it.index < handled.start.index);
-        for change in self.waiting.range(first..).take_while(|it| it.index <= handled.end.index) {
-            for (n, effect) in &change.effects {
-                let at = Position { index: change.index, n: *n };
-                if handled.contains(&at) && self.router.route(change, *n, effect) == Some(partition)
-                {
-                    triggers.extend(self.trigger(change, at, effect));
-                }
+    /// Counts the agent's runs that cannot be repeated, and the writes of clients to its facts.
+    fn count_carried(&mut self, commit: &mut Commit) {
+        let is_by_agent = commit.change.as_ref().is_some_and(|it| it.is_by_agent);
+        let known = self.history.state.agents().get(self.history.agent());
+        let is_own =
+            |of: &Indicator| known.iter().flat_map(|it| &it.declared).any(|it| it.predicate == *of);
+        for run in commit.runs.iter_mut().filter(|_| commit.is_of_handlers || !is_by_agent) {
+            run.keep_writes(is_own);
+            for (why, names) in run.reasons().into_iter().filter(|it| !it.1.is_empty()) {
+                self.unrepeated.add(why, names, commit.index);
             }
-        }
-        triggers
-    }
-
-    fn trigger(&self, change: &Change, at: Position, effect: &Effect) -> Option<Trigger> {
-        let is_selected = match effect {
-            Effect::Emitted { .. } => true,
-            Effect::Noted { note } => result_in(note).is_some_and(|(of, ..)| of == self.agent),
-            Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
-                self.watches.includes(predicate, change.is_by(&self.agent))
-            }
-        };
-        is_selected.then(|| trigger_of(change, at.n, effect, self.recorded == EngineKind::Swi).0)
-    }
-
-    /// Moves the cursor, and drops the changes before it.
-    fn pass(&mut self, to: Position) {
-        self.cursor = self.cursor.max(to);
-        let cursor = self.cursor.index;
-        while let Some(change) = self.waiting.pop_front_if(|change| change.index < cursor) {
-            self.waiting_bytes -= size(&change);
         }
     }
 
@@ -398,11 +275,11 @@ impl Replay {
     }
 
     /// Has the program handle triggers. If the engine dies, the next run starts another.
-    fn run(&mut self, triggers: &[Trigger], time: u64) -> Result<run::NewRun, ReplayError> {
+    fn run(&mut self, triggers: &[Trigger], time: u64) -> Result<NewRun, ReplayError> {
         let (version, replica) = (self.version, &self.replica);
         self.modules.update_versions(replica);
         // Triggers without a position were handled with the modules of that time.
-        let first = triggers.iter().find_map(Trigger::position);
+        let first = triggers.iter().filter(|it| it.has_position()).find_map(Trigger::position);
         self.modules.set_index(first.map_or(version + 1, |position| position.index));
         let modules = &self.modules;
         let is_current =
@@ -411,7 +288,7 @@ impl Replay {
             Some(engine) => engine,
             None => Engine::start(
                 &self.program,
-                (&self.agent, self.recorded),
+                (self.history.agent(), self.recorded.unwrap_or_default()),
                 modules,
                 replica,
                 version,
@@ -419,19 +296,40 @@ impl Replay {
         };
         self.knows_sent |= engine.records();
         // The answer was written before the run was.
-        let (state, agent) = (&mut self.state, &self.agent);
-        let mut outside = |key: &[u8]| known_in(state, agent, key);
+        let agent = self.history.agent().to_owned();
+        let mut outside = |key: &[u8]| known_in(&mut self.history.state, &agent, key);
         match engine.handle((version, time), triggers.to_vec(), replica, modules, &mut outside) {
             Ok(handled) => {
-                handled.own.iter().for_each(|effect| _ = self.watches.apply(effect));
+                let watches = self.history.watches.get_or_insert_default();
+                handled.own.iter().for_each(|effect| _ = watches.apply(effect));
                 // An engine that is to be renewed, or has called halt, is dropped.
                 if !handled.is_over {
                     self.engine = Some(engine);
                 }
                 Ok(handled.would)
             }
-            Err(EngineFailure::Died(why)) => Ok(run::NewRun::died(&why)),
+            Err(EngineFailure::Died(why)) => Ok(NewRun::died(&why)),
             Err(e) => Err(e.into()),
         }
     }
+}
+
+/// Returns what a goal has done, as far as a replay does it again.
+fn lines_of(run: &Run, effects: &[(u32, Effect)]) -> Vec<Line> {
+    match &run.trigger {
+        Trigger::PastWrites { writes } => writes.iter().map(Line::of_write).collect(),
+        _ => effects[run.effects.clone()].iter().filter_map(|(_, it)| Line::of(it)).collect(),
+    }
+}
+
+/// Returns facts as they were written, without those about forgotten subjects.
+fn opened(history: &History) -> Kb {
+    let mut kb = Kb::new();
+    for (of, facts) in history.state.kb().predicates() {
+        let readable = facts.facts_after(None).filter_map(|(order, it)| {
+            Some((order, Fact { id: it.id, bytes: history.open_term(&it.bytes)? }))
+        });
+        kb.insert_all(of, readable.collect());
+    }
+    kb
 }

@@ -10,7 +10,8 @@ use synod_core::command::RangeRead;
 use synod_core::invariant::checked_in;
 use synod_core::kb::{End, Kb, Position};
 use synod_core::replies::{Ending, Report};
-use synod_prolog::frame::Trigger;
+use synod_core::runs::RunNote;
+use synod_prolog::frame::{PastWrite, Trigger, What};
 use synod_prolog::trigger_term;
 use synod_term::Term;
 
@@ -38,7 +39,7 @@ pub struct Comparison {
     pub index: u64,
     /// The time of the recorded run, in microseconds since 1970 (UTC).
     pub time: u64,
-    /// The triggers: arguments of `on/1`.
+    /// The triggers: arguments of `on/1`, or `call(Goal,Caller)`.
     pub triggers: Vec<String>,
     /// What was written, emitted and sent, in order.
     pub lines: Vec<(Mark, Line)>,
@@ -54,6 +55,8 @@ pub(super) struct NewRun {
     /// The last reply or refusal for each event.
     replies: BTreeMap<Position, Line>,
     pub(super) notes: Vec<String>,
+    /// What it has asked for beyond its record.
+    pub(super) unrecorded: Vec<String>,
 }
 
 impl NewRun {
@@ -94,6 +97,14 @@ impl Line {
         })
     }
 
+    pub(super) fn of_write(PastWrite { what, fact }: &PastWrite) -> Self {
+        Self(match what {
+            What::Asserta => goal("asserta", fact),
+            What::Assertz => goal("assertz", fact),
+            What::Retract => goal("retract", fact),
+        })
+    }
+
     /// Returns a line for a note, unless it only serves the replay.
     fn of_note(note: &[u8]) -> Option<Self> {
         if let Some(Report { ending, term, .. }) = Report::decode(note) {
@@ -108,7 +119,7 @@ impl Line {
             let asked = Entry { progress: Term::EMPTY, ..entry }.note();
             return Some(Self(text_of(&asked.encode().ok()?)));
         }
-        let is_own = RangeRead::is_one(note) || is_bookkeeping(note);
+        let is_own = RangeRead::is_one(note) || is_bookkeeping(note) || RunNote::is_one(note);
         (time_in(note).or(checked_in(note)).is_none() && !is_own).then(|| Self(text_of(note)))
     }
 
@@ -216,8 +227,11 @@ fn by_table(a: &[Line], b: &[Line]) -> Vec<(Mark, Line)> {
     lines
 }
 
-/// Returns the argument of `on/1` as text.
+/// Returns the argument of `on/1` as text, or `call(Goal,Caller)`.
 pub(super) fn trigger_text(trigger: &Trigger) -> String {
+    if let Trigger::PastCall { goal, caller, .. } = trigger {
+        return format!("call({},{})", text_of(goal), text_of(caller));
+    }
     let term = trigger_term(trigger);
     term.map_or_else(|| "a trigger that is too large".to_owned(), |term| text_of(&term))
 }

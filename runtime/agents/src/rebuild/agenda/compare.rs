@@ -56,12 +56,9 @@ fn of_schedule(all: &Agendas, agent: &str, key: &Key) -> Option<Dispute> {
     let wanted = held.filter(|held| held.repeats() || came.is_none() || is_still_pending(held));
     let is_settled = match (pending, wanted) {
         (Some(pending), _) if pending.cause == Cause::Declared => true,
-        // `on(start)` runs at another time in a rebuild.
         (Some(pending), Some(wanted)) => {
             pending.entry.rule == wanted.entry.rule
-                && (wanted.repeats()
-                    || wanted.cause == Cause::Unlogged
-                    || pending.entry.due == wanted.entry.due)
+                && (wanted.repeats() || pending.entry.due == wanted.entry.due)
         }
         (Some(pending), None) => pending.author.as_ref().is_some_and(|author| author != agent),
         (None, wanted) => wanted.is_none(),
@@ -75,11 +72,8 @@ fn of_schedule(all: &Agendas, agent: &str, key: &Key) -> Option<Dispute> {
 
 fn of_activity(all: &Agendas, key: &Key) -> Option<Dispute> {
     let (pending, wanted) = (all.activities.get(key), all.held_activities.get(key));
-    let is_settled = match (pending, wanted) {
-        (Some(pending), Some(wanted)) if pending.entry.work == wanted.entry.work => true,
-        // No event has started it, so the rebuild has no say in it.
-        (pending, _) => pending.is_some_and(|it| it.cause == Cause::Unlogged),
-    };
+    let is_settled =
+        pending.zip(wanted).is_some_and(|(one, other)| one.entry.work == other.entry.work);
     let (key, pending, wanted) =
         (EntryKey::Activity(key.clone()), pending.cloned(), wanted.cloned());
     (!is_settled).then_some(Dispute { key, pending, wanted, due: None })
@@ -122,13 +116,13 @@ pub(super) fn settle(disputes: Vec<Dispute>, writers: &Writers, pending: usize) 
     found
 }
 
-/// Whether somebody else has cancelled or replaced an entry after it was planned, and the swap does not undo their command.
+/// Whether somebody else has cancelled or replaced an entry after it was planned.
 fn overrules(writer: &Writer, wanted: &Planned) -> bool {
     let is_later = match wanted.cause {
         Cause::Event(index) => index < writer.index,
         Cause::Derived | Cause::Unlogged | Cause::Declared => writer.was_planned_by_agent,
     };
-    is_later && !writer.is_repeated && !writer.is_undone
+    is_later && !writer.is_repeated
 }
 
 #[cfg(test)]
@@ -183,12 +177,12 @@ mod tests {
     }
 
     #[test]
-    fn a_cancellation_by_others_stays_unless_its_facts_are_undone() {
+    fn a_cancellation_stays_unless_the_rebuild_has_repeated_its_command() {
         let held_schedules = [planned(5, 20, 100, Term::atom(ONCE))].into();
         let all = Agendas { held_schedules, ..Agendas::default() };
-        for (index, is_undone, added) in [(30, false, 0), (30, true, 1), (10, false, 1)] {
-            let writer = Writer { index, is_undone, ..Writer::default() };
-            assert_eq!(trades(&all, Some(writer)).1.len(), added, "{index} {is_undone}");
+        for (index, is_repeated, added) in [(30, false, 0), (30, true, 1), (10, false, 1)] {
+            let writer = Writer { index, is_repeated, ..Writer::default() };
+            assert_eq!(trades(&all, Some(writer)).1.len(), added, "{index} {is_repeated}");
         }
     }
 }

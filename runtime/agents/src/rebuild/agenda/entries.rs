@@ -109,7 +109,7 @@ impl Agendas {
         let [schedules, occurrences, activities, _] = Held::ALL.map(|it| it.owner(agent));
         let owners = [SCHEDULES.to_owned(), agent.to_owned(), schedules, activities, occurrences];
         let rebuild = format!("{agent}{REBUILD_SUFFIX}");
-        let look = move |state: &State, _| {
+        let look = move |state: &State| {
             let known = state.agents().get(&rebuild).map(|it| (it.cursor, it.letters.clone()));
             (
                 owners.each_ref().map(|owner| stored(state, owner)),

@@ -8,7 +8,6 @@ mod entries;
 mod writers;
 
 use super::letters::MAX_NAMED;
-use super::predicates::{pairs, shared_by};
 use crate::agent::status::Status;
 use crate::draft::commit_draft;
 use crate::program::definition::Definition;
@@ -39,7 +38,7 @@ pub(super) struct AgendaDifference {
     is_unknown: bool,
 }
 
-/// Compares the agenda of an agent with that of its rebuild. With the agent's `status`, that waits a moment for both to have
+/// Compares the agenda of an agent with that of its rebuild. With the rebuild's `status`, that waits a moment for both to have
 /// handled the same events.
 pub(super) async fn difference(
     space: &Space,
@@ -57,10 +56,8 @@ pub(super) async fn difference(
     if disputes.is_empty() {
         return Ok(AgendaDifference::default());
     }
-    let exchanged = pairs(space, &of.agent, shared_by(rebuild)).await?;
-    let exchanged = exchanged.into_iter().map(|(known, _)| known).collect();
     let keys = disputes.iter().map(|it| it.key.clone()).collect();
-    let writers = writers::find(space, &of.agent, keys, exchanged).await?;
+    let writers = writers::find(space, &of.agent, keys).await?;
     Ok(AgendaDifference {
         found: compare::settle(disputes, &writers, agendas.schedules.len()),
         is_unknown: false,

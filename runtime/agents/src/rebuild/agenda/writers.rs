@@ -1,14 +1,14 @@
-//! Who has last planned or cancelled an entry of the agenda. A rebuild repeats only the agent's handlers of events, so what
-//! transactions, timers and other agents have done to the agenda has to stay.
+//! Who has last planned or cancelled an entry of the agenda. A rebuild repeats the agent's handlers and recorded calls, so
+//! what other goals and agents have done to the agenda has to stay.
 
 use super::entries::{Key, key_of};
 use crate::rebuild::history::all_commands;
-use crate::rebuild::transactions::is_repeated;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_agent_core::history::is_repeated_call;
 use synod_api::ErrorBody;
 use synod_core::agenda::{SCHEDULES, cancelled_in, owner_in};
-use synod_core::command::{Command, Op};
-use synod_core::kb::Indicator;
+use synod_core::command::{Command, Op, Origin, whole_name};
+use synod_core::runs::RunNote;
 use synod_space::Space;
 use synod_term::shape;
 
@@ -25,8 +25,6 @@ pub(super) struct Writer {
     pub(super) index: u64,
     /// Whether a rebuild repeats the command.
     pub(super) is_repeated: bool,
-    /// Whether the command has also written facts that the swap replaces.
-    pub(super) is_undone: bool,
     /// Whether any command that a rebuild repeats has planned the entry.
     pub(super) was_planned_by_agent: bool,
     /// The progress of the entry that the command has planned.
@@ -40,21 +38,24 @@ pub(super) struct Writers {
     pub(super) is_log_whole: bool,
 }
 
-/// Reads the log for these keys. `exchanged` are the predicates whose facts the swap replaces.
+/// Reads the log for these keys.
 pub(super) async fn find(
     space: &Space,
     agent: &str,
     keys: BTreeSet<EntryKey>,
-    exchanged: BTreeSet<Indicator>,
 ) -> Result<Writers, ErrorBody> {
     let (agent, subjects) = (agent.to_owned(), space.subjects().get());
     all_commands(space, Writers::default(), move |found, index, command| {
         found.is_log_whole |= index == 1;
         let Command::Transact(transaction) = command else { return };
-        let is_exchanged = |(name, arity)| exchanged.contains(&Indicator::new(name, arity));
-        // Found once for a command, which may have thousands of notes.
-        let mut kind = None;
-        for op in &transaction.ops {
+        let (ops, origin) = (&transaction.ops, &transaction.origin);
+        // The note of a goal follows its operations.
+        let runs = ops.iter().enumerate().filter_map(|(n, op)| match op {
+            Op::Note { note } if RunNote::is_one(note) => Some((n, note)),
+            _ => None,
+        });
+        let runs: BTreeMap<usize, _> = runs.collect();
+        for (n, op) in ops.iter().enumerate() {
             let Op::Note { note } = op else { continue };
             let owner = owner_in(note).or_else(|| Some(cancelled_in(note)?.0));
             let Some(owner) = owner.filter(|it| *it == SCHEDULES || *it == agent) else { continue };
@@ -72,13 +73,15 @@ pub(super) async fn find(
             if progress.is_some() && progress == last.progress {
                 continue;
             }
-            let (is_repeated, is_undone) = *kind.get_or_insert_with(|| {
-                let mut written = transaction.ops.iter().filter_map(Op::written);
-                (is_repeated(&transaction, [&agent, &agent], &subjects), written.any(is_exchanged))
-            });
+            let is_repeated = match origin {
+                Origin::Agent { name, .. } => whole_name(name) == agent,
+                _ => (runs.range(n..).next())
+                    .and_then(|(_, run)| RunNote::decode(&subjects.open(run).of(run)?))
+                    .is_some_and(|run| is_repeated_call(&run, &agent)),
+            };
             let was_planned_by_agent =
                 last.was_planned_by_agent || is_repeated && progress.is_some();
-            *last = Writer { index, is_repeated, is_undone, was_planned_by_agent, progress };
+            *last = Writer { index, is_repeated, was_planned_by_agent, progress };
         }
     })
     .await

@@ -306,7 +306,7 @@ impl Shell {
                 for change in changes.iter_mut().filter(|_| !has_facts) {
                     Arc::make_mut(change).effects.retain(|(_, effect)| effect.is_trigger());
                 }
-                Answer::Changes(Ok(synod_agent_core::Read { changes, to, has_facts }))
+                Answer::Changes(Ok(synod_agent_core::Read { changes, to, has_facts, steps: None }))
             }
             Question::NewerModule => {
                 Answer::NewerModule(oracle.module_in(self.engine.as_ref()?.module, applied))

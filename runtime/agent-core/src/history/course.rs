@@ -1,0 +1,204 @@
+//! The steps by which a rebuild repeats the history of its agent.
+
+use super::progress::Progress;
+use super::reader::{Commit, History};
+use super::run::{Run, notes_in, timed, written_by};
+use super::survey::Survey;
+use super::tally::Reason;
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use synod_core::command::{Command, Op, Origin, Transaction};
+use synod_core::kb::{Indicator, Position};
+use synod_core::migration::{Migration, applied};
+use synod_core::subject::Declared;
+use synod_engine_api::frame::Trigger;
+use synod_term::{Term, shape};
+
+/// What a rebuild is about.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Scope {
+    /// The predicates whose facts it makes, by their names in the program.
+    pub predicates: BTreeSet<Indicator>,
+    /// Those of its program. What was written under other migrations has another shape.
+    pub migrations: Vec<Migration>,
+    /// The events that are its letters. The command of a letter stores no progress.
+    pub letters: BTreeSet<Position>,
+    /// If its facts were the agent's: the epoch of that exchange. They contain all that was committed before.
+    pub exchange: Option<u64>,
+}
+
+/// What a rebuild has to know of a trigger that it hands to its engine.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Step {
+    /// The index of the original commit, and a number within that.
+    pub at: Position,
+    /// How far the rebuild has come after it.
+    pub progress: Progress,
+    /// Where its cursor may stand then.
+    pub cursor: Position,
+    /// What is to be counted for it.
+    pub reasons: Vec<(Reason, BTreeSet<String>)>,
+}
+
+/// Turns the commands of a log into steps.
+#[derive(Debug)]
+pub struct Course {
+    /// The log so far.
+    pub history: History,
+    survey: Arc<Survey>,
+    scope: Scope,
+    /// Where this reading began.
+    from: Progress,
+}
+
+impl Course {
+    /// Returns the last index that the state of [`Course::new`] may have.
+    pub fn base(from: &Progress) -> u64 {
+        from.floor.index.min(from.next.index).saturating_sub(1)
+    }
+
+    /// Goes on after the steps that were taken.
+    pub fn new(mut history: History, survey: Arc<Survey>, scope: Scope, from: Progress) -> Self {
+        (history.start, history.cursor) = (from.floor, survey.handled_from.unwrap_or_default());
+        Self { history, survey, scope, from }
+    }
+
+    /// Returns the progress and the cursor of a rebuild that has taken all steps so far, unless it had come further before.
+    pub fn end(&self) -> Option<(Progress, Position)> {
+        let History { state, waiting, .. } = &self.history;
+        let next = Position { index: state.index() + 1, n: 0 };
+        let floor = waiting.first().unwrap_or(next).max(self.from.floor);
+        // After a swap, the new program gets the watched changes that the agent has not come to.
+        let cursor = state.cursor_of(self.history.agent()).map_or(floor, |it| it.min(floor));
+        let is_further = next > self.from.next && self.scope.exchange.is_none();
+        is_further.then_some((Progress { floor, next, ..self.from }, cursor))
+    }
+
+    /// Applies the next command, and returns its steps.
+    pub fn apply(&mut self, stamp: u64, bytes: &Bytes) -> Vec<(Trigger, Step)> {
+        let (before, earliest) = self.end().unwrap_or((self.from, self.from.start));
+        let is_in_order = !self.history.state.is_partitioned(self.history.agent());
+        let mut commit = self.history.apply(stamp, bytes);
+        if let Some(epoch) = self.scope.exchange {
+            let is_it = matches!(&commit.command, Some(Command::Exchange(it))
+                if it.with.1 == epoch && it.agent.0 == self.history.agent());
+            self.scope.exchange.take_if(|_| is_it);
+            return Vec::new();
+        }
+        let runs = [&mut commit.runs, &mut commit.passed].map(std::mem::take).into_iter().flatten();
+        let runs = runs.filter_map(|run| self.select(&commit, Run { n: run.n + 1, ..run }));
+        let step = |run: Run| {
+            let (at, reasons) = (Position { index: commit.index, n: run.n }, run.reasons());
+            let progress = Progress { next: Position { n: at.n + 1, ..at }, ..before };
+            let event = event_of(&run.trigger).filter(|_| is_in_order);
+            let cursor = event.map_or(earliest, |it| Position { n: it.n + 1, ..it });
+            (at >= self.from.next).then_some((run.trigger, Step { at, progress, cursor, reasons }))
+        };
+        let mut steps: Vec<_> =
+            self.own_start(&commit).into_iter().chain(runs).filter_map(step).collect();
+        if let Some(((_, last), (progress, cursor))) = steps.last_mut().zip(self.end()) {
+            (last.progress, last.cursor) = (progress, last.cursor.max(cursor));
+        }
+        steps
+    }
+
+    /// Whether the rebuild begins elsewhere than the agent did, and so needs an `on(start)` there.
+    fn has_own_start(&self) -> bool {
+        self.survey.handled_from.is_none_or(|it| it.index != self.from.start.index)
+    }
+
+    fn own_start(&self, commit: &Commit) -> Option<Run> {
+        let is_due = commit.index == self.from.start.index && self.has_own_start();
+        let term = is_due.then(|| Term::atom("start").encode())?.ok()?;
+        Some(Run::new(0, Trigger::PastHandler { position: timed(commit.time, None), term }))
+    }
+
+    /// Returns a run as the rebuild takes it, unless it leaves the run out.
+    fn select(&self, commit: &Commit, run: Run) -> Option<Run> {
+        let is_wanted = match &run.trigger {
+            Trigger::PastWrites { .. } => return self.select_writes(commit, run),
+            Trigger::PastCall { .. } => true,
+            Trigger::PastHandler { term, .. } => match shape::predicate(term)? {
+                ("start", 0) => {
+                    !self.has_own_start() || self.survey.first_start != Some(commit.index)
+                }
+                ("event", 3) | ("activity", 2) | ("udp" | "datagram", 4) => {
+                    retried_by(commit).is_some_and(|at| self.waits_for_retry(at))
+                }
+                // Whether the log has a timer that wrote nothing depends on `record(true)`, and the facts must not.
+                _ => commit.change.is_some(),
+            },
+            event => event_of(event).is_some_and(|at| {
+                let is_letter = matches!(commit.command, Some(Command::Letter(_)));
+                !(self.scope.letters.contains(&at) || is_letter && self.waits_for_retry(at))
+            }),
+        };
+        is_wanted.then_some(run)
+    }
+
+    /// Whether the event of a letter is handled where the agent has handled it after all.
+    fn waits_for_retry(&self, at: Position) -> bool {
+        let is_known = |index: &u64| *index <= self.from.begun;
+        at >= self.from.start && self.survey.retried.get(&at).is_some_and(is_known)
+    }
+
+    fn select_writes(&self, commit: &Commit, mut run: Run) -> Option<Run> {
+        let Scope { predicates, migrations, .. } = &self.scope;
+        if !run
+            .keep_writes(|of| predicates.contains(of) || migrations.iter().any(|it| it.from == *of))
+        {
+            return None;
+        }
+        // The rebuild handles the events that the agent's predecessor has handled.
+        let early = self.from.start.index..self.survey.handled_from.map_or(0, |it| it.index);
+        let is_of_predecessor =
+            commit.change.as_ref()?.is_by_agent && early.contains(&commit.index);
+        if is_of_predecessor || self.is_sealing(commit) {
+            return None;
+        }
+        if let Some(of) = written_by(&run.trigger).iter().find(|of| self.has_other_shape(of)) {
+            run.keep_writes(|_| false);
+            run.carried = vec![(Reason::Reshaped, Some(of.to_string()))];
+        }
+        Some(run)
+    }
+
+    /// Whether the facts of a predicate have had other migrations by now than the program has.
+    fn has_other_shape(&self, of: &Indicator) -> bool {
+        let wanted = self.scope.migrations.iter().filter(|it| it.from == *of).map(|it| &it.name);
+        let done = applied(self.history.state.kb(), of);
+        wanted.collect::<BTreeSet<_>>() != done.iter().map(|(it, _)| &it.name).collect()
+    }
+
+    /// Whether a node has sealed or forgotten facts, which it does for those of a rebuild as well. It retracts without
+    /// having read a fact, which no goal can.
+    fn is_sealing(&self, commit: &Commit) -> bool {
+        let (Some(Command::Transact(transaction)), Some(subjects), Some(change)) =
+            (&commit.command, &self.history.subjects, &commit.change)
+        else {
+            return false;
+        };
+        let retracts = |op: &Op| matches!(op, Op::Retract { predicate, .. } if !predicate.name.starts_with('$'));
+        !change.is_by_agent
+            && transaction.ops.iter().any(retracts)
+            && notes_in(change).next().is_none()
+            && subjects.has_read_only_keys(transaction)
+            && !Declared::of(self.history.state.kb()).is_empty()
+    }
+}
+
+/// Returns the position of a trigger in the log, if it has one.
+pub(crate) fn event_of(trigger: &Trigger) -> Option<Position> {
+    let at = trigger.position().filter(|_| trigger.has_position())?;
+    Some(Position { index: at.index, n: at.n })
+}
+
+fn retried_by(commit: &Commit) -> Option<Position> {
+    match &commit.command {
+        Some(Command::Transact(Transaction { origin: Origin::Agent { letter, .. }, .. })) => {
+            *letter
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,116 @@
+//! Counts and names what a replay or a rebuild could not run again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most names that are kept for one reason.
+const MAX_NAMES: usize = 16;
+
+/// Why something was not repeated as it happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    /// Writes retract a fact that the rebuild lacks, or break an invariant.
+    Unfit,
+    /// Writes are from before a migration of their predicate.
+    Reshaped,
+    /// A recorded call does not succeed.
+    Failed,
+    /// The program had not asked for a record.
+    Unrecorded,
+    /// The record did not fit into the command.
+    TooLarge,
+    /// The writes of a call cannot be told from those of another, which cannot run again.
+    Entangled,
+    /// A rebuild has no record of how far it has come.
+    Unmarked,
+    /// A run has asked for something that its record lacks.
+    Missing,
+    /// An input is secret.
+    Secret,
+    /// A subject of the record is forgotten.
+    Forgotten,
+    /// No predicate of the program has made the writes.
+    Foreign,
+}
+
+impl Reason {
+    /// Whether a result cannot be trusted without a look at it.
+    pub fn is_serious(self) -> bool {
+        self <= Self::Unmarked
+    }
+
+    fn describe(self, count: u64, names: &str) -> String {
+        let runs = if count == 1 { "1 run".to_owned() } else { format!("{count} runs") };
+        let commits = format!("{count} transaction{}", if count == 1 { "" } else { "s" });
+        let kept = "could not be repeated, and kept the original writes, because";
+        match self {
+            Self::Unfit => format!("{commits} on {names} did not fit the new facts, and got lost"),
+            Self::Reshaped => {
+                format!(
+                    "{commits} on {names} had another shape than the program's migrations give, and got lost"
+                )
+            }
+            Self::Failed => format!("{runs} of {names} failed, threw or refused in this program"),
+            Self::Unrecorded => {
+                format!("{runs} of {names} {kept} the program lacked `:- agent(record(all)).`")
+            }
+            Self::TooLarge => format!("{runs} of {names} {kept} the record was too large"),
+            Self::Entangled => format!("{runs} of {names} {kept} of other goals in the commit"),
+            Self::Secret => format!("{runs} of {names} {kept} an input is secret"),
+            Self::Forgotten => format!("{runs} of {names} {kept} a subject was forgotten"),
+            Self::Missing => format!("the log has no record of {names} for {runs}"),
+            Self::Foreign => format!("{commits} or imports on {names} kept the original writes"),
+            Self::Unmarked => "the rebuild began under an earlier version of Synod, and may lack \
+                 calls and imports: drop it, and start it again"
+                .to_owned(),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Count {
+    total: u64,
+    first_index: u64,
+    names: BTreeSet<String>,
+}
+
+/// What was not repeated, by its reason.
+#[derive(Clone, Debug, Default)]
+pub struct Tally(BTreeMap<Reason, Count>);
+
+impl Tally {
+    /// Counts one run or transaction at an index, with the predicates that it concerns.
+    pub fn add(&mut self, why: Reason, names: impl IntoIterator<Item = String>, index: u64) {
+        let first = Count { total: 0, first_index: index, names: BTreeSet::new() };
+        let count = self.0.entry(why).or_insert(first);
+        count.total += 1;
+        count.names.extend(names.into_iter().take(MAX_NAMES - count.names.len()));
+    }
+
+    /// Returns the names that were counted for a reason.
+    pub fn names(&self, why: Reason) -> impl Iterator<Item = &String> {
+        self.0.get(&why).into_iter().flat_map(|it| &it.names)
+    }
+
+    /// Returns a sentence for each serious reason.
+    pub fn skipped(&self) -> Vec<String> {
+        self.sentences(Reason::is_serious)
+    }
+
+    /// Returns a sentence for each other reason for which writes were kept as they were.
+    pub fn carried(&self) -> Vec<String> {
+        self.sentences(|why| why > Reason::Missing)
+    }
+
+    /// Returns a sentence if runs have asked for more than their records have.
+    pub fn missing(&self) -> Vec<String> {
+        self.sentences(|why| why == Reason::Missing)
+    }
+
+    fn sentences(&self, is_wanted: impl Fn(Reason) -> bool) -> Vec<String> {
+        let sentence = |(why, count): (&Reason, &Count)| {
+            let names = count.names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            format!("{} (first at index {})", why.describe(count.total, &names), count.first_index)
+        };
+        self.0.iter().filter(|(why, _)| is_wanted(**why)).map(sentence).collect()
+    }
+}
