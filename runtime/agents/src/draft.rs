@@ -3,6 +3,7 @@
 use synod_api::{Code, ErrorBody, Once, error};
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{ClientNumber, Command, OnCommit, Origin, Transaction};
+use synod_core::runs::{RunNote, encode_fitted};
 use synod_core::transaction::Draft;
 use synod_space::{Ended, NotProposed, Space, proposal_error, refusal_error, unknown_outcome};
 
@@ -67,12 +68,13 @@ pub(crate) async fn commit_or_find(
         return Ok(Committed::Refused(error(Code::Refused, why)));
     }
     let mut ended = space.commit_with_index(command.encode()).await;
-    // Sealed writes may leave no room for the answers.
+    // Sealed writes may leave no room for the answers, or even for the records.
     if let Some((_, Ended::NotProposed(NotProposed::TooLarge))) = ended
         && let Command::Transact(transaction) = &mut command
-        && !std::mem::take(&mut transaction.on_commit.answers).is_empty()
+        && (!std::mem::take(&mut transaction.on_commit.answers).is_empty()
+            || transaction.ops.iter().any(|op| RunNote::in_op(op).is_some()))
     {
-        ended = space.commit_with_index(command.encode()).await;
+        ended = space.commit_with_index(encode_fitted(command)).await;
     }
     let (at, ended) = ended.unzip();
     Ok(match ended {

@@ -77,6 +77,9 @@ pub struct Forgotten {
     pub facts: std::collections::BTreeMap<String, u64>,
     /// How many letters to agents were about it. They were dropped.
     pub letters: u64,
+    /// How many calls of the user with that name this node's log has. Their caller and inputs are erased.
+    #[serde(default)]
+    pub calls: u64,
     /// Since when the space seals what it says of subjects. The log may have earlier facts and events as they were
     /// written.
     pub sealed_since: u64,

@@ -2,6 +2,7 @@
 
 mod agent;
 mod binding;
+mod calls;
 pub mod clock;
 mod code;
 mod deploy;
@@ -38,6 +39,7 @@ mod why;
 
 pub use agent::*;
 pub use binding::Binding;
+pub use calls::{CallFilter, LogCall};
 pub use code::Code;
 pub use deploy::*;
 pub use deploy_plan::*;

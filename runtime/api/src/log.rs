@@ -1,5 +1,6 @@
 //! Entries of a space's log.
 
+use crate::LogCall;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,9 @@ pub struct LogEntry {
     /// Its changes of facts and its events, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<LogEffect>,
+    /// The typed calls and goals that have made these, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<LogCall>,
     /// What it says to Synod itself, such as a schedule or the result of an activity, as text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
@@ -147,7 +151,13 @@ impl LogEntry {
         if self.kind != "transaction" {
             add(&self.kind.replace('_', " "));
         }
+        // Each call follows its effects. Among several, one that is left out would give its effects to the next.
+        let names_calls = self.calls.iter().any(LogCall::is_notable);
+        let mut calls = self.calls.iter().filter(|_| names_calls).peekable();
         for effect in &self.effects {
+            while let Some(call) = calls.next_if(|call| call.to < effect.n) {
+                add(&format!("({call})"));
+            }
             let sign = match effect.what.as_str() {
                 "assert" => '+',
                 "retract" => '-',
@@ -155,6 +165,7 @@ impl LogEntry {
             };
             add(&format!("{sign}{}", effect.term));
         }
+        calls.for_each(|call| add(&format!("({call})")));
         self.notes.iter().for_each(|note| add(note));
         if let Some(what) = &self.what {
             add(what);

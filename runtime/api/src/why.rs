@@ -1,6 +1,6 @@
 //! Proofs of goals, and traces of handlers.
 
-use crate::{Binding, HandledEvent, Visitor};
+use crate::{Binding, HandledEvent, LogCall, Visitor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -121,4 +121,7 @@ pub struct Writing {
     /// What the agent handled, for people.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on: Option<String>,
+    /// The typed call or goal that wrote the fact.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub call: Option<LogCall>,
 }

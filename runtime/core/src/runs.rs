@@ -4,13 +4,17 @@
 //! operations. A handler has one only if there is something to record. The notes change no state, and spaces below the
 //! third level get none.
 
+use crate::command::{Command, MAX_COMMAND_BYTES, Op};
 use crate::kb::{Indicator, Position};
+use bytes::Bytes;
+use synod_term::spelling::SEALED;
 use synod_term::{Term, shape};
 
 /// The name and arity of the note `'$run'(Agent, Work, IsEntangled, Caller, Input, Taken)`.
 pub const RUN: (&str, usize) = ("$run", 6);
 /// What stands in place of a caller, an input or taken values whose subject is forgotten.
 pub const ERASED: &str = "forgotten";
+const USER: (&str, usize) = ("user", 1);
 
 /// What has run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,8 +90,57 @@ impl RunNote {
         Term::structure(RUN.0, [agent, work, flag, self.caller, input, self.taken])
     }
 
-    /// Reads a note. An input that is still sealed counts as forgotten.
+    /// Returns the encoded note of a run, if an operation is one.
+    pub fn in_op(op: &Op) -> Option<&Bytes> {
+        if let Op::Note { note } = op { Self::is_one(note).then_some(note) } else { None }
+    }
+
+    /// Whether an encoded note has the name of a user. That decodes nothing.
+    pub fn is_of_user(note: &[u8]) -> bool {
+        shape::argument(note, 4).and_then(shape::predicate) == Some(USER)
+    }
+
+    /// Whether it has an input or taken values that can be read.
+    pub fn has_record(&self) -> bool {
+        matches!(self.input, Input::Recorded(_))
+            || self.taken != Term::EMPTY && self.taken != Term::atom(ERASED)
+    }
+
+    /// Leaves the inputs and taken values out of a command that has no room for them.
+    pub fn drop_records(ops: &mut [Op]) {
+        for op in ops {
+            let run = Self::in_op(op).and_then(|note| Self::decode_stored(note));
+            if let Some(note) = run.filter(Self::has_record).and_then(|it| it.too_large().encode())
+            {
+                *op = Op::Note { note };
+            }
+        }
+    }
+
+    pub(crate) fn too_large(self) -> Self {
+        Self { input: Input::TooLarge, taken: Term::EMPTY, ..self }
+    }
+
+    pub(crate) fn encode(self) -> Option<Bytes> {
+        self.note().encode().ok().map(Bytes::from)
+    }
+
+    /// Reads a note. What is still sealed counts as forgotten.
     pub fn decode(note: &[u8]) -> Option<Self> {
+        let mut run = Self::decode_stored(note)?;
+        for part in [&mut run.caller, &mut run.taken] {
+            if part.predicate() == Some((SEALED, 1)) {
+                *part = Term::atom(ERASED);
+            }
+        }
+        if run.taken == Term::atom(ERASED) {
+            run.input = Input::Forgotten;
+        }
+        Some(run)
+    }
+
+    /// Reads a note with its sealed parts.
+    pub(crate) fn decode_stored(note: &[u8]) -> Option<Self> {
         let term = Self::is_one(note).then(|| Term::decode_spelled(note))?;
         let Ok(Term::Compound(_, args)) = term else { return None };
         let [agent, work, flag, caller, input, taken] = args.try_into().ok()?;
@@ -103,6 +156,25 @@ impl RunNote {
     }
 }
 
+/// Encodes a command, without the records of its runs if sealing has made it too large. Its writes matter more.
+pub fn encode_fitted(mut command: Command) -> Bytes {
+    let bytes = command.encode();
+    match &mut command {
+        Command::Transact(it) if bytes.len() > MAX_COMMAND_BYTES => {
+            RunNote::drop_records(&mut it.ops)
+        }
+        _ => return bytes,
+    }
+    command.encode()
+}
+
+/// Returns the name of a caller who is a user.
+pub(crate) fn user_in(caller: &Term) -> Option<&str> {
+    let name = caller.parts().next().filter(|_| caller.predicate() == Some(USER))?;
+    // The atom of that name is the empty list.
+    Some(name.predicate().map_or("[]", |(name, _)| name))
+}
+
 fn work_in(term: &Term) -> Option<Work> {
     let Term::Compound(kind, args) = term else { return None };
     let Term::Integer(last) = *args.last()? else { return None };
@@ -116,4 +188,49 @@ fn work_in(term: &Term) -> Option<Work> {
         ("nth", [_]) => Work::Nth(last),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use synod_term::text::{Dialect, read};
+
+    fn note(arguments: &str) -> Vec<u8> {
+        read(&format!("'$run'({arguments})"), Dialect::Scryer).unwrap().encode().unwrap()
+    }
+
+    #[test]
+    fn every_kind_of_note_is_written_as_it_was_read() {
+        for work in ["call(add, 2), 0", "goal(',', 2), 1", "at(7, 3), 0", "nth(0), 1"] {
+            for input in ["[]", "input(add(X, X))", "input([])", "secret", "too_large", ERASED] {
+                let note = note(&format!("todo, {work}, user(ann), {input}, [a(Y)]"));
+                assert_eq!(RunNote::decode(&note).unwrap().encode().unwrap(), note);
+            }
+        }
+    }
+
+    #[test]
+    fn a_malformed_note_is_none() {
+        let works = ["x", "call(1, 2)", "call(a, -1)", "at(-1, 0)", "nth(4294967296)", "nth(1, 2)"];
+        for work in works {
+            assert_eq!(
+                RunNote::decode(&note(&format!("a, {work}, 0, [], [], []"))),
+                None,
+                "{work}"
+            );
+        }
+        assert_eq!(RunNote::decode(&note("1, nth(0), 0, [], [], []")), None);
+        assert_eq!(RunNote::decode(&note("a, nth(0), 0, [], []")), None);
+    }
+
+    proptest! {
+        #[test]
+        fn damaged_notes_are_read_or_refused(at: prop::sample::Index, byte: u8) {
+            let mut note = note("todo, call(add, 2), 0, user(ann), input(add(a, X)), [1]");
+            prop_assert_eq!(RunNote::decode(&note[..at.index(note.len())]), None);
+            *at.get_mut(&mut note) = byte;
+            drop((RunNote::is_of_user(&note), RunNote::decode(&note)));
+        }
+    }
 }

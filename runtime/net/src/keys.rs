@@ -5,6 +5,7 @@
 
 use super::Net;
 use crate::framing::{read_large, receive_json, send_json, write_large};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Weak;
@@ -32,17 +33,29 @@ struct Request {
 }
 
 impl Net {
-    /// Gives the keys of a space's subjects to all other members. Returns those that have not taken them.
-    pub async fn share_keys(&self, space: &Space, keys: &KeyRing) -> Vec<String> {
-        let mut missing = Vec::new();
+    /// Gives the keys of a space's subjects to the other members, until `is_enough` accepts the list of those that have not
+    /// taken them. Returns that list.
+    pub async fn share_keys(
+        &self,
+        space: &Space,
+        keys: &KeyRing,
+        is_enough: impl Fn(&[String]) -> bool,
+    ) -> Vec<String> {
+        let (mut missing, mut answers) = (Vec::new(), FuturesUnordered::new());
         for member in space.membership().members().values() {
             let Ok(peer) = PeerId::from_bytes(&member.peer) else { continue };
-            if peer == self.me {
-                continue;
+            if peer != self.me {
+                let node = member.node.clone();
+                missing.push(node.clone());
+                answers
+                    .push(async move { (node, self.exchange_keys(space, peer, Some(keys)).await) });
             }
-            let answer = self.exchange_keys(space, peer, Some(keys)).await;
-            if !answer.is_ok_and(|answer| answer == ACCEPTED) {
-                missing.push(member.node.clone());
+        }
+        while !is_enough(&missing)
+            && let Some((node, answer)) = answers.next().await
+        {
+            if answer.is_ok_and(|answer| answer == ACCEPTED) {
+                missing.retain(|it| *it != node);
             }
         }
         missing
@@ -102,7 +115,7 @@ pub(super) async fn run(net: Weak<Net>) {
         ticks.tick().await;
         let Some(net) = net.upgrade() else { return };
         for space in net.spaces().into_iter().chain(net.observed_spaces()) {
-            if space.subjects().lacks_keys() {
+            if space.subjects().awaits_keys() {
                 net.fetch_keys(&space).await;
             }
         }

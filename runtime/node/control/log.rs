@@ -2,7 +2,7 @@
 //! accepts `application/cbor-seq`.
 
 use super::cbor::accepts;
-use super::handler::{InSpace, Reply, stopping};
+use super::handler::{By, InSpace, Reply, stopping};
 use super::limits::mark_listening;
 use super::marks::following;
 use super::streaming::{results_response, until_stopped};
@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::StreamExt;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use synod_api::{Code, FactDiff, Imported, LogEntry, LogPlace};
+use synod_api::{CallFilter, Code, FactDiff, Imported, LogEntry, LogPlace};
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{ApiError, QueryInSpace, Routes, names_space};
 use synod_core::export::MEDIA_TYPE;
@@ -56,6 +56,13 @@ struct LogQuery {
     functor: Option<String>,
     /// A goal that a changed fact matches.
     fact: Option<String>,
+    /// The predicate whose calls have written: `name/arity`, or a name.
+    call: Option<String>,
+    /// Who has called, such as `user(ann)`, or only the name.
+    caller: Option<String>,
+    /// Whether calls are told with their recorded inputs. That takes the role `admin`.
+    #[serde(default)]
+    inputs: bool,
     /// How many effects of each command are told.
     effects: Option<usize>,
     #[serde(default)]
@@ -75,16 +82,22 @@ impl LogQuery {
         let functor = self.functor.as_deref().map(filter::functor).transpose();
         let functor = functor.map_err(|why| ApiError::new(Code::BadRequest, why))?;
         let (agent, fact, effects) = (self.agent.clone(), self.fact.clone(), self.effects);
-        Ok(Filter { agent, functor, fact, effects })
+        let calls = CallFilter { call: self.call.clone(), caller: self.caller.clone() };
+        Ok(Filter { agent, functor, fact, effects, calls, inputs: self.inputs })
     }
 }
 
 async fn log(
     State(node): State<Node>,
+    visitor: By,
     headers: HeaderMap,
     QueryInSpace(query): QueryInSpace<LogQuery>,
 ) -> Result<Response, ApiError> {
     let (span, filter) = (query.span()?, query.filter()?);
+    if filter.inputs && visitor.is_some() {
+        let why = "recorded inputs take a token of the role admin: leave out inputs";
+        return Err(ApiError::new(Code::Forbidden, why));
+    }
     let (space, follow) = (node.spaces.get(query.space.as_deref())?, query.follow);
     let followed = Followed::log(&space);
     let noted = |response| match follow {
@@ -98,7 +111,7 @@ async fn log(
         return Ok(noted(response));
     }
     if filter != Filter::default() {
-        let why = "an export has all commands of a span: leave out agent, functor and fact";
+        let why = "an export has all commands of a span: leave out agent, functor, fact, call, caller and inputs";
         return Err(ApiError::new(Code::BadRequest, why));
     }
     let chunks = log::export(space, span, follow).await?;

@@ -39,17 +39,17 @@ async fn with_writers(
     node: &Node,
     (mut explanation, space): (Explanation, Space),
 ) -> Result<Explanation, ErrorBody> {
-    let index = |step: &ProofStep| Some(step.position.as_ref()?.parse::<Position>().ok()?.index);
-    let indexes = explanation.steps.iter().filter_map(index).collect();
+    let position = |step: &ProofStep| step.position.as_ref()?.parse::<Position>().ok();
+    let positions = explanation.steps.iter().filter_map(position).collect();
     let (reader, past) = (node.logs.reader().await?, space.past().await.map_err(|e| e.body())?);
     let writers = blocking(move || {
         // The thread goes on if the client leaves.
         let _reader = reader;
-        past.writers(&indexes).map_err(|e| e.body())
+        past.writers(&positions).map_err(|e| e.body())
     })
     .await?;
     for step in &mut explanation.steps {
-        step.written = index(step).and_then(|index| writers.get(&index).cloned());
+        step.written = position(step).and_then(|at| writers.get(&at).cloned());
     }
     Ok(explanation)
 }

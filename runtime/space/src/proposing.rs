@@ -10,6 +10,7 @@ use synod_api::{Code, ErrorBody, Reason, error};
 use synod_core::apply::Refusal;
 use synod_core::command::Command;
 use synod_core::member::Input;
+use synod_core::runs::encode_fitted;
 use synod_core::subject::SealError;
 use tokio::sync::oneshot;
 
@@ -57,7 +58,7 @@ impl Space {
         let applied = self.inner.feed.applied();
         let Ok(command) = Command::decode(&bytes) else { return Ok(bytes) };
         match self.inner.subjects.seal(&command, applied) {
-            Ok(sealed) => Ok(sealed.map_or(bytes, |sealed| sealed.encode())),
+            Ok(sealed) => Ok(sealed.map_or(bytes, encode_fitted)),
             Err(why @ SealError::NoKeys) => Err(Unavailable::NoKeys(why.to_string()).into()),
             Err(SealError::Term(_)) => Err(NotProposed::TooLarge),
         }

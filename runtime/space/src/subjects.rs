@@ -15,6 +15,7 @@ use std::thread;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::Command;
 use synod_core::kb::{Indicator, Kb};
+use synod_core::runs::RunNote;
 use synod_core::subject::{
     AnswerKey, Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects, number_in,
 };
@@ -38,6 +39,10 @@ pub struct SpaceSubjects {
     is_stale: AtomicBool,
     /// Held while the file is written.
     writing: Mutex<()>,
+    /// Held while this node creates keys.
+    pub creating: tokio::sync::Mutex<()>,
+    /// Whether a write has waited for the keys in vain.
+    pub is_overdue: AtomicBool,
     inner: RwLock<Inner>,
 }
 
@@ -52,6 +57,10 @@ struct Inner {
 
 impl Inner {
     fn lacks_keys(&self) -> bool {
+        !self.subjects.declared.is_empty() && self.awaits_keys()
+    }
+
+    fn awaits_keys(&self) -> bool {
         let has = |of| !self.subjects.keys.is_missing() && self.subjects.keys.fingerprint() == of;
         self.expected.is_some_and(|expected| !has(expected))
     }
@@ -80,6 +89,8 @@ impl SpaceSubjects {
             last_unread: AtomicU64::new(0),
             is_stale: AtomicBool::new(false),
             writing: Mutex::default(),
+            creating: tokio::sync::Mutex::default(),
+            is_overdue: AtomicBool::new(false),
             inner: RwLock::new(Inner {
                 subjects: Arc::new(subjects),
                 expected: None,
@@ -129,6 +140,7 @@ impl SpaceSubjects {
         }
         let followed = change.effects.iter().filter(|(_, effect)| match effect {
             Effect::Asserted { predicate, .. } => is_about(predicate),
+            Effect::Retracted { predicate, .. } => &*predicate.name == KEYS,
             _ => false,
         });
         let followed: Vec<Effect> = followed.map(|(_, effect)| effect.clone()).collect();
@@ -165,7 +177,7 @@ impl SpaceSubjects {
                 return change;
             };
             let mut again = Arc::unwrap_or_clone(sealed);
-            let lost_events = self.read().subjects.open_change(&mut again);
+            let lost_events = self.read().subjects.open_writes(&mut again);
             if change.index > begun {
                 let is_lost = |n: &u32| lost_events.binary_search(n).is_ok();
                 let rests = std::mem::replace(&mut again, Arc::unwrap_or_clone(change)).effects;
@@ -178,10 +190,10 @@ impl SpaceSubjects {
         Changes { changes: changes.into_iter().map(readable).collect(), to, more }
     }
 
-    /// Opens a change for its readers.
+    /// Opens a change for its readers. Those of the notes of runs open these with [`Subjects::open_change`].
     pub(super) fn open_change(&self, mut change: Change) -> Change {
         let inner = self.read();
-        if !inner.subjects.open_change(&mut change).is_empty() && inner.lacks_keys() {
+        if !inner.subjects.open_writes(&mut change).is_empty() && inner.lacks_keys() {
             self.last_unread.fetch_max(change.index, Ordering::Release);
         }
         change
@@ -206,7 +218,11 @@ impl SpaceSubjects {
                 self.is_used.store(true, Ordering::Release);
                 self.changes.fetch_add(1, Ordering::Release);
             }
-            let Effect::Asserted { predicate, fact, .. } = effect else { continue };
+            let Effect::Asserted { predicate, fact, .. } = effect else {
+                // Keys that were lost are given up.
+                inner.expected = None;
+                continue;
+            };
             match &*predicate.name {
                 KEYS if inner.expected.is_none() => inner.expected = number_in(fact),
                 FORGOTTEN => {
@@ -304,7 +320,7 @@ impl SpaceSubjects {
 
     /// Opens what is sealed in a term.
     pub fn open_term(&self, term: &[u8]) -> Opened {
-        match self.is_used() {
+        match self.is_used() || RunNote::is_one(term) {
             true => self.read().subjects.open_event(term),
             false => Opened::Same,
         }
@@ -330,7 +346,20 @@ impl SpaceSubjects {
         self.read().subjects.keys.only(ids)
     }
 
-    /// Whether the space uses keys that this node does not have.
+    /// As [`Self::get`], but without keys that the space has not adopted, and which other members may never get.
+    pub fn in_force(&self) -> Arc<Subjects> {
+        match self.has_keys() {
+            true => self.get(),
+            false => Arc::new(Subjects { declared: self.declared(), keys: KeyRing::missing() }),
+        }
+    }
+
+    /// Whether the space uses keys that this node does not have, if only for the calls of users.
+    pub fn awaits_keys(&self) -> bool {
+        self.read().awaits_keys()
+    }
+
+    /// Whether the space has subjects, and this node not their keys.
     pub fn lacks_keys(&self) -> bool {
         self.read().lacks_keys()
     }
@@ -350,7 +379,8 @@ impl SpaceSubjects {
 
     /// Whether this node has the keys that the space uses.
     pub fn has_keys(&self) -> bool {
-        self.read().expected.is_some() && !self.lacks_keys()
+        let inner = self.read();
+        inner.expected.is_some() && !inner.awaits_keys()
     }
 
     /// Stores the keys of the space, if it has others or none. Returns whether it uses them now.

@@ -4,6 +4,7 @@ mod agent;
 pub mod answers;
 mod broadcast;
 mod call;
+mod call_args;
 mod create;
 mod csv_out;
 mod diff;

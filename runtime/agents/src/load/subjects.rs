@@ -4,6 +4,7 @@ use super::beginning::check_members;
 use crate::agenda::sealing::seal_agenda;
 use crate::context::Context;
 use crate::draft::{Committed, commit_draft};
+use crate::keys::{self, Holders};
 use crate::program::alias::prefix;
 use crate::program::definition::Definition;
 use crate::program::{LoadError, Loaded};
@@ -13,12 +14,11 @@ use std::time::Duration;
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::invariant::exemption;
-use synod_core::kb::{End, Fact, Indicator, key};
-use synod_core::subject::{DECLARED, Declared, KEYS, KeyRing, SealError};
+use synod_core::kb::{End, Fact, Indicator};
+use synod_core::subject::{DECLARED, Declared, SealError};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, SealedFacts};
 use synod_space::{NotProposed, Space, SpaceSubjects};
-use synod_store::folder::random_key;
 use synod_term::Term;
 use tokio::time::sleep;
 
@@ -51,7 +51,7 @@ pub(crate) async fn declare_subjects(
         let known = space.subjects().declared();
         let missing = subjects.iter().filter(|of| !is_known(&known, of));
         let facts = missing.clone().map(|of| Declared::fact(&indicator(of), &of.keys));
-        let mut facts: Vec<Term> = facts.collect();
+        let facts: Vec<Term> = facts.collect();
         if facts.is_empty() {
             // An earlier load may have been interrupted while it sealed them.
             if !new.is_empty() || !space.subjects().lacks_keys() {
@@ -63,20 +63,19 @@ pub(crate) async fn declare_subjects(
             }
             return Ok(!new.is_empty());
         }
-        if space.subjects().lacks_keys() {
+        if !space.subjects().has_keys() {
+            if !space.subjects().awaits_keys() {
+                check_members(context, space).map_err(|e| LoadError::NotClaimed(e.message))?;
+            }
+            keys::create(context, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
+        }
+        if !space.subjects().has_keys() {
             // Another member has them.
             sleep(RETRY_INTERVAL).await;
             continue;
         }
         new.extend(missing.map(indicator));
-        let mut reads = Vec::new();
-        let version = space.feed().applied();
-        if !space.subjects().has_keys() {
-            let keys = create_keys(context, space).await?;
-            facts.push(Term::structure(KEYS, [Term::integer(keys.fingerprint())]));
-            // Another node may do the same now. Then its keys count.
-            reads.push(key::whole(&Indicator::new(KEYS, 1)).0);
-        }
+        let (version, reads) = (space.feed().applied(), Vec::new());
         let encoded = facts.iter().filter_map(|fact| fact.encode().ok());
         let ops = encoded.map(|fact| Op::Assert { end: End::Last, fact: fact.into() }).collect();
         match commit_draft(space, &[], Draft { version, reads, ops }).await {
@@ -87,33 +86,10 @@ pub(crate) async fn declare_subjects(
             }
         }
     }
-    match space.subjects().lacks_keys() {
+    match space.subjects().awaits_keys() {
         true => Err(LoadError::NotClaimed(SealError::NoKeys.to_string())),
         false => Err(LoadError::NoQuorum),
     }
-}
-
-/// Creates the keys of a space's subjects, and gives them to all members. Whoever would lack them could read nothing
-/// of what is sealed, and if all that have them were lost, nobody could.
-async fn create_keys(context: &Context, space: &Space) -> Result<KeyRing, LoadError> {
-    check_members(context, space).map_err(|e| LoadError::NotClaimed(e.message))?;
-    let secret = random_key().map_err(|e| LoadError::NotClaimed(e.to_string()))?;
-    let keys = KeyRing::new(secret);
-    let installed = space.install_keys(keys.clone()).await;
-    installed.map_err(|e| LoadError::NotClaimed(e.to_string()))?;
-    if let Some(net) = context.net() {
-        let missing = net.share_keys(space, &keys).await;
-        if !missing.is_empty() {
-            let text = format!(
-                "all members of the space {} need the keys of its subjects, but {} have not \
-                 received them: start those members, or remove them",
-                space.name(),
-                missing.join(", ")
-            );
-            return Err(LoadError::NotClaimed(text));
-        }
-    }
-    Ok(keys)
 }
 
 /// Returns what names subjects in a program. The facts of a rebuild have other names, and must be sealed as its agent's are.

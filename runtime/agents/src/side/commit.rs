@@ -6,6 +6,7 @@ use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
 use crate::goal::Goal;
 use crate::goal::activity::add_result;
+use crate::run_notes::seal_goals;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_agent_core::goals::Verdict;
 use synod_api::ErrorBody;
@@ -44,6 +45,7 @@ pub(super) async fn commit(
     for activity in goals.iter().flat_map(|goal| &goal.activity) {
         add_result(activity, &mut draft.ops, space);
     }
+    seal_goals(context, space, &mut draft.ops, making.destroyed).await;
     let on_commit = OnCommit { answers, ends: making.reservation };
     match commit_or_find(space, &senders.numbers, draft.clone(), on_commit).await {
         Err(index) => Verdict::Earlier(index),

@@ -57,6 +57,7 @@ struct Task {
     reader: crate::change_reader::Reader,
     steps: steps::StepReader,
     dropped: crate::agenda::in_flight::DroppedClauses,
+    batch_subjects: crate::run_notes::BatchSubjects,
     watches: effects::Watches,
     activities: Option<crate::agenda::activities::Running>,
     tending: partitions::Tending,
@@ -174,6 +175,7 @@ impl Task {
                 if calls_unseen {
                     engine.begin_outside_call(&self.handle.outside_calls)?;
                 }
+                self.batch_subjects = crate::run_notes::BatchSubjects::of(space, &items, &about);
                 // What is logged from now on is sealed by the keys of the batch's subjects.
                 let subjects = (!about.is_empty()).then(|| Arc::clone(space.subjects()));
                 let seal =

@@ -251,6 +251,7 @@ impl Task {
             loading: None,
             fresh: None,
             unmigrated: None,
+            batch_subjects: Default::default(),
             log_end: None,
             reader: Default::default(),
             steps: Default::default(),

@@ -2,12 +2,13 @@
 
 use super::letters::Letters;
 use super::unsealed::{Plain, is_blank_before};
+use super::users;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agents::{Committed, agents_behind, commit_draft, is_of_rebuild, was_forgotten};
 use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error};
-use synod_capability::Host;
+use synod_capability::{Host, read_text};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::invariant::exemption;
@@ -28,7 +29,7 @@ const MAX_ATTEMPTS: usize = 100;
 pub(crate) async fn forget(
     host: &dyn Host,
     space: &Space,
-    subject: Term,
+    text: &str,
 ) -> Result<Forgotten, ErrorBody> {
     // A node that is behind may lack facts and declarations, or take a key that is destroyed already for the subject's.
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
@@ -38,44 +39,51 @@ pub(crate) async fn forget(
         return Err(error(Code::NoQuorum, text));
     }
     let subjects = space.subjects().get();
-    if subjects.declared.is_empty() {
-        let text = format!(
-            "the space {} seals nothing: a program has to say which arguments name subjects, as in \
-             `:- replicated(person/3+subject(1))`",
-            space.name()
-        );
-        return Err(error(Code::NotFound, text));
+    if space.subjects().awaits_keys() {
+        return Err(error(
+            Code::NoQuorum,
+            "this node does not have the keys of the space's subjects yet",
+        ));
     }
+    let subject = read_subject(text, space, &subjects).await?;
     if !subject.is_data() {
         return Err(error(
             Code::BadRequest,
             "a subject has no variables: forget one after another",
         ));
     }
-    if !space.subjects().has_keys() {
-        return Err(error(
-            Code::NoQuorum,
-            "this node does not have the keys of the space's subjects yet",
-        ));
-    }
     let subject = subject_of(subject, space, &subjects).await?;
-    check_type(&subject, space, &subjects).await?;
+    let name = users::name_in(&subject).unwrap_or_else(|| text.to_owned());
+    let user = users::find(space, &subjects.keys, &name).await?;
+    let has_subjects = !subjects.declared.is_empty();
+    if has_subjects {
+        check_type(&subject, space, &subjects).await?;
+    } else if user.is_none() {
+        let text = format!(
+            "the space {} seals nothing about {subject}: no user of that name has written to it, and a program has to say \
+             which arguments name subjects, as in `:- replicated(person/3+subject(1))`",
+            space.name()
+        );
+        return Err(error(Code::NotFound, text));
+    }
     let (id, sealed) =
         subjects.subject(&subject).map_err(|e| error(Code::BadRequest, e.to_string()))?;
     let traces = Traces::new(&subject, &sealed, &subjects)?;
     let (mut facts, behind) = (BTreeMap::new(), agents_behind(space).await);
     // Facts that are written meanwhile are sealed by the same key until it is destroyed.
-    traces.retract(space, None, &mut facts).await?;
-    let index = traces.retract(space, Some(id), &mut facts).await?;
-    traces.retract(space, None, &mut facts).await?;
+    traces.retract(space, &[], &mut facts).await?;
+    let ids = [has_subjects.then_some(id), user.as_ref().map(|user| user.key)];
+    let ids: Vec<KeyId> = ids.into_iter().flatten().collect();
+    let index = traces.retract(space, &ids, &mut facts).await?;
+    traces.retract(space, &[], &mut facts).await?;
     let keys = Arc::clone(space.subjects());
     let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
     flushed
         .map_err(|e| error(Code::Disk, format!("the subject's key is still on the disk: {e}")))?;
     host.destroy_left_keys(space.clone()).await?;
     // They have members and facts of their own, so forgetting there is a decision of its own.
-    let key = subjects.keys.only([id]);
-    let with_key = host.spaces().into_iter().filter(|it| it.subjects().keys_of([id]) == key);
+    let key = subjects.keys.only(ids.clone());
+    let with_key = host.spaces().into_iter().filter(|it| it.subjects().keys_of(ids.clone()) == key);
     let other_spaces = with_key.map(|it| it.name().to_owned()).collect();
     let plain = Plain { term: subject, bytes: traces.plain.clone() };
     let (left, subject) = (space.subjects().get(), plain.clone());
@@ -96,6 +104,7 @@ pub(crate) async fn forget(
         index,
         facts,
         letters,
+        calls: user.map_or(0, |user| user.calls),
         sealed_since,
         others,
         unsealed,
@@ -104,6 +113,24 @@ pub(crate) async fn forget(
         behind,
         other_spaces,
     })
+}
+
+/// Reads a subject. The name of a user needs no quotes, though `Ann` or `auth0|7` is no atom to Prolog.
+async fn read_subject(text: &str, space: &Space, subjects: &Subjects) -> Result<Term, ErrorBody> {
+    let read = read_text(text, true).map(Term::normalized).map_err(|why| why.0);
+    let is_literal = |term: &Term| users::name_in(term).is_some_and(|it| it == text);
+    // A user may have any name, also one that reads as somebody else.
+    let is_quoted = text.contains(['\'', '"', '(']) && read.is_ok();
+    if is_quoted
+        || read.as_ref().is_ok_and(is_literal)
+        || !users::find(space, &subjects.keys, text).await?.is_some_and(|it| it.is_known)
+    {
+        return read;
+    }
+    match read {
+        Ok(term) if term.is_data() && is_subject(&term, space, subjects).await? => Ok(term),
+        _ => Ok(Term::atom(text)),
+    }
 }
 
 /// Whether it is certain that nothing was written before an index.
@@ -238,11 +265,11 @@ impl Traces {
         Ok(Self { sealed, plain, predicates: predicates.collect() })
     }
 
-    /// Retracts all facts of the subject, and has the key destroyed if it is given. Returns the last index.
+    /// Retracts all facts of the subject, and has these keys destroyed. Returns the last index.
     async fn retract(
         &self,
         space: &Space,
-        destroy: Option<KeyId>,
+        destroy: &[KeyId],
         retracted: &mut BTreeMap<String, u64>,
     ) -> Result<u64, ErrorBody> {
         let mut last = 0;
@@ -262,8 +289,8 @@ impl Traces {
                     order: *order,
                 })
                 .collect();
-            if let Some(id) = destroy.filter(|_| is_last) {
-                let fact = forgotten(id).encode();
+            for id in destroy.iter().filter(|_| is_last) {
+                let fact = forgotten(*id).encode();
                 let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
                 ops.push(Op::Assert { end: End::Last, fact });
             }

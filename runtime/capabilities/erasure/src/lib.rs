@@ -6,6 +6,7 @@ mod letters;
 mod part;
 mod routes;
 mod unsealed;
+mod users;
 mod verb;
 
 pub use part::CAPABILITY;

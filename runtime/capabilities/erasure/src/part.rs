@@ -28,12 +28,19 @@ impl Part for Erasure {
 
     fn warnings(&self) -> Vec<String> {
         let spaces = self.host.get().map(|host| host.spaces()).unwrap_or_default();
-        let lacking = spaces.iter().filter(|space| space.subjects().lacks_keys());
+        let lacking = spaces.iter().filter(|space| space.subjects().awaits_keys());
         lacking.map(missing_keys).collect()
     }
 }
 
 fn missing_keys(space: &Space) -> String {
+    if !space.subjects().is_used() {
+        return format!(
+            "this node does not have the keys of the space {}, so the calls of its users count as forgotten here, until \
+             another member is connected, or the node is started with subjects.keys back in the space's folder",
+            space.name()
+        );
+    }
     format!(
         "the space {} has subjects, and this node not their keys: what it says of them cannot be read here, and agents that \
          would meet it wait, until another member is connected, or the node is started with subjects.keys back in the \

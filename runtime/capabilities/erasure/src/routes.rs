@@ -6,7 +6,7 @@ use axum::extract::State;
 use std::sync::Arc;
 use synod_api::{ForgetRequest, Forgotten};
 use synod_capability::Role::Admin;
-use synod_capability::{ApiError, Host, JsonInSpace, Routes, read_text};
+use synod_capability::{ApiError, Host, JsonInSpace, Routes};
 
 pub(super) fn router(host: Arc<dyn Host>) -> Routes {
     Routes::new().post("/v1/forget", Admin, forget_subject).with_state(host)
@@ -17,6 +17,5 @@ async fn forget_subject(
     JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
     let space = request.space.map_or_else(|| host.default_space(), |name| host.space(&name))?;
-    let subject = read_text(&request.subject, true)?.normalized();
-    Ok(Json(forget(&*host, &space, subject).await?))
+    Ok(Json(forget(&*host, &space, &request.subject).await?))
 }

@@ -19,9 +19,12 @@ pub(super) const FORGET: Verb = Verb {
 /// Programs declare which arguments name subjects: `:- replicated(person/3+subject(1))`. The space encrypts the data of
 /// each subject with a separate key, and this command destroys that key on all nodes. It also reports where the subject
 /// still appears in clear text, for example in undeclared events.
+///
+/// If a user of that name has written to the space, it also erases the name and the recorded inputs from those calls.
+/// That needs no declaration.
 #[derive(Debug, Args)]
 struct Forget {
-    /// Subject to erase, such as `erika` or `person(erika)`
+    /// Subject or user to erase, such as `erika` or `person(erika)`
     subject: String,
     /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
@@ -35,7 +38,7 @@ impl Forget {
         let forgotten = client.post("/v1/forget", &request).await;
         let forgotten: Forgotten = forgotten.map_err(|error| error.in_text(&request.subject))?;
         let facts: u64 = forgotten.facts.values().sum();
-        if facts == 0 && forgotten.letters == 0 {
+        if facts == 0 && forgotten.letters == 0 && forgotten.calls == 0 {
             say(format_args!(
                 "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there; \
                  the atom ann is not the text \"ann\""
@@ -52,9 +55,13 @@ impl Forget {
             0 => String::new(),
             letters => format!(", and {letters} letters"),
         };
+        let calls = match forgotten.calls {
+            0 => String::new(),
+            calls => format!(", and the user's name and inputs in {calls} calls"),
+        };
         let index = forgotten.index;
         out.line(format_args!(
-            "{} is forgotten at index {index}: {facts} facts{of}{letters}",
+            "{} is forgotten at index {index}: {facts} facts{of}{letters}{calls}",
             request.subject
         ))?;
         for AgentBehind { agent, lag } in &forgotten.behind {

@@ -5,6 +5,7 @@ use super::seal::{SealError, Subjects, find_keys};
 use crate::command::{Command, MAX_REASON_BYTES, Op, Origin, Transaction};
 use crate::kb::Indicator;
 use crate::migration::staged;
+use crate::runs::RunNote;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -61,6 +62,8 @@ impl Subjects {
             match op {
                 Op::Assert { fact, .. } => replace(fact, self.seal_fact(fact, &mut used)?),
                 Op::Emit { event } => replace(event, self.seal_event(event, &mut used)?),
+                // `seal_runs` has sealed these, with more than the command tells.
+                Op::Note { note } if RunNote::is_one(note) => {}
                 Op::Note { note } => replace(note, self.seal_note(note, &mut used)?),
                 Op::Retract { .. } => {}
             }

@@ -59,17 +59,21 @@ impl Declared {
     pub fn is_unsealed_in(&self, term: &[u8]) -> bool {
         let plain = (!is_sealed(term)).then(|| Term::decode_spelled(term));
         let Some(Ok(term)) = plain else { return false };
-        let mut pending = vec![&term];
+        let mut has_subject = false;
+        self.each_subject(&term, |_| has_subject = true);
+        has_subject
+    }
+
+    /// Passes each subject that a term or a part of it names to a function.
+    pub(super) fn each_subject(&self, term: &Term, mut with: impl FnMut(&Term)) {
+        let mut pending = vec![term];
         while let Some(term) = pending.pop() {
             pending.extend(term.parts());
             let Term::Compound(name, args) = term else { continue };
             let named = self.arguments(&Indicator::new(name, args.len() as u32));
-            let is_subject = |n: &u32| args.get(*n as usize - 1).is_some_and(Term::is_data);
-            if named.unwrap_or_default().iter().any(is_subject) {
-                return true;
-            }
+            let named = named.unwrap_or_default().iter().filter_map(|n| args.get(*n as usize - 1));
+            named.filter(|arg| arg.is_data()).for_each(&mut with);
         }
-        false
     }
 
     /// All declared terms.

@@ -21,13 +21,19 @@ mod command;
 mod declared;
 mod file;
 mod ring;
+#[cfg(test)]
+mod run_tests;
+mod runs;
 mod seal;
 #[cfg(test)]
 mod tests;
+mod touched;
 
 pub use answer::AnswerKey;
 pub(crate) use declared::is_sealed;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
 pub use ring::{KeyId, KeyRing};
+pub use runs::user_subject;
 pub use seal::SealError;
 pub use seal::{Opened, Subjects, find_keys};
+pub use touched::Circumstances;

@@ -5,6 +5,7 @@ use super::ring::{KeyId, KeyRing};
 use crate::agenda::{PLANNED, RESULT, has_schedules, owner_in, result_in};
 use crate::change::{Change, Effect};
 use crate::kb::Indicator;
+use crate::runs::RunNote;
 use aes_siv::aead::{Aead, KeyInit};
 use aes_siv::{Aes128SivAead, Nonce};
 use bytes::Bytes;
@@ -52,11 +53,13 @@ impl Opened {
 /// Adds the numbers of the keys that a fact needs to be opened. They are all in arguments that are subjects.
 pub fn find_keys(fact: &[u8], found: &mut BTreeSet<KeyId>) {
     let Ok(Term::Compound(_, args)) = Term::decode_spelled(fact) else { return };
-    for text in args.iter().filter_map(sealed_text) {
-        let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).unwrap_or_default();
-        let id = bytes.get(1..).and_then(|sealed| sealed.first_chunk());
-        found.extend(id.map(|id| KeyId(u64::from_be_bytes(*id))));
-    }
+    found.extend(args.iter().filter_map(outer_key));
+}
+
+/// Returns the number of the last key that has sealed an argument. A subject has only its own.
+pub(super) fn outer_key(argument: &Term) -> Option<KeyId> {
+    let bytes = BASE64URL_NOPAD.decode(sealed_text(argument)?.as_bytes()).ok()?;
+    Some(KeyId(u64::from_be_bytes(*bytes.get(1..)?.first_chunk()?)))
 }
 
 impl Subjects {
@@ -140,17 +143,9 @@ impl Subjects {
     /// Adds the numbers of the keys of all subjects that a term names.
     pub fn find_subjects(&self, term: &[u8], found: &mut BTreeSet<KeyId>) {
         let Ok(term) = Term::decode_spelled(term) else { return };
-        let mut pending = vec![&term];
-        while let Some(term) = pending.pop() {
-            pending.extend(term.parts());
-            let Term::Compound(name, args) = term else { continue };
-            let named = self.declared.arguments(&Indicator::new(name, args.len() as u32));
-            for n in named.unwrap_or_default() {
-                let subject = args.get(*n as usize - 1).filter(|arg| arg.is_data());
-                let subject = subject.and_then(|subject| subject.encode().ok());
-                found.extend(subject.map(|subject| self.keys.id_of(&subject)));
-            }
-        }
+        self.declared.each_subject(&term, |subject| {
+            found.extend(subject.encode().map(|subject| self.keys.id_of(&subject)));
+        });
     }
 
     /// Returns a call as the space knows the facts: with subjects as they are sealed now, and without conditions on other
@@ -193,10 +188,13 @@ impl Subjects {
         }
     }
 
-    /// Opens all that is sealed in a term.
+    /// Opens all that is sealed in a term. The note of a run is never lost as a whole.
     pub fn open(&self, term: &[u8]) -> Opened {
         if !is_sealed(term) {
             return Opened::Same;
+        }
+        if RunNote::is_one(term) {
+            return self.keys.open_run(term).map_or(Opened::Same, Opened::As);
         }
         let Ok(mut term) = Term::decode_spelled(term) else { return Opened::Same };
         let opened = rewrite(&mut term, &mut |term| {
@@ -271,9 +269,19 @@ impl Subjects {
     /// Opens the effects of a change. Those that say something of a forgotten subject are left out, unless they retract a
     /// fact, which replicas know by its clause order. Returns the numbers of the events that are lost, wholly or in part.
     pub fn open_change(&self, change: &mut Change) -> Vec<u32> {
+        self.open_effects(change, true)
+    }
+
+    /// The same, but the notes of runs stay sealed. Those who follow a space do not read them, and need not wait for that.
+    pub fn open_writes(&self, change: &mut Change) -> Vec<u32> {
+        self.open_effects(change, false)
+    }
+
+    fn open_effects(&self, change: &mut Change, with_runs: bool) -> Vec<u32> {
         let mut forgotten = Vec::new();
         change.effects.retain_mut(|(n, effect)| {
             let term = match effect {
+                Effect::Noted { note } if !with_runs && RunNote::is_one(note) => return true,
                 Effect::Asserted { fact: term, .. }
                 | Effect::Retracted { fact: term, .. }
                 | Effect::Emitted { event: term }

@@ -8,7 +8,7 @@ use synod_term::Term;
 
 const NAME: &str = "Erika Mustermann";
 
-fn subjects() -> Subjects {
+pub(super) fn subjects() -> Subjects {
     let mut declared = Declared::default();
     for (name, arity, arguments) in [("person", 3, &[1][..]), ("paid", 3, &[1, 2])] {
         let fact = Declared::fact(&Indicator::new(name, arity), arguments).encode().unwrap();
@@ -19,16 +19,16 @@ fn subjects() -> Subjects {
     Subjects { declared, keys: KeyRing::new([3; 32]) }
 }
 
-fn term(text: &str) -> Vec<u8> {
+pub(super) fn term(text: &str) -> Vec<u8> {
     let read = synod_term::text::read(text, synod_term::text::Dialect::Scryer);
     read.unwrap().encode().unwrap()
 }
 
-fn sealed(subjects: &Subjects, fact: &[u8]) -> bytes::Bytes {
+pub(super) fn sealed(subjects: &Subjects, fact: &[u8]) -> bytes::Bytes {
     subjects.seal_fact(fact, &mut BTreeSet::new()).unwrap().unwrap()
 }
 
-fn holds(bytes: &[u8], text: &str) -> bool {
+pub(super) fn holds(bytes: &[u8], text: &str) -> bool {
     bytes.windows(text.len()).any(|part| part == text.as_bytes())
 }
 

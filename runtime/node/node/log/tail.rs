@@ -128,7 +128,8 @@ impl Kept {
 fn size(entry: &LogEntry) -> usize {
     let texts = entry.triggers.iter().chain(&entry.sent).chain(&entry.notes).map(String::len);
     let effects = entry.effects.iter().map(|it| size_of_val(it) + it.term.len());
-    size_of::<LogEntry>() + texts.chain(effects).sum::<usize>()
+    let calls = entry.calls.iter().map(|it| size_of_val(it) + it.to_string().len());
+    size_of::<LogEntry>() + texts.chain(effects).chain(calls).sum::<usize>()
 }
 
 /// Reads a space's log for its tail until that is gone.
@@ -166,8 +167,10 @@ async fn blocking<T: Send + 'static>(
 /// Opens the log at an index, or at the first one that it still has.
 fn open(past: &Past, first: u64) -> Result<Told, PastError> {
     let from = |index| Span { from: Some(index), ..Span::default() };
-    match Told::open(past, from(first), Filter::default()) {
-        Err(PastError::Gone { first }) => Told::open(past, from(first), Filter::default()),
+    // Each client's own filter takes the inputs out.
+    let all = || Filter { inputs: true, ..Filter::default() };
+    match Told::open(past, from(first), all()) {
+        Err(PastError::Gone { first }) => Told::open(past, from(first), all()),
         opened => opened,
     }
 }

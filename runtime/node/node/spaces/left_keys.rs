@@ -20,7 +20,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Destroys there the keys of all subjects that a space has forgotten so far.
 pub(crate) async fn destroy_left_keys(spaces: &Spaces, space: &Space) -> Result<(), ErrorBody> {
-    if !space.subjects().is_used() || spaces.folder.left_keys().is_empty() {
+    if !uses_keys(space) || spaces.folder.left_keys().is_empty() {
         return Ok(());
     }
     let look = space.read_state(|state| (numbers(state, KEYS), numbers(state, FORGOTTEN)));
@@ -42,7 +42,7 @@ pub(crate) async fn follow(spaces: Weak<Spaces>) {
     let mut done = BTreeMap::new();
     while let Some(spaces) = spaces.upgrade() {
         let mut delay = INTERVAL;
-        for space in spaces.all().values().filter(|space| space.subjects().is_used()) {
+        for space in spaces.all().values().filter(|space| uses_keys(space)) {
             let files = spaces.folder.left_keys();
             if files.is_empty() {
                 break;
@@ -61,6 +61,10 @@ pub(crate) async fn follow(spaces: Weak<Spaces>) {
         drop(spaces);
         tokio::time::sleep(delay).await;
     }
+}
+
+fn uses_keys(space: &Space) -> bool {
+    space.subjects().has_keys() || space.subjects().awaits_keys()
 }
 
 fn numbers(state: &State, name: &str) -> Vec<u64> {

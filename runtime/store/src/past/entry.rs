@@ -1,6 +1,7 @@
 //! Descriptions of commands for people and programs. A command does not contain the fact that it retracts, so the state
 //! before it is needed.
 
+use super::calls::calls_in;
 use super::filter::written;
 use super::opener::Opener;
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use synod_api::{LogEffect, LogEntry, rfc3339};
 use synod_core::apply::{Applied, Effect, Outcome, State};
 use synod_core::command::{Command, Mode, Origin, split_name};
 use synod_core::kb::Indicator;
+use synod_core::runs::RunNote;
 use synod_core::subject::Subjects;
 use synod_term::shape;
 
@@ -85,6 +87,7 @@ fn common_entry(applied: &Applied, opener: &Opener, most_effects: usize) -> LogE
     let effects = applied.change.iter().flat_map(|change| &change.effects);
     for (n, effect) in effects {
         let (what, functor, term) = match effect {
+            Effect::Noted { note } if RunNote::is_one(note) => continue,
             Effect::Noted { note } => {
                 let has_room = entry.notes.len() < most_effects;
                 entry.notes.extend(has_room.then(|| opener.shown(note)));
@@ -131,6 +134,9 @@ pub(super) fn describe_command(
             match transaction.origin {
                 Origin::Session { .. } | Origin::Sessions(_) => {
                     entry.by = session.unwrap_or_else(|| format!("session {id}"));
+                    if entry.refused.is_none() && entry.first.is_none() {
+                        entry.calls = calls_in(&transaction.ops, opener);
+                    }
                 }
                 Origin::Agent { name, from, to, record, letter, .. } => {
                     if to > from {

@@ -3,7 +3,7 @@
 use super::{At, FactGoal, PastError};
 use serde::{Deserialize, Serialize};
 use synod_api::clock::unix_micros;
-use synod_api::{LogEffect, LogEntry, moment};
+use synod_api::{CallFilter, LogCall, LogEffect, LogEntry, moment};
 use synod_core::apply::{Chain, Corrections};
 use synod_core::kb::Indicator;
 use synod_term::Term;
@@ -76,16 +76,36 @@ pub struct Filter {
     /// How many effects of each command are told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effects: Option<usize>,
+    /// The calls whose writes are told.
+    #[serde(default, skip_serializing_if = "CallFilter::is_empty")]
+    pub calls: CallFilter,
+    /// Whether the recorded inputs of calls are told, which only administrators may see.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inputs: bool,
 }
 
 impl Filter {
     /// How many effects of each command have to be described, since they are told or looked at.
     pub(super) fn described(&self) -> usize {
-        if self.functor.is_some() { usize::MAX } else { self.effects.unwrap_or(usize::MAX) }
+        let is_searched = self.functor.is_some() || !self.calls.is_empty();
+        if is_searched { usize::MAX } else { self.effects.unwrap_or(usize::MAX) }
     }
 
     /// Returns an entry without the effects that are not told.
     pub fn cut(&self, mut entry: LogEntry) -> LogEntry {
+        if !self.calls.is_empty() {
+            let all = entry.calls.len();
+            entry.calls.retain(|call| self.calls.admits(call));
+            if entry.calls.len() < all {
+                entry.effects.retain(|effect| entry.calls.iter().any(|call| call.has(effect.n)));
+                // Notes have no numbers by which those of other calls could be told apart.
+                entry.notes.clear();
+            }
+        }
+        if !self.inputs {
+            entry.calls.iter_mut().for_each(|call| call.input = None);
+        }
+        entry.calls.truncate(self.effects.unwrap_or(usize::MAX));
         entry.effects.truncate(self.effects.unwrap_or(usize::MAX));
         entry.notes.truncate(self.effects.unwrap_or(usize::MAX));
         entry
@@ -98,7 +118,14 @@ impl Filter {
             entry.effects.iter().any(|LogEffect { functor: of, .. }| of.as_ref() == Some(functor))
                 || is_exchange_of(entry, functor)
         };
-        self.agent.as_ref().is_none_or(is_by) && self.functor.as_ref().is_none_or(is_of)
+        let is_wanted = |call: &LogCall| {
+            let mut own = entry.effects.iter().filter(|effect| call.has(effect.n));
+            self.calls.admits(call)
+                && (self.functor.is_none() || own.any(|it| it.functor == self.functor))
+        };
+        self.agent.as_ref().is_none_or(is_by)
+            && self.functor.as_ref().is_none_or(is_of)
+            && (self.calls.is_empty() || entry.calls.iter().any(is_wanted))
     }
 }
 

@@ -2,6 +2,7 @@
 //! not in use.
 
 mod bookkeeping;
+mod calls;
 mod diff;
 mod entries;
 mod entry;

@@ -57,7 +57,7 @@ impl Entries {
             Self::Facts(changes, filter) => loop {
                 match changes.next_entry().map_err(Failure::of)? {
                     Some(entry) if !filter.admits(&entry) => {}
-                    next => return Ok(next),
+                    next => return Ok(next.map(|entry| filter.cut(entry))),
                 }
             },
         }

@@ -12,7 +12,8 @@ use synod_store::past::{Filter, filter};
 /// Print the entries of a space's log, one per line
 ///
 /// Each line shows the time, the index, the writer and the changes: +fact was asserted, -fact was retracted, and !event
-/// was emitted. Exits with 1 if no entry matches. Works whether or not the node is running.
+/// was emitted. The changes of a call are followed by its predicate and its caller: (in add/2 for user(ann)).
+/// Exits with 1 if no entry matches. Works whether or not the node is running.
 #[derive(Debug, Args)]
 pub(crate) struct Show {
     #[command(flatten)]

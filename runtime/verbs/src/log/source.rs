@@ -1,5 +1,6 @@
 //! The source of a log, and the flags that select a part of it.
 
+use super::super::call_args::CallArgs;
 use super::super::space_arg::SpaceArg;
 use bytes::{Buf, Bytes};
 use clap::Args;
@@ -188,11 +189,22 @@ pub(super) struct FilterArgs {
     #[arg(long, env = "SYNOD_FUNCTOR", value_name = "NAME/ARITY", value_parser = filter::functor,
           hide_env = true)]
     functor: Option<String>,
+    #[command(flatten)]
+    calls: CallArgs,
+    /// Also show the recorded inputs of calls
+    #[arg(long, env = "SYNOD_INPUTS", hide_env = true)]
+    inputs: bool,
 }
 
 impl FilterArgs {
     pub(super) fn filter(&self) -> Filter {
-        Filter { agent: self.agent.clone(), functor: self.functor.clone(), ..Filter::default() }
+        Filter {
+            agent: self.agent.clone(),
+            functor: self.functor.clone(),
+            calls: self.calls.filter(),
+            inputs: self.inputs,
+            ..Filter::default()
+        }
     }
 }
 
@@ -208,6 +220,9 @@ pub fn path(space: &SpaceArg, span: &Span, filter: &Filter, follow: bool) -> Str
         filter.agent.as_deref().map(|name| format!("agent={}", encode(name))),
         filter.functor.as_deref().map(|functor| format!("functor={}", encode(functor))),
         filter.fact.as_deref().map(|fact| format!("fact={}", encode(fact))),
+        filter.calls.call.as_deref().map(|call| format!("call={}", encode(call))),
+        filter.calls.caller.as_deref().map(|caller| format!("caller={}", encode(caller))),
+        filter.inputs.then(|| "inputs=true".to_owned()),
         follow.then(|| "follow=true".to_owned()),
     ];
     format!("/v1/log?{}", parts.into_iter().flatten().collect::<Vec<_>>().join("&"))

@@ -71,9 +71,11 @@ fn text(step: &ProofStep, remark: Option<&str>) -> String {
 fn origin(step: &ProofStep) -> Option<String> {
     let at = step.position.as_ref()?;
     Some(match &step.written {
-        Some(Writing { time, by, on, .. }) => {
+        Some(Writing { time, by, on, call, .. }) => {
+            let call = call.as_ref().filter(|call| call.is_notable());
+            let call = call.map_or_else(String::new, |call| format!(" {call}"));
             let on = on.as_ref().map_or_else(String::new, |on| format!(" on {on}"));
-            format!("written at {at}, {time}, by {by}{on}")
+            format!("written at {at}, {time}, by {by}{on}{call}")
         }
         None => format!("written at {at}, before this node's log begins"),
     })

@@ -3,11 +3,14 @@
 mod lines;
 
 use super::answers::say_warnings;
+use super::call_args::CallArgs;
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use clap::Args;
-use synod_api::{Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest};
+use synod_api::{
+    CallFilter, Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest,
+};
 use synod_cli::{CallError, Client, Failure, Global, Verdict, encode, units};
 use synod_store::past::At;
 
@@ -27,6 +30,8 @@ pub(crate) struct Why {
     space: SpaceArg,
     #[command(flatten)]
     options: Options,
+    #[command(flatten)]
+    calls: CallArgs,
     #[command(flatten)]
     args: TextArgs,
 }
@@ -74,7 +79,7 @@ impl Why {
             visitor: None,
         };
         let may_miss = request.agent.is_some() && as_of.is_none();
-        let told: Explanation =
+        let mut told: Explanation =
             client.post("/v1/why", &request).await.map_err(|error| match error {
                 CallError::ErrorReply(it) if may_miss && it.code == Code::NotFound => {
                     Failure::No(it.message)
@@ -83,6 +88,7 @@ impl Why {
                 error => error.into(),
             })?;
         last_index.update_by_read(told.index, told.stale_ms.is_some());
+        narrow(&mut told, &self.calls.filter());
         let end = match told.result {
             Conclusion::Succeeded => Some("true."),
             Conclusion::Failed => Some("false."),
@@ -113,6 +119,28 @@ impl Trace {
             Conclusion::Stopped => None,
         };
         print(global, told, lines::of_trace, end.as_deref())
+    }
+}
+
+/// Leaves the facts that matching calls have written, and the steps that lead to these.
+fn narrow(told: &mut Explanation, filter: &CallFilter) {
+    if filter.is_empty() {
+        return;
+    }
+    // From the end, the next step of a lesser depth is the one above a step.
+    let mut depth = 0;
+    told.steps.reverse();
+    told.steps.retain(|step| {
+        let call = step.written.as_ref().and_then(|it| it.call.as_ref());
+        let stays = step.depth < depth || call.is_some_and(|call| filter.admits(call));
+        if stays {
+            depth = step.depth;
+        }
+        stays
+    });
+    told.steps.reverse();
+    if told.steps.is_empty() {
+        told.notes.push("no such call has written a fact of this proof".to_owned());
     }
 }
 

@@ -132,6 +132,7 @@ impl Log {
             }
         }
         describe_command(&mut entry, command, label, &self.opener);
+        entry.calls.retain(|call| entry.effects.iter().any(|effect| call.has(effect.n)));
         Ok(entry)
     }
 

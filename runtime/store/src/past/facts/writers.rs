@@ -2,12 +2,13 @@
 
 use super::commands::Log;
 use super::index::Index;
+use crate::past::calls::calls_in;
 use crate::past::opener::Opener;
 use crate::past::{Past, PastError};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_api::{HandledEvent, REBUILD_SUFFIX, Writing, rfc3339};
+use synod_api::{HandledEvent, LogCall, REBUILD_SUFFIX, Writing, rfc3339};
 use synod_core::agenda::result_in;
 use synod_core::apply::State;
 use synod_core::command::{Command, Op, Origin, Transaction, whole_name};
@@ -19,8 +20,12 @@ const MAX_SEARCHED: u64 = 16_384;
 const MAX_TEXT_BYTES: usize = 200;
 
 impl Past {
-    /// Describes the transactions at these indexes, except those that the log no longer has. Blocks.
-    pub fn writers(&self, indexes: &BTreeSet<u64>) -> Result<BTreeMap<u64, Writing>, PastError> {
+    /// Describes the writes at these positions, except those that the log no longer has. Blocks.
+    pub fn writers(
+        &self,
+        positions: &BTreeSet<Position>,
+    ) -> Result<BTreeMap<Position, Writing>, PastError> {
+        let positions = Vec::from_iter(positions);
         let describe = |until| {
             let Index { blocks, base } = Index::open_until(self, until, |_| {})?;
             let place = base.as_ref().map(|(state, entry)| (state.place(), *entry));
@@ -28,14 +33,24 @@ impl Past {
             let oldest = base.map(|(state, _)| state);
             let mut writers = Writers { log, oldest, opener: self.opener() };
             let mut found = BTreeMap::new();
-            for index in indexes {
-                found.extend(writers.at(*index)?.map(|it| (*index, it)));
+            for together in positions.chunk_by(|a, b| a.index == b.index) {
+                let Some((time, transaction)) = writers.transaction(together[0].index)? else {
+                    continue;
+                };
+                let calls = calls_in(&transaction.ops, &writers.opener);
+                let writing = writers.describe(time, transaction.origin)?;
+                for at in together {
+                    let call = calls.iter().find(|call| call.has(at.n));
+                    // Proofs are not for administrators alone.
+                    let call = call.map(|call| LogCall { input: None, ..call.clone() });
+                    found.insert(**at, Writing { call, ..writing.clone() });
+                }
             }
             Ok(found)
         };
-        let Some(last) = indexes.last() else { return Ok(BTreeMap::new()) };
+        let Some(last) = positions.last() else { return Ok(BTreeMap::new()) };
         // The index may be that of another log, and retention may have cut this one meanwhile.
-        describe(*last).or_else(|_: PastError| describe(u64::MAX))
+        describe(last.index).or_else(|_: PastError| describe(u64::MAX))
     }
 }
 
@@ -47,14 +62,11 @@ struct Writers {
 }
 
 impl Writers {
-    fn at(&mut self, index: u64) -> Result<Option<Writing>, PastError> {
-        let Some((time, Transaction { origin, .. })) = self.transaction(index)? else {
-            return Ok(None);
-        };
+    fn describe(&mut self, time: u64, origin: Origin) -> Result<Writing, PastError> {
         let (time, by) = (rfc3339::format(time), self.name(&origin)?);
         let mut writing = Writing { time, by, ..Writing::default() };
         let Origin::Agent { name, from, to, record, letter, .. } = origin else {
-            return Ok(Some(writing));
+            return Ok(writing);
         };
         let handled = match letter {
             Some(at) => vec![at],
@@ -75,7 +87,7 @@ impl Writers {
             }
             (_, many, _) => Some(format!("one of {} timers or messages", many.len())),
         };
-        Ok(Some(writing))
+        Ok(writing)
     }
 
     /// Returns the transaction at an index and its time, unless it had no effect.
