@@ -35,6 +35,9 @@ check_program(Module) :-
         assertz(synod_program:is_incremental)
     ;   true
     ),
+    findall(Name/Arity, used(Name, Arity, _, calls, _), Calls),
+    sort(Calls, AllCalled),
+    host_do(called(AllCalled)),
     keep_tables(Predicates),
     report_triggers(Module),
     report_handlers,

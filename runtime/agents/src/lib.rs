@@ -38,6 +38,7 @@ mod reading;
 pub mod rebuild;
 mod remote;
 mod replies;
+mod resending;
 mod resident;
 mod run_notes;
 mod service;

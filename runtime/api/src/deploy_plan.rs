@@ -38,6 +38,14 @@ impl DeployPlan {
     }
 }
 
+/// What starting an agent would mean.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct RunPlan {
+    /// What it may send again for past events, in sentences for people.
+    pub warnings: Vec<String>,
+}
+
 /// A declared schedule that is added, changed or removed.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScheduleChange {

@@ -6,6 +6,7 @@
 
 mod call_error;
 pub mod client;
+pub mod consent;
 mod engine_arg;
 mod events;
 mod failover;

@@ -17,6 +17,7 @@ mod logging;
 mod manual;
 mod monitor;
 mod replay;
+mod resending;
 mod run;
 mod run_as_node;
 mod settings;

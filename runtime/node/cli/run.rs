@@ -60,9 +60,16 @@ pub(crate) struct Run {
     #[arg(long, env = "SYNOD_OBSERVE", hide = true, value_parser = units::switch())]
     observe: bool,
     /// Start a new agent with past events: from `beginning`, a log index or a time
+    ///
+    /// Their handlers start activities, make requests and send messages as for new events. If the program can do that,
+    /// this command warns first, and at a terminal asks whether to go on.
     #[arg(long, env = "SYNOD_FROM", value_name = "PLACE", hide_env = true, conflicts_with = "on")]
     #[arg(hide_short_help = true)]
     from: Option<String>,
+    /// With --from, do not ask before requests are sent for past events
+    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    #[arg(hide_short_help = true)]
+    yes: bool,
     /// Run the agent in the background, and start it again whenever the node starts
     #[arg(long, env = "SYNOD_DETACH", hide_env = true, value_parser = units::switch())]
     detach: bool,
@@ -109,7 +116,12 @@ impl Run {
         }
         let data = global.data()?;
         let request = self.request()?;
-        let setup = SpaceSetup { create: self.create, join: self.join, began: Instant::now() };
+        let setup = SpaceSetup {
+            create: self.create,
+            join: self.join,
+            asks: !self.yes,
+            began: Instant::now(),
+        };
         let client = Client::new(&data);
         let is_up = client::block_on(client.is_up())?;
         if self.on.is_some() || self.standby > 0 {

@@ -5,6 +5,7 @@ use super::following::{
     MAX_EARLIER_LINES, POLL_INTERVAL, is_alive, is_starting, is_there, reload_if, verdict, watch,
 };
 use super::foreground::{Foreground, NodeArgs};
+use super::resending;
 use super::space_setup::SpaceSetup;
 use super::watch::Watch;
 use std::path::Path;
@@ -177,6 +178,8 @@ async fn start_on_replica(
             return None;
         }
     }
+    // A replica asks nobody, so this only warns.
+    drop(resending::check_here(&node, &request, false).await);
     let mut reported = None;
     let name = loop {
         setup.date(&mut request);
@@ -213,6 +216,7 @@ async fn start(
     setup: &SpaceSetup,
 ) -> Result<Option<AgentInfo>, Failure> {
     let (node, mut reported) = (foreground.node.clone(), None);
+    resending::check_here(&node, &request, setup.asks).await?;
     loop {
         let why = match run_agent(&node, &mut request, setup).await {
             Ok(agent) => return Ok(Some(agent)),

@@ -1,5 +1,6 @@
 //! What `synod run` sets in a space before it starts an agent there.
 
+use super::resending;
 use std::time::Instant;
 use synod::api::{CreateSpace, JoinSpace, Members, RunRequest, SpaceInfo};
 use synod::node::Node;
@@ -9,12 +10,14 @@ use synod_cli::{Client, Failure};
 pub(super) struct SpaceSetup {
     pub(super) create: bool,
     pub(super) join: Option<String>,
+    /// Whether a person is asked before the agent sends anything for past events.
+    pub(super) asks: bool,
     /// When the command began.
     pub(super) began: Instant,
 }
 
 impl SpaceSetup {
-    /// Creates or joins the space on a running node.
+    /// Creates or joins the space on a running node, and warns of what the agent would send again there.
     pub(super) async fn apply(
         &self,
         client: &Client,
@@ -32,6 +35,7 @@ impl SpaceSetup {
             let joined: Members = client.post("/v1/spaces/join", &join).await?;
             request.space = Some(joined.space);
         }
+        resending::check(client, request, self.asks).await?;
         if self.create || self.join.is_some() {
             self.date(request);
         }

@@ -22,7 +22,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use synod_api::{
     AgentInfo, Code, LetterInfo, LettersRequest, LogLine, MoveRequest, PlaceRequest, Placed,
-    PredicateInfo, Reloaded, RetriedLetter, RunRequest,
+    PredicateInfo, Reloaded, RetriedLetter, RunPlan, RunRequest,
 };
 use synod_capability::Role::{Admin, Read, Write};
 use synod_capability::{ApiError, JsonBody, JsonInSpace, Routes};
@@ -40,6 +40,7 @@ pub(super) fn router(node: &Node) -> Routes<Node> {
             router.route_layer(from_fn_with_state(node.clone(), super::forward::by_path))
         })
         .post("/v1/run", Admin, run)
+        .post("/v1/run/plan", Admin, plan_run)
         .get("/v1/agents", Read.in_agent(), agents)
         .post("/v1/agents/place", Admin, place)
         .post("/v1/agents/{name}/move", Admin, move_agent)
@@ -57,6 +58,13 @@ async fn run(
         return Err(ApiError::new(Code::BadRequest, why));
     }
     to_its_end(async move { run_agent(&node.spaces, &node.agents, request).await }).await
+}
+
+async fn plan_run(
+    State(node): State<Node>,
+    JsonInSpace(request): JsonInSpace<RunRequest>,
+) -> Reply<RunPlan> {
+    Ok(Json(node.agents.plan_run(&node.spaces.get(request.space.as_deref())?, request).await?))
 }
 
 /// Goes on with a start whose client does not wait, as for a long migration. The agent would stay half started.

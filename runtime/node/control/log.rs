@@ -114,7 +114,7 @@ async fn log(
         let why = "an export has all commands of a span: leave out agent, functor, fact, call, caller and inputs";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    let chunks = log::export(space, span, follow).await?;
+    let chunks = log::export(space, span, follow, visitor.is_none()).await?;
     // After an error the export lacks its last item, so the client sees that it is incomplete.
     let body = until_stopped(stopping(&node), chunks).map(Result::flatten);
     let response = ([(CONTENT_TYPE, MEDIA_TYPE)], Body::from_stream(body)).into_response();

@@ -1,9 +1,8 @@
 //! What `synod space remove` and `synod space leave` ask a person if they would cost the quorum.
 
-use std::io::{BufRead, IsTerminal, Write, stderr, stdin, stdout};
 use synod_api::quorum::needed_after;
 use synod_api::{MemberInfo, Members};
-use synod_cli::{Client, Failure, say};
+use synod_cli::{Client, Failure, consent, say};
 
 /// Returns the voters that are away, if the space can write and could not without a member.
 ///
@@ -23,17 +22,13 @@ pub(crate) async fn needed_without(
 
 /// Fails unless a person agrees to go on although voters are `away`. Without a terminal nobody is asked.
 pub(crate) fn confirm(away: &str) -> Result<(), Failure> {
-    if !(stdin().is_terminal() && stdout().is_terminal() && stderr().is_terminal()) {
+    if !consent::is_attended() {
         return Ok(());
     }
     say(format_args!(
         "Too few voters would remain connected, and nothing could be written without {away}."
     ));
-    let mut stderr = stderr();
-    let _ = write!(stderr, "Go ahead? [y/N] ").and_then(|()| stderr.flush());
-    let mut line = String::new();
-    stdin().lock().read_line(&mut line).map_err(|e| Failure::error(format!("stdin: {e}")))?;
-    if matches!(&*line.trim().to_lowercase(), "y" | "yes") {
+    if consent::agrees("Go ahead?")? {
         return Ok(());
     }
     Err(Failure::error(format!(

@@ -55,6 +55,7 @@ pub(super) struct Loading {
     pub(super) written: Vec<String>,
     /// The predicates for the time and for chance that the program calls.
     pub(super) impure: Vec<String>,
+    pub(super) outward: Vec<String>,
     /// The facts and events whose arguments name subjects.
     subjects: Vec<Declaration>,
     migrations: Vec<(Migration, Vec<u8>)>,
@@ -325,6 +326,7 @@ impl Host {
             handlers: handlers::bounded(&std::mem::take(&mut self.loading.handlers)),
             schedules: schedules.collect(),
             written: std::mem::take(&mut self.loading.written),
+            outward: std::mem::take(&mut self.loading.outward),
             impure: std::mem::take(&mut self.loading.impure),
             exports,
             files: std::mem::take(&mut self.loading.files),

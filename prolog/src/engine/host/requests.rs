@@ -219,6 +219,7 @@ impl Host {
             ("datagrams", [_]) => self.loading.datagrams = true,
             ("events", [list]) => self.loading.events = Some(indicator_texts(list)),
             ("written", [list]) => self.loading.written = indicator_texts(list),
+            ("called", [list]) => self.loading.outward = outward_among(list),
             ("impure", [list]) => self.loading.impure = indicator_texts(list),
             ("own_rules", [list]) => self.loading.access.own.rules.extend(indicators(list)),
             ("own_facts", [list]) => self.loading.access.own.facts.extend(indicators(list)),
@@ -239,4 +240,13 @@ impl Host {
 
 fn indicator_texts(list: &Term) -> Vec<String> {
     indicators(list).into_iter().map(|(name, arity)| format!("{name}/{arity}")).collect()
+}
+
+/// Returns those of a program's calls that act outside of its space, or make handlers of changes run.
+fn outward_among(called: &Term) -> Vec<String> {
+    const NAMES: &str = "start_activity http_request once_outside send publish udp_send udp_request \
+        datagram_send http_open http_get http_post socket_client_open tcp_connect shell process_create watch";
+    let mut called = indicator_texts(called);
+    called.retain(|it| NAMES.split(' ').any(|name| it.split('/').next() == Some(name)));
+    called
 }

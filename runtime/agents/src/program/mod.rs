@@ -70,6 +70,8 @@ pub(crate) struct Loaded {
     pub(crate) written: Vec<String>,
     /// The predicates for the time and for chance that it calls.
     pub(crate) impure: Vec<String>,
+    /// The predicates that it calls to act outside of its space, or to watch changes.
+    pub(crate) outward: Vec<String>,
     pub(crate) exports: Vec<frame::Export>,
     /// The files that its engine has read.
     pub(crate) files: Arc<[frame::SourceFile]>,

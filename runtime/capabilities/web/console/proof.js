@@ -1,10 +1,11 @@
 // @ts-check
 /** A proof or a trace as a tree to unfold. */
 
+import { callText } from './calls.js';
 import { fill, h } from './dom.js';
 
 /**
- * @typedef {{time: string, by: string, on?: string}} Writing
+ * @typedef {{time: string, by: string, on?: string, call?: import('./calls.js').Call}} Writing
  * @typedef {{depth: number, kind: string, port: string, goal: string, file?: string, line?: number,
  *   position?: string, written?: Writing, cut?: boolean}} Step
  * @typedef {{result: string, reason?: string, index: number, steps: Step[], notes: string[]}} Explanation
@@ -71,6 +72,7 @@ function line({ kind, port, goal, file, line: number, position, written, cut }) 
     position && `written at ${position}`,
     position && !written && 'before this node’s log begins',
     written && `${new Date(written.time).toLocaleString()}, by ${written.by}${written.on ? ` on ${written.on}` : ''}`,
+    written?.call && callText(written.call),
     cut && 'steps left out',
   ];
   return [

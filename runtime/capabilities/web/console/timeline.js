@@ -1,6 +1,7 @@
 // @ts-check
 /** The commands of a log as a timeline, the newest on top. */
 
+import { callFilter, callText } from './calls.js';
 import { h, sync } from './dom.js';
 import { number, time } from './format.js';
 
@@ -21,6 +22,7 @@ const MOST_KEPT = 2000;
  * @property {string} [what]
  * @property {string[]} [triggers]
  * @property {Effect[]} [effects]
+ * @property {import('./calls.js').Call[]} [calls]
  * @property {boolean} isCut whether it has more effects
  */
 
@@ -36,7 +38,7 @@ export function timeline(api, chosen, failed, came) {
   const newer = h('button', { type: 'button', onclick: () => turn(PAGE) }, 'Newer');
   const range = h('span', { class: 'muted' });
   const element = h('section', { class: 'card flush' },
-    h('div', { class: 'head' }, h('h3', {}, 'Log'), range, h('span', { class: 'buttons' }, newer, older)), list);
+    h('div', { class: 'head' }, h('h3', {}, 'Log'), range, h('span', { class: 'buttons' }, newer, older)), callFilter(select), list);
 
   /** What is in the log stays as it is. @type {Map<number, Command>} */
   const known = new Map();
@@ -48,8 +50,43 @@ export function timeline(api, chosen, failed, came) {
   /** The place that was brought into view. */
   let seen = 0;
 
+  /** The conditions on calls, and the newest commands that meet them, in their order. */
+  let conditions = '';
+  /** @type {Command[]} */
+  let found = [];
+  /** So many of the newest ones are before the page. */
+  let skipped = 0;
+  /** @type {(() => void) | null} */
+  let endSearch = null;
+
+  /** Shows only the writes of some calls, from all of the log. @param {string} query */
+  function select(query) {
+    endSearch?.();
+    [conditions, found, skipped, endSearch] = [query, [], 0, null];
+    // The same command has other effects now.
+    sync(list, [], () => 0, () => h('li'));
+    draw();
+    if (!query) return;
+    endSearch = api.follow({ path: `${path(first)}&follow=true${query}` }, {
+      event(command) {
+        if (command.index <= (found.at(-1)?.index ?? 0)) return;
+        if (found.push(shortened(command)) > MOST_KEPT) found.shift();
+        drawSoon();
+      },
+      end(why) {
+        endSearch = null;
+        failed(why);
+      },
+    });
+  }
+
   /** @param {number} by */
   function turn(by) {
+    if (conditions) {
+      skipped = Math.max(0, skipped - by);
+      draw();
+      return;
+    }
     end = Math.max(first + PAGE - 1, Math.min(last, end + by));
     load().catch(failed);
   }
@@ -77,11 +114,14 @@ export function timeline(api, chosen, failed, came) {
 
   /** @param {any} command */
   function keep(command) {
-    const effects = command.effects ?? [];
-    const kept = { ...command, effects: effects.slice(0, MOST_EFFECTS), isCut: effects.length > MOST_EFFECTS };
+    const kept = shortened(command);
     known.set(command.index, kept);
     came(kept);
-    // Many commands are drawn at once.
+    drawSoon();
+  }
+
+  /** Many commands are drawn at once. */
+  function drawSoon() {
     timer ||= setTimeout(() => {
       timer = 0;
       draw();
@@ -136,8 +176,8 @@ export function timeline(api, chosen, failed, came) {
   function draw() {
     const from = Math.max(first, end - PAGE + 1);
     /** @type {Command[]} */
-    const commands = [];
-    for (let index = end; index >= from; index--) {
+    const commands = found.slice(0, found.length - skipped).slice(-PAGE).reverse();
+    for (let index = end; !conditions && index >= from; index--) {
       const command = known.get(index);
       if (command) commands.push(command);
     }
@@ -145,7 +185,11 @@ export function timeline(api, chosen, failed, came) {
     range.textContent = last ? `${number(from)} to ${number(end)} of ${number(last)}` : 'empty';
     older.disabled = from <= first;
     newer.disabled = end >= last;
-    const entry = at >= from && at <= end ? at : commands[0]?.index;
+    if (conditions) {
+      range.textContent = `${found.length < MOST_KEPT ? '' : 'the newest '}${number(found.length)} found`;
+      [older.disabled, newer.disabled] = [skipped + PAGE >= found.length, skipped === 0];
+    }
+    const entry = commands.some(({ index }) => index === at) ? at : commands[0]?.index;
     sync(list, commands, (command) => command.index, (command) => row(command, chosen), (element, command) => {
       const isAt = command.index === at;
       element.classList.toggle('later', command.index > at);
@@ -184,6 +228,7 @@ export function timeline(api, chosen, failed, came) {
       }
       const isInView = !isOther && to.at <= end && to.at > end - PAGE;
       ({ space, first } = to);
+      if (conditions && (isOther || !endSearch)) select(conditions);
       if (to.isNow && unfollow) return;
       ({ last, at } = to);
       if (to.isNow) {
@@ -198,10 +243,28 @@ export function timeline(api, chosen, failed, came) {
     written: (index) => known.get(index)?.micros,
     /** Ends what is followed, until it is shown again. */
     hide() {
+      endSearch?.();
+      endSearch = null;
       unfollow?.();
       unfollow = null;
     },
   };
+}
+
+/** @param {any} command @returns {Command} */
+function shortened(command) {
+  const effects = command.effects ?? [];
+  return { ...command, effects: effects.slice(0, MOST_EFFECTS), isCut: effects.length > MOST_EFFECTS };
+}
+
+/** Returns the effects of a command, each call after its own. @param {Command} command */
+function effectsOf({ effects = [], calls = [], isCut }) {
+  const last = isCut ? effects[effects.length - 1].n : Infinity;
+  const parts = [
+    ...effects.map(({ n, what, term }) => ({ n, part: h('code', { class: what }, term) })),
+    ...calls.filter(({ from }) => from <= last).map((call) => ({ n: call.to, part: h('span', { class: 'muted' }, callText(call)) })),
+  ];
+  return parts.sort((a, b) => a.n - b.n).map(({ part }) => part);
 }
 
 /**
@@ -211,7 +274,7 @@ export function timeline(api, chosen, failed, came) {
 function row(command, chosen) {
   const said = command.what ?? (command.kind === 'transaction' ? (command.triggers ?? []).join(', ') : '');
   const kind = command.kind === 'transaction' ? '' : command.kind;
-  const effects = (command.effects ?? []).map((effect) => h('code', { class: effect.what }, effect.term));
+  const effects = effectsOf(command);
   const isQuiet = effects.length === 0;
   const head = h('button', { type: 'button', onclick: () => chosen(command.index) },
     h('b', {}, number(command.index)), h('time', {}, time(command.micros)), command.by && h('span', { class: 'by' }, command.by),

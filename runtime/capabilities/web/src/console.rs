@@ -65,6 +65,7 @@ const FILES: &[(&str, &str)] = &[
     file!("tabs/log.js"),
     file!("tabs/overview.js"),
     file!("tabs/pending.js"),
+    file!("calls.js"),
     file!("timeline.js"),
     file!("whole.js"),
     file!("write.js"),

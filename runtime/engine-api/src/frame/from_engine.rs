@@ -46,6 +46,8 @@ wire_enum! {
             written: Vec<String>,
             /// The predicates for the time and for chance that it calls.
             impure: Vec<String>,
+            /// The predicates that it calls to act outside of its space, or to watch changes.
+            outward: Vec<String>,
             /// The predicates that can be called from elsewhere; none if all can be.
             exports: Vec<Export>,
             /// The files that an agent's engine has read.

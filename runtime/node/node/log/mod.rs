@@ -15,7 +15,8 @@ use synod_core::kb::catch_damage;
 use synod_space::Space;
 use synod_store::past::export::Exporter;
 use synod_store::past::{
-    At, FactChanges, FactGoal, Filter, Past, PastError, Span, Told, despite_damage, diff, filter,
+    At, FactChanges, FactGoal, Filter, Past, PastError, RecordGuard, Span, Told, despite_damage,
+    diff, filter,
 };
 use tail::Tails;
 use tokio::sync::mpsc;
@@ -73,27 +74,32 @@ impl LogReader for Changes {
     }
 }
 
-impl LogReader for Exporter {
+/// An export, with a guard unless it is for an administrator.
+struct Export(Exporter, Option<RecordGuard>);
+
+impl LogReader for Export {
     type Item = Vec<u8>;
 
     fn next(&mut self) -> Result<Option<Vec<u8>>, PastError> {
-        self.next_piece()
+        self.1.iter_mut().try_for_each(RecordGuard::check)?;
+        self.0.next_piece()
     }
 
     fn renew(&mut self, past: &Past) -> Result<(), PastError> {
-        Self::renew(self, past)
+        self.1.iter_mut().try_for_each(|guard| guard.renew(past))?;
+        self.0.renew(past)
     }
 
     fn index(&self) -> u64 {
-        self.place().index
+        self.0.place().index
     }
 
     fn is_over(&self) -> bool {
-        Self::is_over(self)
+        self.0.is_over()
     }
 
     fn last(self) -> Option<Vec<u8>> {
-        Some(self.finish())
+        Some(self.0.finish())
     }
 }
 
@@ -179,9 +185,14 @@ pub(crate) async fn export(
     space: Space,
     span: Span,
     follow: bool,
+    is_admin: bool,
 ) -> Result<mpsc::Receiver<Result<Vec<u8>, ErrorBody>>, ErrorBody> {
     let open = if follow { Exporter::open_to_follow } else { Exporter::open };
-    stream(space, follow, MAX_QUEUED_CHUNKS, move |past| open(past, span), None).await
+    let open = move |past: &Past| {
+        let guard = (!is_admin).then(|| RecordGuard::open(past, span.clone())).transpose()?;
+        Ok(Export(open(past, span)?, guard))
+    };
+    stream(space, follow, MAX_QUEUED_CHUNKS, open, None).await
 }
 
 /// Returns the place of the last command up to an index or a time.

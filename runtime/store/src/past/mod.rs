@@ -14,6 +14,7 @@ pub mod import;
 pub mod kb;
 mod opener;
 mod pipeline;
+mod records;
 pub mod spool;
 
 pub use bookkeeping::{IMPORTS, REBUILD_PREFIX, check_importable, is_bookkeeping};
@@ -23,6 +24,7 @@ pub use entry::Describer;
 pub use facts::{FactChanges, FactGoal, NoFact, Unfinished};
 pub use filter::{Filter, Span};
 pub use pipeline::StreamError;
+pub use records::RecordGuard;
 
 use crate::folder::{FolderError, check_format_of, genesis_id};
 use crate::snapshots::Snapshots;
@@ -98,6 +100,12 @@ pub enum PastError {
         /// The first available index.
         first: u64,
     },
+    /// The reader of an export may not see the command at this index.
+    #[error(
+        "the command at index {0} has recorded inputs or answers, so its export takes a token of the role admin: \
+         `synod log show` and `synod log events` leave those out"
+    )]
+    Recorded(u64),
     /// The folder does not contain a space.
     #[error(transparent)]
     Folder(#[from] FolderError),
@@ -129,6 +137,7 @@ impl PastError {
     pub fn body(&self) -> ErrorBody {
         let code = match self {
             Self::Ahead { .. } | Self::Gone { .. } => Code::NotFound,
+            Self::Recorded(_) => Code::Forbidden,
             Self::Closed => Code::Stopping,
             Self::Table(_) => Code::Rebuilding,
             _ => Code::Disk,
