@@ -49,7 +49,7 @@ impl Alias {
         for known in known {
             let stored = self.stored(known);
             if stored != *known {
-                kb.exchange(known, &stored);
+                kb.rename(&stored, known);
             }
         }
     }

@@ -129,11 +129,15 @@ impl Replica {
         if let Some(path) = &self.unopened {
             (self.base, self.unopened) = (Some(Base::open(path, None)?), None);
         }
+        let all = self.predicates().chain(&self.further).cloned().collect();
         (self.kb, self.version) = match &self.base {
-            Some(base) => {
-                self.load(base, self.predicates().chain(&self.further).cloned().collect(), keys)?
+            Some(base) => self.load(base, all, keys)?,
+            None => {
+                // The keys of a predicate must not change when the first base comes.
+                let mut kb = Kb::replica();
+                self.alias.rename(&mut kb, &all);
+                (kb, 0)
             }
-            None => (Kb::replica(), 0),
         };
         self.further.intersection(&self.sealed).for_each(|of| self.kb.read_whole(of));
         for (indicator, keys) in &self.declared {
@@ -155,7 +159,7 @@ impl Replica {
 
     /// Whether it reads a predicate as the space stores it. Of others it has a copy of its own.
     fn shares(&self, predicate: &Indicator) -> bool {
-        !self.sealed.contains(predicate) && self.alias.stored(predicate) == *predicate
+        !self.sealed.contains(&self.alias.stored(predicate))
     }
 
     /// Takes the shared predicates from a newer base, and returns those whose facts differ there. [`Self::apply`] has to follow.
@@ -163,7 +167,9 @@ impl Replica {
         let base = Base::open(path, self.base.as_ref())?;
         let shared: BTreeSet<_> =
             self.predicates().chain(&self.further).filter(|of| self.shares(of)).cloned().collect();
-        let (mut kb, mut changed) = (base.read(shared.clone(), None)?, Vec::new());
+        let stored = shared.iter().map(|known| self.alias.stored(known)).collect();
+        let (mut kb, mut changed) = (base.read(stored, None)?, Vec::new());
+        self.alias.rename(&mut kb, &shared);
         for of in shared {
             let old = self.kb.define(&of);
             for key in old.declared() {

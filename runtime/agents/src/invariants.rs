@@ -288,7 +288,7 @@ fn opened(space: &Space, facts: BTreeMap<Indicator, (Predicate, Indicator)>) -> 
     let mut kb = Kb::replica();
     for (of, (facts, place)) in facts {
         if place == of && space.subjects().declared().arguments(&of).is_none() {
-            kb.share(facts);
+            kb.share(&of, facts);
             continue;
         }
         let open = |(order, Fact { id, bytes }): (i64, Fact)| {

@@ -98,10 +98,14 @@ impl Space {
 
     /// Waits for those who have by now reserved what a draft writes.
     pub async fn give_way(&self, draft: Draft) {
-        let wanted = self.writes_of(Arc::new(draft)).await;
-        let ahead = self.inner.shared.queue.ahead(None, &wanted);
+        self.give_way_for(None, &self.writes_of(Arc::new(draft)).await).await;
+    }
+
+    /// Waits for the reservations before `own` that exclude what is wanted by now.
+    pub async fn give_way_for(&self, own: Option<u64>, wanted: &Wanted) {
+        let ahead = self.inner.shared.queue.ahead(own, wanted);
         let was_there = |id| ahead.iter().any(|(it, _)| it.reservation.id == id);
-        self.wait_behind(None, &wanted, was_there).await;
+        self.wait_behind(None, wanted, was_there).await;
     }
 
     /// Returns false if a silent reservation cannot be removed.

@@ -159,7 +159,9 @@ impl Kept {
         for place in std::iter::once(&1).chain(declared) {
             // The numbers of ordered arguments are no places.
             let Some(argument) = shape::argument(fact, *place as usize) else { continue };
-            keys.extend(Keyer::new(of, *place).written(argument).iter().map(|key| key.0));
+            keys.extend(
+                Keyer::new(kb.keyed_as(of), *place).written(argument).iter().map(|key| key.0),
+            );
         }
         let readers = keys.iter().flat_map(|key| self.readers.range((*key, 0)..=(*key, u64::MAX)));
         self.drop_units(readers.map(|(_, id)| *id).collect());

@@ -70,7 +70,7 @@ pub(crate) struct Engine {
     /// The last base that it was sent, and what keeps its files until the engine has answered.
     base: Option<PathBuf>,
     unopened: Option<Arc<Image>>,
-    /// The sealed predicates. It has copies of its own of these, and of those of a rebuild, which need every change.
+    /// The sealed predicates. It has copies of its own of these, which need every change.
     sealed: BTreeSet<Indicator>,
     /// The fixed version of an engine that works on past facts.
     pub(crate) fixed_version: Option<u64>,
@@ -321,7 +321,7 @@ impl Engine {
     }
 
     fn has_own_copies(&self) -> bool {
-        self.rebuilds.is_some() || self.predicates().any(|of| self.sealed.contains(of))
+        self.predicates().any(|of| self.sealed.contains(of))
     }
 
     /// Returns those of its predicates that others watch for changes by this agent.

@@ -121,7 +121,7 @@ impl Guard {
                 if let Some(facts) =
                     facts.take_if(|_| space.subjects().declared().arguments(&of).is_none())
                 {
-                    self.kb.share(facts);
+                    self.kb.share(&of, facts);
                     continue;
                 }
                 let all = facts.iter().flat_map(|it| it.facts_after(None));

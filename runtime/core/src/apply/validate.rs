@@ -50,6 +50,12 @@ impl State {
         (!keys.is_empty()).then_some(Refusal::Conflict(keys))
     }
 
+    /// Whether a predicate may have been written after an index. The versions of keys reach back only so far.
+    pub fn may_be_written_after(&mut self, predicate: &Indicator, index: u64) -> bool {
+        index < self.key_versions.floor()
+            || self.key_versions.is_newer(key::whole(predicate).0, index)
+    }
+
     /// Returns the keys that were written since a transaction has read them.
     pub fn stale_keys(&mut self, version: u64, reads: &[u64], ops: &[Op]) -> BTreeSet<u64> {
         let key_versions = &mut self.key_versions;

@@ -16,6 +16,7 @@ mod matching;
 mod packing;
 mod predicate;
 mod ranges;
+mod sharing;
 mod sort_key;
 pub(crate) mod sorting;
 pub(crate) mod table;
@@ -285,13 +286,6 @@ impl Kb {
         } else {
             facts.into_iter().for_each(|(order, fact)| predicate.insert(order, fact, |_| {}));
         }
-    }
-
-    /// Adds a predicate of another knowledge base. They share its tables.
-    pub fn share(&mut self, mut predicate: Predicate) {
-        self.is_undigested = true;
-        predicate.build_indexes();
-        self.predicates.insert(predicate.indicator.clone(), predicate);
     }
 
     /// Sets the digest of facts that were not added one by one.

@@ -39,12 +39,12 @@ impl View {
         key: Key,
     ) -> usize {
         kb.predicate(of).map_or(0, |it| it.count(argument, key))
-            + self.writes.get_mut(of).map_or(0, |it| it.count_own(of, argument, key))
+            + self.writes.get_mut(of).map_or(0, |it| it.count_own(kb.keyed_as(of), argument, key))
     }
 
     fn count_removed(&mut self, kb: &Kb, of: &Indicator, argument: u32, key: Key) -> usize {
         let Some(predicate) = kb.predicate(of).filter(|_| self.has_written(of)) else { return 0 };
-        let new = || (0, ArgumentIndex::new(Keyer::new(of, argument), argument));
+        let new = || (0, ArgumentIndex::new(Keyer::new(kb.keyed_as(of), argument), argument));
         let (seen, index) = self.removed.entry((of.clone(), argument)).or_insert_with(new);
         for step in &self.steps[std::mem::replace(seen, self.steps.len())..] {
             if let Step::Removed(from, order) = step

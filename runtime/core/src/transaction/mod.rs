@@ -125,7 +125,7 @@ impl View {
         let (mut ends, mut skipped) = (predicate.map_or(Predicate::ENDS, Predicate::ends), None);
         if let Some(writes) = self.writes.get_mut(&indicator) {
             ends = writes.ends;
-            writes.build_index(&indicator, &plan);
+            writes.build_index(kb.keyed_as(&indicator), &plan);
             let predicate = predicate.filter(|_| !writes.removed_none());
             skipped = predicate.and_then(|predicate| writes.skip_removed(predicate, &plan));
         }

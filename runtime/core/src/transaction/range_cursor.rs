@@ -43,7 +43,8 @@ impl View {
         let (filter, whole) = (Filter::new(Bytes::copy_from_slice(goal)), key::whole(&indicator));
         let first = argument_of(goal, 1)
             .filter(|it| shape::is_ground(it) && range.sorting != Sorting::Ordered(1));
-        let keys = first.map_or(Keys::NONE, |first| Keyer::new(&indicator, 1).read(first));
+        let keys =
+            first.map_or(Keys::NONE, |first| Keyer::new(kb.keyed_as(&indicator), 1).read(first));
         if let Some(group) = keys.iter().next() {
             kb.define(&indicator).prepare_key(1);
             // A fact with variables in its first argument may belong to any group.
@@ -65,7 +66,7 @@ impl View {
             None => rest.clone(),
         };
         Ok(RangeCursor {
-            sorter: Sorter::new(&indicator, range.sorting),
+            sorter: Sorter::new(kb.keyed_as(&indicator), range.sorting),
             indicator,
             filter,
             range,

@@ -285,3 +285,34 @@ fn a_call_is_read_to_its_end_while_all_that_it_sees_is_retracted() {
     assert!(view.next(&kb, &mut cursor, 1, usize::MAX).is_last);
     assert_eq!(view.finish().ops.len(), 20_000);
 }
+
+#[test]
+fn a_renamed_predicate_shares_its_table_and_is_read_like_any_other() {
+    use crate::kb::{ORDERED, Pattern, Range, Table};
+    let answers = |name: &str| {
+        let (mut kb, stored) = (Kb::replica(), Indicator::new(name, 2));
+        kb.declare_key(&stored, ORDERED + 2);
+        let add = |kb: &mut Kb, n: i64| {
+            let bytes = fact(name, &[n % 3, n]).into();
+            kb.assert(&stored, End::Last, Fact { id: Position::default(), bytes });
+        };
+        (0..90).for_each(|n| add(&mut kb, n));
+        let (packing, mut file) = (kb.packings(1, 1, 0).remove(0), Vec::new());
+        packing.write(0, &mut file).unwrap();
+        kb.adopt(&packing, Table::open(0, file.into(), Box::new(|| {})).unwrap().into());
+        (90..120).for_each(|n| add(&mut kb, n));
+        kb.rename(&stored, &p2());
+        assert!(kb.tables().count() == 1 && kb.is_shared());
+
+        let (mut view, goal) = (View::new(1), by_key("p", 1));
+        (120..180).for_each(|n| view.assert(&kb, End::Last, &fact("p", &[n % 3, n])).unwrap());
+        assert!([1, 91].iter().all(|order| view.retract(&kb, &p2(), *order).unwrap()));
+        let found = ask(&mut view, &mut kb, &goal);
+        assert_eq!((found.len(), view.count(&mut kb, &goal)), (58, Some(58)));
+        let mut cursor = view.open_range(&mut kb, &goal, Range::all(2), true).unwrap();
+        let pattern = Pattern::new(Term::decode(&goal).unwrap());
+        let descending = view.next_in_range(&kb, &mut cursor, &pattern, 100).facts;
+        (found, descending, ask(&mut view, &mut kb, &all("p")))
+    };
+    assert_eq!(answers("rebuild:a:p"), answers("p"));
+}

@@ -5,6 +5,7 @@ use super::columns::search;
 use super::live::Live;
 use super::{Index, Table};
 use crate::kb::key::Key;
+use crate::kb::sharing::renamed;
 use crate::kb::sorting::{Place, Sorter, Sorting, Span};
 use crate::kb::{Fact, Indicator};
 use bytes::Bytes;
@@ -21,6 +22,8 @@ pub(crate) struct Layer {
     pub(crate) len: usize,
     /// Its first and last clause order.
     pub(crate) ends: (i64, i64),
+    /// The name under which its facts are read, if the table has another one.
+    pub(crate) name: Option<Arc<str>>,
     pub(super) live: Live,
     /// Those of the table, then those that this process has needed. Each knows its own retracted places, so that it passes over
     /// them and counts without a scan.
@@ -33,7 +36,7 @@ impl Layer {
             table.indexes.iter().map(|it| (Arc::clone(it), Live::all(it.slots.len))).collect();
         let len = table.len();
         let ends = (table.order(0), table.order(len.saturating_sub(1)));
-        Self { table, written_at, len, ends, live: Live::all(len), indexes }
+        Self { table, written_at, len, ends, name: None, live: Live::all(len), indexes }
     }
 
     /// A layer in memory, of facts in clause order.
@@ -125,12 +128,16 @@ impl Layer {
     }
 
     pub(crate) fn fact(&self, slot: usize) -> Fact {
-        self.table.fact(slot)
+        Fact { id: self.table.id(slot), bytes: self.term(slot) }
     }
 
     /// A fact without its id, which saves two reads.
     pub(crate) fn term(&self, slot: usize) -> Bytes {
-        self.table.facts.owned(slot)
+        let stored = self.table.facts.owned(slot);
+        match &self.name {
+            Some(name) => renamed(stored, name),
+            None => stored,
+        }
     }
 
     /// Retracts a fact that is left.

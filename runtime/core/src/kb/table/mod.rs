@@ -15,9 +15,9 @@ mod live;
 mod tests;
 mod write;
 
+use super::Position;
 use super::key::Key;
 use super::sorting::Sorting;
-use super::{Fact, Position};
 pub use blocks::{Alarm, DamagedTable, catch_damage};
 use blocks::{BLOCK, Guard};
 use bytes::Bytes;
@@ -123,10 +123,6 @@ impl Table {
 
     fn id(&self, slot: usize) -> Position {
         Position { index: self.ids.0.get(slot), n: self.ids.1.get(slot) as u32 }
-    }
-
-    fn fact(&self, slot: usize) -> Fact {
-        Fact { id: self.id(slot), bytes: self.facts.owned(slot) }
     }
 }
 
