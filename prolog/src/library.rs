@@ -53,6 +53,7 @@ pub(crate) const FOR_SWI: &[(&str, &str)] = &[
     module!("swi", "synod_problems"),
     module!("swi", "synod_program"),
     module!("swi", "synod_system"),
+    module!("swi", "synod_table_order"),
     module!("swi", "synod_tables"),
 ];
 

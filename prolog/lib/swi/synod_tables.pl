@@ -3,6 +3,9 @@
 Predicates that call each other are a component. A call from outside of its component cannot depend on a table that still
 grows, so its answers can be collected, and the host is asked for them first. Calls within a component go straight to
 SWI-Prolog's tabling, whose tables last until the goal ends.
+
+In some components, the answers depend on the order in which they are found: by a cut, say, or by the mode `first`. Calls within
+these, and all calls of impure predicates, get their answers from `synod_table_order`.
 */
 
 :- module(synod_tables, [abolish_tables/0, keep_tables/1, negated/1, note_abolished/1]).
@@ -11,6 +14,7 @@ SWI-Prolog's tabling, whose tables last until the goal ends.
 :- use_module(library(synod_calls)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_program)).
+:- use_module(library(synod_table_order)).
 
 :- dynamic(is_keeping/1).       % Flags: their values when the program was loaded
 :- dynamic(kept/3).             % Component, Module, Head
@@ -21,7 +25,7 @@ SWI-Prolog's tabling, whose tables last until the goal ends.
 
 %% keep_tables(+Predicates) is det.
 %
-% Tells the host the rules of the tabled ones among the program's predicates, and wraps those that it finds pure.
+% Tells the host the rules of the tabled ones among the program's predicates, and wraps them.
 keep_tables(Predicates) :-
     findall(Table, ( member(Table, Predicates), predicate_property(Table, tabled) ), Tables),
     (   Tables \== [],
@@ -31,13 +35,15 @@ keep_tables(Predicates) :-
         findall(Name/Arity, ( reached(Name, Arity, Home), is_opaque(Name, Arity, Home) ), Opaque),
         catch(host(table(rules(Tabled, Clauses, Opaque)), Pure), error(resource_error(_), _), fail),
         Pure \== [] ->
-        forall(( member(Name/Arity-Component, Pure), functor(Head, Name, Arity), member(Module:Head, Tables) ),
-               wrap(Component, Module, Head)),
+        forall(( member(pure(Name/Arity, Component, _), Pure), functor(Head, Name, Arity), member(Module:Head, Tables) ),
+               assertz(kept(Component, Module, Head))),
+        forall(kept(Component, Module, Head), wrap(Pure, Component, Module, Head)),
         forall(( own_rule(Module:Head), \+ is_unclear(Module:Head) ), prolog_listen(Module:Head, synod_tables:asserted)),
         flags(Flags),
         assertz(is_keeping(Flags))
     ;   true
-    ).
+    ),
+    forall(( member(Module:Head, Tables), \+ kept(_, Module, Head) ), wrap_impure(Module, Head)).
 
 reach(Module, Goal) :-
     forall(
@@ -99,14 +105,26 @@ is_unclear(Predicate) :-
     ),
     !.
 
-wrap(Component, Module, Head) :-
-    assertz(kept(Component, Module, Head)),
+wrap(Pure, Component, Module, Head) :-
     forall(Module:'$table_mode'(Head, Variant, _), assertz(variant(Component, Module:Variant))),
+    ( depends_on_order(Pure, Component) -> Within = synod_table_order:in_order(Component, Module:Wrapped) ; Within = Wrapped ),
     Wrapper = (
-        system:nb_current(synod_tables, filling(Component, _)) -> Wrapped
+        system:nb_current(synod_tables, filling(Component, _)) -> Within
     ;   synod_tables:entered(Component, Module:Head, Module:Wrapped)
     ),
     '$wrap_predicate'(Module:Head, synod, _, Wrapped, Wrapper).
+
+wrap_impure(Module, Head) :-
+    Wrapper = ( system:ground(Head) -> Wrapped ; synod_table_order:in_order(impure, Module:Wrapped) ),
+    '$wrap_predicate'(Module:Head, synod, _, Wrapped, Wrapper).
+
+depends_on_order(Pure, Component) :-
+    memberchk(pure(_, Component, true), Pure).
+depends_on_order(_, Component) :-
+    kept(Component, Module, Head),
+    rule_of(Module:'$table_update'(Head, _, _, _), Body, _),
+    calls(Body, Module, _:Join),
+    \+ memberchk(Join, [min(_, _, _), max(_, _, _)]).
 
 %%%% Calls.
 
@@ -117,7 +135,7 @@ entered(Component, Goal, Wrapped) :-
         ( Variables = [Only] -> Values = Only ; Values = Variables ),
         answers(Component, Goal, Values, Wrapped, Answers),
         member(Values, Answers)
-    ;   call(Wrapped)
+    ;   in_order(impure, Wrapped)
     ).
 
 answers(Component, Goal, Values, Wrapped, Answers) :-
@@ -127,18 +145,22 @@ answers(Component, Goal, Values, Wrapped, Answers) :-
     ;   host(table(enter(Depth, Component, HasTables)), Found)
     ),
     (   Found = complete(Answers) -> true
-    ;   (   HasTables == true, Found == fill(false) -> forall(machine_table(Component, Trie), '$tbl_destroy_table'(Trie))
-        ;   true
-        ),
+    ;   ( HasTables == true, Found == fill(false) -> drop_machine_tables(Component) ; true ),
         Inner is Depth+1,
         findall(Values, ( b_setval(synod_tables, filling(Component, Inner)), call(Wrapped) ), Unsorted),
-        % The machine's order depends on the addresses of atoms, and so on the process.
-        msort(Unsorted, Answers),
+        sorted_answers(Unsorted, Answers),
         (   term_attvars(Answers, []), catch(host(table(leave(Depth, Answers)), IsKept), error(_, _), fail) -> true
         ;   host(table(leave(Depth)), IsKept)
         ),
-        ( IsKept == true -> drop_machine_table(Goal) ; true )
+        % The other tables of a cycle might have other answers if they had been called first.
+        (   has_met_cycle(Component) -> drop_machine_tables(Component)
+        ;   IsKept == true -> drop_machine_table(Goal)
+        ;   true
+        )
     ).
+
+drop_machine_tables(Component) :-
+    forall(machine_table(Component, Trie), '$tbl_destroy_table'(Trie)).
 
 machine_table(Component, Trie) :-
     '$tbl_variant_table'(Tables),

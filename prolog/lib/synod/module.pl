@@ -181,7 +181,9 @@ mine(Group) :- caller(user(User)), within(User, Group).    % caller/1 stays outs
   first. A deployment or a `forget` starts new engines, and an idle engine for goals ends after a minute.
 - Nothing is kept once a running program has replaced one of these rules or changed a flag that they may depend on. On
   Scryer, nothing is kept in a program with its own term or goal expansion.
-- On SWI-Prolog, the answers of a pure predicate come in standard order, and `current_table/2` does not show kept tables.
+- The answers of a complete table are sorted, so their order does not depend on what the engine has done before. On
+  SWI-Prolog that is the standard order. On Scryer, floats come before integers, and compounds are sorted by name first.
+- On SWI-Prolog, `current_table/2` does not show kept tables.
   Tables that are `shared`, `monotonic` or restrained, and recursion through `tnot/1`, are not kept.
 
 On Scryer, negation and aggregation must be stratified, answers cannot carry constraints, and there are no modes such as

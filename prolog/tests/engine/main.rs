@@ -44,6 +44,7 @@ mod speed;
 mod support;
 mod surprises;
 mod swi;
+mod table_order;
 mod tables;
 mod template;
 mod terms;

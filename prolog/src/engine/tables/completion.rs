@@ -166,9 +166,9 @@ impl Completion {
             let runs = consumer.run;
             return Some(Next::Work { task: self.serve(consumer)?, runs });
         }
-        // So the order of the answers does not depend on that of the facts.
+        // So the order of the answers does not depend on that of the facts, nor on which table was called first.
         for table in &self.growing[place..] {
-            self.tables[*table].answers.sort_by_cached_key(symbols);
+            self.tables[*table].answers.sort_by_cached_key(sort_key);
         }
         Some(Next::Finished)
     }
@@ -276,6 +276,13 @@ impl Completion {
             *self = Self::default();
         }
     }
+}
+
+/// Returns what answers are sorted by. Symbols do not tell variables, rationals or the two zeros apart, but the bytes do.
+fn sort_key(answer: &Term) -> (Vec<Symbol>, Option<Vec<u8>>) {
+    let symbols = symbols(answer);
+    let may_tie = symbols.iter().any(|it| it.is_open() || *it == Symbol::Float(0));
+    (symbols, may_tie.then(|| answer.encode().ok()).flatten())
 }
 
 /// Whether the machine reads a term as the one that it has written.

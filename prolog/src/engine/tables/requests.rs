@@ -187,11 +187,12 @@ impl Tables {
         self.completion.abandon_from(depth);
     }
 
-    /// Returns `Name/Arity-Component` for each pure tabled predicate.
+    /// Returns `pure(Name/Arity, Component, DependsOnOrder)` for each pure tabled predicate.
     fn components(&self) -> Term {
         let pair = |(of, table): (&Indicator, &PureTable)| {
             let component = Term::integer(table.component as u64);
-            Term::structure("-", [indicator((&*of.name, of.arity)), component])
+            let depends = Term::atom(table.depends_on_order.to_string());
+            Term::structure("pure", [indicator((&*of.name, of.arity)), component, depends])
         };
         Term::List(self.purity.tables.iter().map(pair).collect())
     }
