@@ -111,6 +111,7 @@ mod rebuild_calls;
 mod rebuild_running;
 mod rebuild_swap;
 mod rebuild_unsent;
+mod rebuild_writers;
 mod recover;
 mod rejoin;
 #[cfg(feature = "web")]

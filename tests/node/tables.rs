@@ -222,3 +222,22 @@ fn an_agent_behind_bulk_writes_gets_all_events_and_what_it_begins_to_watch() {
     node.wait_query("a", "mixed(4, _)");
     assert_eq!(node.query("a", "mixed(X, _)"), ["X = 1", "X = 2", "X = 3", "X = 4"]);
 }
+
+#[test]
+fn the_engine_of_a_rebuild_reads_its_facts_from_tables() {
+    on_both("tables::the_engine_of_a_rebuild", |world, node| {
+        let program = world.path().join("a.pl");
+        world.run_ok(["rebuild", "a", program.to_str().unwrap()]);
+        fill(world, 0..3);
+        let is_rebuilt = |file: &PathBuf| {
+            std::fs::read(file)
+                .is_ok_and(|it| String::from_utf8_lossy(&it).contains("rebuild:a:doc"))
+        };
+        wait_for("a table of the rebuild", || tables(world).iter().any(is_rebuilt));
+        let goal = "count_facts(doc(1, _, _), 100), last(0, Ns), once(doc(2, N, _))";
+        assert_eq!(node.wait_query("a.rebuild", goal), ["Ns = [297,294], N = 2"]);
+        world.run_ok(["transact", "--agent", "a", "retract(doc(2, 2, _))"]);
+        world.run_ok(["rebuild", "accept", "a"]);
+        assert_eq!(node.query("a", goal), ["Ns = [297,294], N = 5"]);
+    });
+}

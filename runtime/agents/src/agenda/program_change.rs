@@ -2,7 +2,7 @@
 
 use super::{declared, in_flight};
 use crate::context::AgentHandle;
-use crate::invariants::second_level;
+use crate::newest::second_level;
 use crate::program::marks::handlers_of;
 use crate::program::{LoadError, Loaded};
 use std::sync::Arc;

@@ -4,6 +4,7 @@ use super::goals::Goals;
 use crate::agent::exports::is_open_to;
 use crate::context::AgentHandle;
 use crate::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
+use crate::side::swapped;
 use crate::side::{kept, switch};
 use crate::subscriptions::goal::Asked;
 use crate::thrown::Thrown;
@@ -155,6 +156,7 @@ impl Goals {
 
     /// Returns the agent of a call, whether it writes, and its encoded goal.
     async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, bool, Vec<u8>), ErrorBody> {
+        swapped::wait(&self.context, &rpc.agent).await;
         let agent = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?;
         let (writes, term) = match check(&agent, rpc) {
             Ok(checked) => checked,

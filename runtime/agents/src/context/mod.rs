@@ -78,6 +78,8 @@ pub(crate) struct Context {
     pub(crate) locations: Arc<KnownLocations>,
     /// The goals of all agents.
     pub(crate) goals: SharedGoals,
+    /// The agents between the exchange with their rebuilds and their next start. Goals wait for that.
+    pub(crate) exchanging: watch::Sender<BTreeSet<String>>,
     /// Goals whose answers are kept up to date.
     pub(crate) live: Live,
     /// The network, once this node takes part in it.
@@ -128,6 +130,7 @@ impl Context {
             outside_locks: OutsideLocks::default(),
             http: OnceCell::new(),
             paces: Paces::default(),
+            exchanging: watch::Sender::default(),
             drain_time: Duration::ZERO,
             listeners: Listeners::default(),
             topics_changed: Arc::default(),

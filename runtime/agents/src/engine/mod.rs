@@ -84,6 +84,8 @@ pub(crate) struct Engine {
     pub(crate) begins_at: u64,
     /// The hash of its program.
     pub(crate) program: [u8; 32],
+    /// Whether a swap had replaced that program when the engine was started for goals.
+    pub(crate) is_replaced: bool,
     /// How often the space had found damaged tables when the engine was started.
     damaged_tables: u64,
     /// Verifies the space's tables after the engine has died of a file.
@@ -167,6 +169,7 @@ impl Engine {
             subject_changes,
             begins_at: 0,
             program: [0; 32],
+            is_replaced: false,
             damaged_tables,
             verifying: None,
         };

@@ -1,37 +1,30 @@
 //! Adds facts in bulk, without an engine: one transaction after another, each of which moves the import's [record].
 
-mod guard;
 mod record;
 mod rows;
 mod shapes;
 
-use crate::draft::{Committed, commit_draft};
-use crate::invariants::catch_up;
+use crate::newest::catch_up;
+use crate::staging::batches::{self, Batch, MAX_ATTEMPTS, MAX_BYTES};
+use crate::staging::{Guard, Hold};
 use crate::stopping;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
-use guard::Guard;
 use record::Record;
 use rows::Rows;
 use std::collections::BTreeSet;
 use std::mem::take;
-use std::time::Duration;
 use synod_api::{Code, ErrorBody, ImportQuery, ImportedFacts, error};
-use synod_core::command::{Draft, MAX_RESERVED_KEYS, Op, Wanted};
+use synod_core::command::{Draft, Op};
 use synod_core::kb::End;
 use synod_core::similar::similar;
 use synod_core::{invariant, spellings};
-use synod_space::{NotProposed, Space, proposal_error};
+use synod_space::Space;
 use synod_term::spelling::is_spelled;
 
-/// The size of a transaction. Other writers get their turn in between, and agents stay within the feed.
-const BATCH_BYTES: usize = 256 << 10;
 /// The size of the facts by which a corrected or grown file is recognised.
 const START_BYTES: usize = 1 << 10;
-/// How often a transaction is tried, and the pause if the space has no room for it.
-const MAX_ATTEMPTS: usize = 100;
-const PAUSE: Duration = Duration::from_millis(100);
 const MAX_ID_BYTES: usize = 64;
 /// The most undeclared predicates that are named.
 const MAX_NAMED: usize = 10;
@@ -62,7 +55,7 @@ pub fn import<'a>(
             guard: Guard::default(),
             seen: 0,
             began: space.feed().applied(),
-            batch_bytes: BATCH_BYTES,
+            batch_bytes: MAX_BYTES,
             is_contended: false,
             has_lost_spellings: false,
             added: 0,
@@ -146,7 +139,7 @@ impl Import<'_> {
     async fn skip(&mut self, record: &Record) -> Result<(), ErrorBody> {
         while let left @ 1.. = record.done.min(self.query.count).saturating_sub(self.rows.position)
         {
-            let len = self.rows.peek(BATCH_BYTES).await?.len();
+            let len = self.rows.peek(MAX_BYTES).await?.len();
             self.rows.pass(left.min(len as u64) as usize);
         }
         if self.rows.hash_with(0) == record.hash { Ok(()) } else { Err(other_facts(record)) }
@@ -193,10 +186,10 @@ impl Import<'_> {
         let space = self.space;
         self.rows.peek(self.batch_bytes).await?;
         for _ in 0..MAX_ATTEMPTS {
-            let reserved = self.is_contended.then(|| space.reservation()).flatten();
-            if let Some(reserved) = &reserved {
-                let reads = self.guard.reads.iter().copied().take(MAX_RESERVED_KEYS).collect();
-                reserved.wait_for_turn(&Wanted { reads, ..Wanted::default() }).await;
+            // The batch queues behind a swap or a migration of what it writes.
+            let mut hold = Hold::for_writer(space, &self.rows.predicates);
+            if self.is_contended {
+                hold.try_extend(self.guard.reads.clone()).await;
             }
             // In this order, the replica has none of the facts that the record lacks.
             self.guard = take(&mut self.guard).renew(space, &self.rows.predicates).await?;
@@ -212,7 +205,7 @@ impl Import<'_> {
                     (Some(order), Vec::new())
                 }
                 Some((_, it)) if it.id == *id && it.done > position => {
-                    drop(reserved);
+                    drop(hold);
                     return self.skip(&it).await;
                 }
                 _ if position == 0 => (surplus, record::keys(id)),
@@ -225,30 +218,24 @@ impl Import<'_> {
             };
             let len = self.admit().await?;
             let draft = self.draft(len, replaced, reads).await?;
-            if reserved.is_none() && space.may_have_to_wait(None, &draft) {
+            if !self.is_contended && space.may_have_to_wait(None, &draft) {
                 space.give_way(draft.clone()).await;
             }
-            match commit_draft(space, &[], draft).await {
-                Committed::At(index) => {
-                    space.wait_for_index(index).await;
+            match batches::commit(space, draft).await? {
+                Batch::Written(_) => {
                     self.advance(len);
                     return Ok(());
                 }
-                Committed::Conflict(_) => self.is_contended = !self.guard.reads.is_empty(),
-                // Sealing makes facts larger.
-                Committed::NotProposed(NotProposed::TooLarge) if len > 1 => {
-                    self.batch_bytes = self.batch_bytes.div_ceil(2);
-                }
-                Committed::NotProposed(NotProposed::TooLarge) => {
+                Batch::Conflict => self.is_contended = !self.guard.reads.is_empty(),
+                Batch::TooLarge if len > 1 => self.batch_bytes = self.batch_bytes.div_ceil(2),
+                Batch::TooLarge => {
                     let line = self.rows.peek(1).await?[0].line;
                     let why = format!("line {line}: the fact is too large to be sealed");
                     return Err(error(Code::TooLarge, why));
                 }
-                Committed::NotProposed(NotProposed::Busy) => tokio::time::sleep(PAUSE).await,
-                Committed::NotProposed(why) => return Err(proposal_error(&why)),
-                Committed::Refused(why) => return Err(why),
+                Batch::Postponed => {}
                 // The record lets only one of the attempts commit.
-                Committed::Unknown(_) => catch_up(space).await?,
+                Batch::Unknown => catch_up(space).await?,
             }
         }
         Err(error(Code::Busy, "other writers leave the import no turn"))

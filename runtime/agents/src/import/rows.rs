@@ -1,5 +1,6 @@
 //! The body of an import: a CBOR sequence of `[line: uint, fact: bstr]`.
 
+use crate::staging::Row;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
@@ -16,13 +17,6 @@ use tokio::time::timeout;
 const SILENCE: Duration = Duration::from_secs(60);
 /// What a row counts for beside its fact, so that tiny facts do not make long transactions.
 const ROW_BYTES: usize = 16;
-
-#[derive(Clone)]
-pub(super) struct Row {
-    pub(super) line: u64,
-    pub(super) predicate: Indicator,
-    pub(super) fact: Bytes,
-}
 
 pub(super) struct Rows {
     body: BoxStream<'static, Bytes>,

@@ -1,32 +1,31 @@
 //! Applies the migrations of a program before it is claimed.
 //!
-//! All facts that the changed predicates are to have are written to the [stage], and one exchange puts them in place. Nothing
+//! All facts that the changed predicates are to have are written to the [scratch] stage, and one exchange puts them in place. Nothing
 //! that anybody reads changes before that command, so an attempt may end anywhere, and keeps no state on its node.
 
 mod rules;
-mod stage;
 
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
-use crate::invariants::{self, Check};
 use crate::load::subjects::declare_subjects;
+use crate::newest::second_level;
 use crate::program::{Loaded, shapes};
+use crate::staging::scratch::{self, Sweep};
+use crate::staging::{self, Hold, Plan, Stage, Unexchanged, Watch, batches};
 use crate::stopping;
 use bytes::Bytes;
-use rules::{Item, Rules};
-use stage::{Stage, Stop, disturbed};
+use rules::{Item, Rules, Stop};
 use std::collections::BTreeSet;
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, error};
-use synod_core::apply::{Outcome, Refusal};
-use synod_core::command::{Claim, Command, Exchange, Op};
+use synod_core::command::{Claim, Exchange, Op};
 use synod_core::kb::{End, Indicator, key};
-use synod_core::migration::{Migration, STAGED, is_same_agent, marks, staged};
+use synod_core::migration::{Migration, is_same_agent, marks};
 use synod_core::subject::FORGOTTEN;
-use synod_prolog::frame::Declaration;
-use synod_space::{Ended, NotProposed, Reserved, Space, proposal_error, unknown_outcome};
+use synod_space::Space;
 use synod_term::Term;
 
 /// How often a migration begins, if its facts are written meanwhile or the space has no leader.
@@ -45,10 +44,9 @@ pub(crate) async fn prepare(
     if shapes::due(space, loaded).await?.is_empty() {
         return Ok(false);
     }
-    invariants::second_level(space, "migrations").await?;
-    let reserved = space.reservation().ok_or_else(stopping)?;
+    second_level(space, "migrations").await?;
     let watched = [Indicator::new(FORGOTTEN, 1)].into();
-    let mut run = Run { context, handle, claim, loaded, reserved, watched };
+    let mut run = Run { context, handle, claim, loaded, hold: scratch::hold(space), watched };
     handle.side_engines.is_migrating.store(true, Ordering::Relaxed);
     let ended = tokio::select! {
         ended = run.attempts() => ended,
@@ -70,27 +68,16 @@ pub(crate) async fn rehearse(
     let sources: BTreeSet<_> = due.iter().map(|it| it.from.clone()).collect();
     space.subjects().check_readable(&sources).map_err(|why| why.body())?;
     for of in &sources {
-        let mut facts = stage::read(space, of, None).await?;
+        let mut facts = batches::read(space, of, None).await?;
         while let Some(&(last, ..)) = facts.last() {
             let applied = rules.apply(due, |_: &Indicator| true, opened(space, of, facts)?).await;
             if let Err(Stop::Again(why) | Stop::Failed(why)) = applied {
                 return Err(why);
             }
-            facts = stage::read(space, of, Some(last)).await?;
+            facts = batches::read(space, of, Some(last)).await?;
         }
     }
     Ok(())
-}
-
-/// Has the stage cleared, also after a migration that is cancelled.
-struct Sweep(Space);
-
-impl Drop for Sweep {
-    fn drop(&mut self) {
-        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(stage::sweep(self.0.clone()));
-        }
-    }
 }
 
 struct Run<'a> {
@@ -98,7 +85,7 @@ struct Run<'a> {
     handle: &'a AgentHandle,
     claim: &'a Claim,
     loaded: &'a Loaded,
-    reserved: Reserved,
+    hold: Hold,
     /// The predicates on which the new facts depend.
     watched: BTreeSet<Indicator>,
 }
@@ -133,36 +120,26 @@ impl Run<'_> {
     }
 
     /// Applies migrations, unless another instance was first.
-    async fn attempt(&self, due: &[Migration]) -> Result<(), Stop> {
+    async fn attempt(&mut self, due: &[Migration]) -> Result<(), Stop> {
         check_others(&self.handle.space, &self.claim.agent, due).await?;
-        self.reserve(&[]).await?;
+        let keys: Vec<_> = self.watched.iter().map(|of| key::whole(of).0).collect();
+        self.hold.extend(keys).await?;
         if self.due().await? != due {
             return Ok(());
         }
-        let stage = Stage::take(&self.handle.space, self.watched.clone()).await?;
+        let watch = scratch::take(&self.handle.space, self.watched.clone()).await?;
         // Only from here on would a new mark be noticed.
         if self.due().await? != due {
             return Ok(());
         }
-        let (steps, changed) = with_facts(due, &stage);
+        let (steps, changed) = with_facts(due, &watch);
         self.seal_alike(&steps, &changed).await?;
-        let (old, new) = self.fill(&stage, &steps, &changed).await?;
+        let (old, new) = self.fill(&watch, &steps, &changed).await?;
         check_others(&self.handle.space, &self.claim.agent, due).await?;
-        let index = self.exchange(&stage, due, &changed).await?;
+        let index = self.exchange(&watch, due, &changed).await?;
         let names = due.iter().map(|it| &*it.name).collect::<Vec<_>>().join(", ");
         self.log(&format!("migrated by {names} at index {index}: {old} facts have become {new}"));
         Ok(())
-    }
-
-    /// Has those wait who would write what is watched, or further keys.
-    async fn reserve(&self, further: &[u64]) -> Result<(), ErrorBody> {
-        let keys = self.watched.iter().map(|of| key::whole(of).0).chain(further.iter().copied());
-        let wanted = stage::wanted(keys);
-        if self.reserved.wait_for_turn(&wanted).await {
-            return Ok(());
-        }
-        self.handle.space.check_writes().map_err(|why| why.body())?;
-        Err(proposal_error(&NotProposed::NoQuorum))
     }
 
     /// Has facts sealed on the stage as they are in their place.
@@ -190,27 +167,24 @@ impl Run<'_> {
             );
             return Err(error(Code::Refused, text));
         }
-        let sealed = changed.iter().filter_map(|of| {
-            let keys = declared.arguments(of)?.to_vec();
-            Some(Declaration { name: staged(of).name.to_string(), arity: of.arity, keys })
-        });
-        let sealed: Vec<_> = sealed.collect();
+        let sealed = Stage::scratch().subjects(space, changed);
         declare_subjects(self.context, space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     /// Writes the next facts of the changed predicates to the stage. Returns how many they have, and will have.
     async fn fill(
         &self,
-        stage: &Stage<'_>,
+        watch: &Watch,
         steps: &[Migration],
         changed: &[Indicator],
     ) -> Result<(usize, usize), Stop> {
-        let (space, is_watched) = (&self.handle.space, |of: &Indicator| stage.count(of).is_some());
+        let (space, is_watched) = (&self.handle.space, |of: &Indicator| watch.count(of).is_some());
         let mut rules = Rules::new(self.context, self.handle, self.loaded);
-        let total: usize = changed.iter().filter_map(|of| stage.count(of)).sum();
+        let stage = Stage::scratch();
+        let total: usize = changed.iter().filter_map(|of| watch.count(of)).sum();
         let (mut old, mut new, mut ops, mut next_line) = (0, 0, Vec::new(), Instant::now());
         for of in changed {
-            let mut facts = stage::read(space, of, None).await?;
+            let mut facts = batches::read(space, of, None).await?;
             while let Some(&(last, ..)) = facts.last() {
                 if Instant::now() >= next_line {
                     self.log(&format!("migrating: {old} of {total} facts"));
@@ -218,62 +192,46 @@ impl Run<'_> {
                 }
                 old += facts.len();
                 let items = opened(space, of, facts)?;
-                let (written, made) =
-                    tokio::join!(stage.write(&ops), rules.apply(steps, is_watched, items));
+                let (written, made) = tokio::join!(
+                    batches::write(space, watch, &ops),
+                    rules.apply(steps, is_watched, items)
+                );
                 written?;
-                ops = made?.into_iter().map(assertion).collect::<Result<_, _>>()?;
+                ops =
+                    made?.into_iter().map(|it| assertion(&stage, it)).collect::<Result<_, _>>()?;
                 new += ops.len();
-                facts = stage::read(space, of, Some(last)).await?;
+                facts = batches::read(space, of, Some(last)).await?;
             }
         }
-        stage.write(&ops).await?;
+        batches::write(space, watch, &ops).await?;
         Ok((old, new))
     }
 
     /// Puts the staged facts in place, with the program's invariants. Returns the index.
     async fn exchange(
-        &self,
-        stage: &Stage<'_>,
+        &mut self,
+        watch: &Watch,
         due: &[Migration],
         changed: &[Indicator],
     ) -> Result<u64, ErrorBody> {
         let (space, agent) = (&self.handle.space, (self.claim.agent.clone(), self.claim.after));
-        let predicates: Vec<_> = changed.iter().map(|of| (of.clone(), staged(of))).collect();
-        let unchecked = Exchange { agent: agent.clone(), with: agent, predicates, checked: None };
-        let own = invariants_of(space, &self.claim.agent, &self.loaded.invariants).await?;
-        let marks: Vec<_> =
-            due.iter().map(|it| Op::Assert { end: End::Last, fact: it.mark("") }).collect();
-        for _ in 0..invariants::MAX_ATTEMPTS {
-            let mut draft = stage.draft(marks.clone()).await?;
-            draft.reads.push(key::whole(&synod_core::invariant::predicate()).0);
-            let checked = Check::within_reservation(space).of_exchange(&unchecked, &own).await;
-            let checked = checked.map_err(|why| ErrorBody {
+        let predicates = changed.iter().map(|of| Stage::scratch().pair(of)).collect();
+        let plan = Plan {
+            unchecked: Exchange { agent: agent.clone(), with: agent, predicates, checked: None },
+            invariants: invariants_of(space, &self.claim.agent, &self.loaded.invariants).await?,
+            ops: due.iter().map(|it| Op::Assert { end: End::Last, fact: it.mark("") }).collect(),
+        };
+        let exchanged = staging::exchange(space, &mut self.hold, watch, || ready(Ok(plan.clone())));
+        exchanged.await.map_err(|why| match why {
+            Unexchanged::Overtaken(why) | Unexchanged::Failed(why) => why,
+            Unexchanged::Invalid(why) => ErrorBody {
                 message: format!("nothing is migrated: afterwards {}", why.message),
                 ..why
-            });
-            if let Some(checked) = checked? {
-                draft.reads.extend(checked.reads);
-                draft.ops.extend(checked.ops);
+            },
+            Unexchanged::Refused(why) => {
+                error(Code::NotClaimed, format!("the migration is refused: {why}"))
             }
-            draft.reads.sort_unstable();
-            draft.reads.dedup();
-            let reads = draft.reads.clone();
-            let command = Command::Exchange(Exchange { checked: Some(draft), ..unchecked.clone() });
-            match space.commit(&command).await.ok_or_else(unknown_outcome)? {
-                Ended::Applied(Outcome::Committed(index)) => return Ok(index),
-                Ended::Applied(Outcome::Refused(_, Refusal::Conflict(_) | Refusal::TooOld)) => {
-                    self.reserve(&reads).await?
-                }
-                Ended::Applied(Outcome::Refused(_, why)) => {
-                    return Err(error(
-                        Code::NotClaimed,
-                        format!("the migration is refused: {why}"),
-                    ));
-                }
-                Ended::NotProposed(why) => return Err(proposal_error(&why)),
-            }
-        }
-        Err(disturbed("what invariants read"))
+        })
     }
 
     fn log(&self, text: &str) {
@@ -318,10 +276,10 @@ fn opened(
 
 /// Returns the migrations that facts reach, and the predicates that they change. Those that only gain facts are first, so that
 /// the facts which they have stay in front.
-fn with_facts(due: &[Migration], stage: &Stage<'_>) -> (Vec<Migration>, Vec<Indicator>) {
+fn with_facts(due: &[Migration], watch: &Watch) -> (Vec<Migration>, Vec<Indicator>) {
     let (mut steps, mut changed) = (Vec::new(), Vec::new());
     for it in due {
-        if stage.count(&it.from) > Some(0) || changed.contains(&it.from) {
+        if watch.count(&it.from) > Some(0) || changed.contains(&it.from) {
             steps.push(it.clone());
             for of in it.predicates() {
                 if !changed.contains(of) {
@@ -334,9 +292,9 @@ fn with_facts(due: &[Migration], stage: &Stage<'_>) -> (Vec<Migration>, Vec<Indi
     (steps, changed)
 }
 
-fn assertion(Item { mut fact, index, .. }: Item) -> Result<Op, ErrorBody> {
+fn assertion(stage: &Stage, Item { mut fact, index, .. }: Item) -> Result<Op, ErrorBody> {
     if let Term::Atom(name) | Term::Compound(name, _) = &mut fact {
-        *name = format!("{STAGED}{name}").into();
+        *name = stage.name(name).into();
     }
     Ok(Op::Assert { end: End::Last, fact: fact.encode().map_err(|e| unfit(index, e))?.into() })
 }

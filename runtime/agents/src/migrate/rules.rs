@@ -1,12 +1,12 @@
 //! Runs the rules of migrations on batches of facts, in an engine of the new program that may only read.
 
-use super::stage::{MAX_FACTS, Stop};
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
 use crate::goal::frames::reply;
 use crate::load::load_again;
 use crate::program::Loaded;
+use crate::staging::batches::MAX_FACTS;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
@@ -19,6 +19,24 @@ use synod_term::Term;
 
 /// By how much a batch shrinks that does not succeed. That finds the fact at fault, or a size within the engine's limits.
 const SHRINK: usize = 16;
+
+/// Why an attempt has ended.
+pub(super) enum Stop {
+    /// Another one may succeed.
+    Again(ErrorBody),
+    /// A rule reads these predicates, which are not watched.
+    Reads(Vec<Indicator>),
+    Failed(ErrorBody),
+}
+
+impl From<ErrorBody> for Stop {
+    fn from(why: ErrorBody) -> Self {
+        match why.code {
+            Code::Busy | Code::NoQuorum | Code::Unknown => Self::Again(why),
+            _ => Self::Failed(why),
+        }
+    }
+}
 
 /// A fact on its way through the migrations.
 pub(super) struct Item {

@@ -10,7 +10,7 @@ use synod_api::REBUILD_SUFFIX;
 use synod_api::hex::hex;
 use synod_core::apply::State;
 use synod_core::command::Op;
-use synod_core::kb::{End, Indicator};
+use synod_core::kb::{End, Indicator, key};
 use synod_term::{Term, shape};
 
 const REPLACED: &str = "replaced";
@@ -32,6 +32,17 @@ pub(crate) struct Rebuilt {
 /// Returns the predicate of an agent's fact.
 pub(crate) fn predicate(agent: &str) -> Indicator {
     Indicator::new(&format!("$rebuilt:{agent}"), 3)
+}
+
+/// Returns the key that a swap reserves, and for which all commits of the agent's goals wait.
+pub(crate) fn swap_key(agent: &str) -> u64 {
+    key::whole(&predicate(agent)).0
+}
+
+/// Whether a swap has replaced a program of an agent, which has not had that program since.
+pub(crate) fn is_replaced(state: &State, agent: &str, program: [u8; 32]) -> bool {
+    state.agents().get(agent).is_none_or(|known| known.program != program)
+        && listed(state, agent, REPLACED).contains(&hex(&program))
 }
 
 /// Returns an index at which an agent and its rebuild had both stopped for their last exchange.
@@ -100,6 +111,6 @@ pub(crate) fn is_outdated(state: &State, agent: &str, node: &str, program: [u8; 
     }
     let is_last = state.agents().get(agent).is_some_and(|known| known.program == program);
     let differs = |rebuilt: Rebuilt| rebuilt.node != node && rebuilt.program != hex(&program);
-    let is_replaced = || listed(state, agent, REPLACED).contains(&hex(&program));
-    !is_last && (Rebuilt::of(state, agent).is_some_and(differs) || is_replaced())
+    !is_last
+        && (Rebuilt::of(state, agent).is_some_and(differs) || is_replaced(state, agent, program))
 }

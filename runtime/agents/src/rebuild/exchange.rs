@@ -4,15 +4,16 @@
 use super::agenda;
 use super::deployed::{self, VersionSwap};
 use super::loaded_files::LoadedFiles;
-use super::predicates::{pairs, shared_by};
+use super::predicates::{pairs, replaced, shared_by};
 use super::previous::save_previous;
+use super::standstill::{self, Standstill};
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
 use crate::draft::commit_draft;
-use crate::invariants;
 use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
+use crate::staging::{self, Hold, Plan, Stage, Unexchanged, Watch};
 use crate::stopping;
 use crate::task::kept;
 use serde::{Deserialize, Serialize};
@@ -22,13 +23,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error, lock};
-use synod_core::apply::{Outcome, Refusal};
-use synod_core::command::{Command, Exchange};
-use synod_core::invariant;
-use synod_core::kb::key;
+use synod_core::command::Exchange;
 use synod_core::transaction::Draft;
-use synod_prolog::frame::Declaration;
-use synod_space::{Ended, NotProposed, Space, proposal_error};
+use synod_space::Space;
 use synod_store::folder::write_json;
 use tokio::time::sleep;
 
@@ -48,16 +45,27 @@ struct Begun {
     invariants: Vec<Vec<u8>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     deployed: Option<VersionSwap>,
+    /// The rebuild lacks what was written after this index. Synod 0.3 and earlier did not note it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reached: Option<u64>,
 }
 
 /// Why an exchange is not finished.
 pub(super) enum Unfinished {
     /// The facts stay as they are.
     Refused(ErrorBody),
+    /// The same, because the rebuild lacks a write.
+    Overtaken(ErrorBody),
     /// The space may still exchange them.
     Undecided(ErrorBody),
     /// The space has exchanged them, and this node could not note that in its folder.
     NotNoted(ErrorBody),
+}
+
+impl From<ErrorBody> for Unfinished {
+    fn from(why: ErrorBody) -> Self {
+        Self::Refused(why)
+    }
 }
 
 /// Marks an agent as being swapped, until it is dropped.
@@ -108,9 +116,10 @@ impl Exchanges {
         agent: &AgentHandle,
         rebuild: &AgentHandle,
         deployed: Option<VersionSwap>,
+        Standstill { hold, reached }: Standstill,
     ) -> Result<(), Unfinished> {
-        self.begin(agent, rebuild, deployed).await.map_err(Unfinished::Refused)?;
-        self.conclude(&agent.space, &agent.definition.name).await
+        self.begin(agent, rebuild, deployed, reached).await.map_err(Unfinished::Refused)?;
+        self.conclude(&agent.space, &agent.definition.name, hold).await
     }
 
     async fn begin(
@@ -118,6 +127,7 @@ impl Exchanges {
         agent: &AgentHandle,
         rebuild: &AgentHandle,
         deployed: Option<VersionSwap>,
+        reached: u64,
     ) -> Result<(), ErrorBody> {
         self.seal_alike(agent, rebuild).await?;
         let (space, node) = (&agent.space, self.context.node.clone());
@@ -148,6 +158,7 @@ impl Exchanges {
             files: if deployed.is_some() { LoadedFiles::default() } else { LoadedFiles::of(agent) },
             invariants: rebuild.status.doubts().invariants.clone(),
             deployed,
+            reached: Some(reached),
         };
         save(&self.begun_file(&agent.definition.name), &begun)
     }
@@ -160,25 +171,21 @@ impl Exchanges {
         rebuild: &AgentHandle,
     ) -> Result<(), ErrorBody> {
         let space = &agent.space;
-        let pairs = pairs(space, &agent.definition.name, shared_by(&rebuild.definition)).await?;
-        let declared = space.subjects().declared();
-        let sealed = pairs.iter().filter_map(|(known, stored)| {
-            let keys = declared.arguments(known)?.to_vec();
-            Some(Declaration { name: stored.name.to_string(), arity: stored.arity, keys })
-        });
-        let sealed: Vec<Declaration> = sealed.collect();
+        let name = &agent.definition.name;
+        let replaced = replaced(space, name, &rebuild.definition).await?;
+        let sealed = Stage::of_rebuild(name).subjects(space, &replaced);
         declare_subjects(&self.context, space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
     pub(crate) async fn finish(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
-        use Unfinished::{NotNoted, Refused, Undecided};
-        self.conclude(space, name)
+        use Unfinished::{NotNoted, Overtaken, Refused, Undecided};
+        self.conclude(space, name, Hold::new(space))
             .await
-            .map_err(|(Refused(why) | Undecided(why) | NotNoted(why))| why)
+            .map_err(|(Refused(why) | Overtaken(why) | Undecided(why) | NotNoted(why))| why)
     }
 
-    async fn conclude(&self, space: &Space, name: &str) -> Result<(), Unfinished> {
+    async fn conclude(&self, space: &Space, name: &str, hold: Hold) -> Result<(), Unfinished> {
         let file = self.begun_file(name);
         if !file.exists() {
             return Ok(());
@@ -189,12 +196,12 @@ impl Exchanges {
         let damaged = |e| error(Code::Damaged, format!("{}: {e}; remove it", file.display()));
         let begun: Begun =
             serde_json::from_slice(&begun).map_err(|e| Unfinished::Undecided(damaged(e)))?;
-        let decided = self.decide(space, &begun).await.map_err(Unfinished::Undecided)?;
+        let decided = self.decide(space, &begun, hold).await.map_err(Unfinished::Undecided)?;
         if decided.is_ok() {
             self.exchange_programs(space, &begun).await.map_err(Unfinished::NotNoted)?;
         }
         let removed = std::fs::remove_file(&file);
-        decided.map_err(Unfinished::Refused)?;
+        decided?;
         removed.map_err(|e| {
             Unfinished::NotNoted(error(Code::Disk, format!("{}: {e}", file.display())))
         })
@@ -205,9 +212,9 @@ impl Exchanges {
         &self,
         space: &Space,
         begun: &Begun,
-    ) -> Result<Result<(), ErrorBody>, ErrorBody> {
+        mut hold: Hold,
+    ) -> Result<Result<(), Unfinished>, ErrorBody> {
         let (name, epoch) = (&begun.agent.0.name, begun.rebuild.1);
-        let (mut check, mut conflicts) = (invariants::Check::new(space), 0);
         while !self.context.is_stopping() {
             // After a start, the predicates may not be here yet.
             if space.read_index().await.is_none() {
@@ -217,38 +224,22 @@ impl Exchanges {
             if is_done(space, name, epoch).await? {
                 return Ok(Ok(()));
             }
-            let why = match command(space, begun, &mut check).await {
-                Ok(exchange) => match space.commit(&Command::Exchange(exchange)).await {
-                    Some(Ended::Applied(Outcome::Committed(_))) => return Ok(Ok(())),
-                    Some(Ended::Applied(Outcome::Refused(
-                        _,
-                        Refusal::Conflict(_) | Refusal::TooOld | Refusal::Unchecked(_),
-                    ))) => {
-                        conflicts += 1;
-                        if conflicts < invariants::MAX_ATTEMPTS {
-                            continue;
-                        }
-                        let text = "the schedules that the swap changes, or facts that invariants \
-                                    read, keep changing: try again";
-                        error(Code::Busy, text)
-                    }
-                    Some(Ended::Applied(Outcome::Refused(_, why))) => {
-                        error(Code::Refused, why.to_string())
-                    }
-                    Some(Ended::NotProposed(why @ NotProposed::Stopping)) => {
-                        return Err(proposal_error(&why));
-                    }
-                    Some(Ended::NotProposed(why @ NotProposed::TooLarge)) => proposal_error(&why),
-                    Some(Ended::NotProposed(_)) | None => {
-                        sleep(RETRY_INTERVAL).await;
-                        continue;
-                    }
-                },
-                Err(why) if matches!(why.code, Code::Refused | Code::Busy) => why,
-                Err(why) if space.is_closed() => return Err(why),
-                Err(_) => {
+            let why = match exchange_facts(space, begun, &mut hold).await {
+                Ok(_) => return Ok(Ok(())),
+                Err(Unexchanged::Overtaken(why)) => Unfinished::Overtaken(why),
+                Err(Unexchanged::Invalid(why)) => Unfinished::Refused(why),
+                Err(Unexchanged::Refused(why)) => {
+                    Unfinished::Refused(error(Code::Refused, why.to_string()))
+                }
+                Err(Unexchanged::Failed(why)) if space.is_closed() => return Err(why),
+                Err(Unexchanged::Failed(why))
+                    if matches!(why.code, Code::Refused | Code::Busy | Code::TooLarge) =>
+                {
+                    Unfinished::Refused(why)
+                }
+                Err(Unexchanged::Failed(_)) => {
                     // Writers must not wait meanwhile.
-                    check = invariants::Check::new(space);
+                    hold = Hold::new(space);
                     sleep(RETRY_INTERVAL).await;
                     continue;
                 }
@@ -295,31 +286,35 @@ impl Exchanges {
     }
 }
 
-/// Returns the command of an exchange, with the schedules and the version that change with the facts.
-async fn command(
-    space: &Space,
-    begun: &Begun,
-    check: &mut invariants::Check<'_>,
-) -> Result<Exchange, ErrorBody> {
+async fn exchange_facts(space: &Space, begun: &Begun, hold: &mut Hold) -> Result<u64, Unexchanged> {
+    let watch = match begun.reached {
+        Some(index) => {
+            standstill::watch(space, &begun.agent.0.name, &begun.rebuild.0, index).await?
+        }
+        None => Ok(Watch::default()),
+    };
+    staging::exchange(space, hold, &watch.map_err(Unexchanged::Overtaken)?, || plan(space, begun))
+        .await
+}
+
+/// Returns the plan of an exchange, with the schedules and the version that change with the facts.
+async fn plan(space: &Space, begun: &Begun) -> Result<Plan, Unexchanged> {
     let named = |(definition, epoch): &(Definition, u64)| (definition.name.clone(), *epoch);
     let (agent, with) = (named(&begun.agent), named(&begun.rebuild));
     let (name, swap) = (agent.0.clone(), begun.deployed.clone());
-    let look =
-        space.read_state(move |state| (deployed::note(state, &name, swap.as_ref()), state.index()));
-    let (deployment, version) = look.await.ok_or_else(stopping)?;
-    let mut notes = Vec::from_iter(deployment?);
-    notes.extend(agenda::difference(space, &begun.rebuild.0, None).await?.notes()?);
-    let own = invariants_of(space, &agent.0, &begun.invariants).await?;
-    let predicates = pairs(space, &agent.0, shared_by(&begun.rebuild.0)).await?;
-    let mut exchange = Exchange { agent, with, predicates, checked: None };
-    exchange.checked = check.of_exchange(&exchange, &own).await?;
-    if !notes.is_empty() {
+    let look = space.read_state(move |state| deployed::note(state, &name, swap.as_ref()));
+    let mut ops = Vec::from_iter(look.await.ok_or_else(stopping)??);
+    ops.extend(agenda::difference(space, &begun.rebuild.0, None).await?.notes()?);
+    if !ops.is_empty() {
         super::check_level(space, "changes schedules or a deployment")?;
-        // No invariant is concerned, unless one is declared meanwhile.
-        let reads = vec![key::whole(&invariant::predicate()).0];
-        exchange.checked.get_or_insert(Draft { version, reads, ops: Vec::new() }).ops.extend(notes);
     }
-    Ok(exchange)
+    if let Some(reached) = begun.reached {
+        // The notes would undo what a later goal has scheduled.
+        standstill::check_no_goal(space, &agent.0, reached).map_err(Unexchanged::Overtaken)?;
+    }
+    let invariants = invariants_of(space, &agent.0, &begun.invariants).await?;
+    let predicates = pairs(space, &agent.0, shared_by(&begun.rebuild.0)).await?;
+    Ok(Plan { unchecked: Exchange { agent, with, predicates, checked: None }, invariants, ops })
 }
 
 /// Whether an agent has the facts of the rebuild with this epoch.

@@ -12,6 +12,7 @@ mod difference;
 mod doubts;
 mod events;
 mod exchange;
+mod handover;
 mod history;
 mod letters;
 mod loaded_files;
@@ -21,20 +22,21 @@ pub(crate) mod nodes;
 mod predicates;
 mod previous;
 mod sealing;
+mod standstill;
 mod stop;
 mod swap;
 mod unsent;
 mod warnings;
 
 use crate::context::{AgentHandle, Context};
-use crate::draft::{Committed, commit_draft};
+use crate::draft::Committed;
 use crate::lifecycle::info::info;
 use crate::load::{beginning, load_as};
 use crate::log::AgentLog;
-use crate::program::alias::prefix;
 use crate::program::definition::definition_of;
 use crate::program::deployment::Seen;
 use crate::program::warning;
+use crate::staging::{Stage, Watch};
 use crate::{Agents, reading, stopping};
 use difference::Difference;
 pub use difference::was_forgotten;
@@ -48,14 +50,10 @@ use synod_api::{
     AgentInfo, AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf,
     RebuildRequest, RunRequest, error,
 };
-use synod_core::command::{Command, Op};
+use synod_core::command::Command;
 use synod_core::level::Level;
-use synod_core::transaction::Draft;
 use synod_prolog::frame::Role;
 use synod_space::Space;
-
-/// Facts that are removed at a time.
-const MAX_REMOVED: usize = 4096;
 
 /// Begins to rebuild an agent.
 pub fn begin<'a>(
@@ -313,24 +311,7 @@ async fn forget_rebuild(context: &Context, space: &Space, name: &str) -> Result<
         drop(space.commit(&Command::DropLetters { agent: rebuild, positions }).await);
     }
     agenda::clear(space, name).await?;
-    loop {
-        let prefix = prefix(name);
-        let look = space.read_state(move |state| {
-            let all = state.kb().predicates().filter(|(of, _)| of.name.starts_with(&*prefix));
-            let facts = all.flat_map(|(of, facts)| {
-                facts.facts_after(None).map(|(order, _)| (of.clone(), order))
-            });
-            (facts.take(MAX_REMOVED).collect::<Vec<_>>(), state.index())
-        });
-        let (facts, version) = look.await.ok_or_else(stopping)?;
-        if facts.is_empty() {
-            return Ok(());
-        }
-        let ops = facts.into_iter().map(|(predicate, order)| Op::Retract { predicate, order });
-        let draft = Draft { version, reads: Vec::new(), ops: ops.collect() };
-        // Others may write meanwhile.
-        written(commit_draft(space, &[], draft).await)?;
-    }
+    Stage::of_rebuild(name).clear(space, &Watch::default()).await
 }
 
 /// Returns whether a draft was written, and has not met a conflict.

@@ -1,9 +1,9 @@
 //! The predicates whose facts an agent and its rebuild exchange, and those that they leave to others.
 
 use crate::ask::outside;
-use crate::program::alias::prefix;
 use crate::program::definition::Definition;
 use crate::program::marks::is_mark;
+use crate::staging::{Pair, Stage};
 use crate::stopping;
 use std::collections::BTreeSet;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
@@ -11,9 +11,6 @@ use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::migration;
 use synod_space::Space;
-
-/// A predicate by the name that programs know, and by the one under which the space has the rebuild's facts.
-pub(super) type Pair = (Indicator, Indicator);
 
 /// Returns the predicates that an agent has declared, by their names in the space.
 pub(super) fn declared<'a>(state: &'a State, agent: &str) -> BTreeSet<&'a Indicator> {
@@ -61,24 +58,30 @@ pub(super) async fn pairs(
     agent: &str,
     shared: Vec<String>,
 ) -> Result<Vec<Pair>, ErrorBody> {
-    let (agent, prefix) = (agent.to_owned(), prefix(agent));
+    let (agent, stage) = (agent.to_owned(), Stage::of_rebuild(agent));
     let look = space.read_state(move |state| {
         let filled = state.kb().predicates().filter(|(_, facts)| !facts.is_empty());
         let rebuild = declared(state, &format!("{agent}{REBUILD_SUFFIX}"));
-        let of_rebuild = filled.map(|(stored, _)| stored).chain(rebuild).filter_map(|stored| {
-            Some(Indicator::new(stored.name.strip_prefix(&*prefix)?, stored.arity))
-        });
+        let of_rebuild = filled
+            .map(|(stored, _)| stored)
+            .chain(rebuild)
+            .filter_map(|stored| stage.known(stored));
         let of_agent = declared(state, &agent).into_iter();
         let of_agent = of_agent.filter(|known| !shared.contains(&known.to_string()));
         let mut all: BTreeSet<Indicator> = of_rebuild.chain(of_agent.cloned()).collect();
         let marks =
             all.iter().map(migration::marks).filter(|of| state.kb().predicate(of).is_some());
         all.extend(marks.collect::<Vec<_>>());
-        let pair = |known: Indicator| {
-            let stored = Indicator::new(&format!("{prefix}{}", known.name), known.arity);
-            (known, stored)
-        };
-        all.into_iter().map(pair).collect()
+        all.iter().map(|known| stage.pair(known)).collect()
     });
     look.await.ok_or_else(stopping)
+}
+
+/// Returns the predicates whose facts the swap with a rebuild replaces.
+pub(super) async fn replaced(
+    space: &Space,
+    agent: &str,
+    rebuild: &Definition,
+) -> Result<Vec<Indicator>, ErrorBody> {
+    Ok(pairs(space, agent, shared_by(rebuild)).await?.into_iter().map(|(known, _)| known).collect())
 }

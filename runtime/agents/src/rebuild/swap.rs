@@ -1,26 +1,24 @@
 //! A rebuild takes the place of its agent, and back.
 
-use super::agenda::{self, AgendaDifference};
-use super::deployed::{self, VersionSwap};
 use super::difference::last_forgotten;
 use super::exchange::Unfinished;
+use super::handover::{Handover, compare_work};
 use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
 use super::previous::{PREVIOUS_FILE, PREVIOUS_FILES, has_previous};
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt};
+use super::{deployed, standstill};
 use super::{nodes, options_for, rebuild_of, rebuildable, stop, unsent, warnings};
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
-use crate::draft::commit;
-use crate::errors::is_no_outside;
-use crate::letters::opened;
 use crate::lifecycle::info::info;
 use crate::program::definition::Definition;
 use crate::program::marks::needs_of;
 use crate::program::needs::{granted_by, missing_flags};
 use crate::program::{deployment, rebuilt, warning};
-use crate::{Agents, invariants, reading, stopping};
+use crate::staging::check;
+use crate::{Agents, reading, stopping};
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_agent_core::Release;
@@ -28,8 +26,7 @@ use synod_api::{
     AgentInfo, AgentOptions, Code, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest,
     error,
 };
-use synod_core::command::{Command, Exchange, Origin, Record, Transaction};
-use synod_core::kb::Position;
+use synod_core::command::Exchange;
 use synod_space::Space;
 use synod_store::past::PastError;
 use tokio::time::timeout;
@@ -178,27 +175,24 @@ async fn stop_and_swap(
 ) -> Result<AgentInfo, ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
     let _swapping = agents.exchanges.mark(name).ok_or_else(|| being_swapped(name))?;
-    let Stopped { last, work, version, mut warnings } =
-        match stop_and_check(agents, agent, rebuild, is_strict).await {
-            Ok(stopped) => stopped,
-            Err(why) => {
-                stop::resume(agents, agent, rebuild).await;
-                return Err(why);
-            }
-        };
+    let (mut handover, mut warnings) = match stop_and_check(agents, agent, rebuild, is_strict).await
+    {
+        Ok(stopped) => stopped,
+        Err(why) => {
+            stop::resume(agents, agent, rebuild).await;
+            return Err(why);
+        }
+    };
     let (old, new) =
         (agents.run_request(&agent.definition), agents.run_request(&rebuild.definition));
     // Whoever follows the agent must not take it for stopped.
     agent.status.set_replaced();
     agents.end(agent, Release::No).await;
     agent.status.set_starting();
-    agents.end(rebuild, Release::No).await;
-    let exchanged = async {
-        pass_handled_changes(agent, rebuild, last).await.map_err(Unfinished::Refused)?;
-        drop_unanswered(agent, rebuild).await.map_err(Unfinished::Refused)?;
-        agents.exchanges.exchange(agent, rebuild, version.clone()).await
-    };
-    let (exchanged, file, is_deployed) = (exchanged.await, new.program.clone(), version.is_some());
+    let exchanged = handover.exchange(rebuild).await;
+    let (file, is_deployed) = (new.program.clone(), handover.version.is_some());
+    let work = std::mem::take(&mut handover.work);
+    warnings.extend(work.unmatched().into_iter().map(|text| warning(&file, text)));
     match exchanged {
         Ok(()) => {}
         Err(Unfinished::NotNoted(why)) => warnings.push(warning(
@@ -215,9 +209,11 @@ async fn stop_and_swap(
             );
             return Err(error(Code::Unknown, text));
         }
-        Err(Unfinished::Refused(why)) => {
+        Err(Unfinished::Refused(why) | Unfinished::Overtaken(why)) => {
             // Both go on as they were.
-            for (handle, run, is_deployed) in [(agent, old, is_deployed), (rebuild, new, false)] {
+            let ended =
+                rebuild_of(&agents.context, name).is_none().then_some((rebuild, new, false));
+            for (handle, run, is_deployed) in [(agent, old, is_deployed)].into_iter().chain(ended) {
                 if let Err(e) = restart(agents, handle, run, is_deployed).await {
                     tracing::error!("cannot restart an agent after its swap was refused: {e}");
                 }
@@ -239,6 +235,7 @@ async fn stop_and_swap(
             AgentInfo { program: file, version: None, ..info(&agents.context, agent).await }
         }
     };
+    drop(handover);
     work.realign(space, name).await;
     nodes::release_rebuild(&agents.context.node, space, name).await;
     told.warnings.extend(warnings);
@@ -247,49 +244,26 @@ async fn stop_and_swap(
     Ok(told)
 }
 
-/// An agent and its rebuild that have handled the same events, and may be exchanged.
-struct Stopped {
-    last: u64,
-    work: AgendaDifference,
-    version: Option<VersionSwap>,
-    warnings: Vec<Problem>,
-}
-
 /// Stops both, and checks what can be compared only then. Their tasks go on, so that a refusal costs them nothing.
-async fn stop_and_check(
-    agents: &Agents,
-    agent: &AgentHandle,
+async fn stop_and_check<'a>(
+    agents: &'a Agents,
+    agent: &'a AgentHandle,
     rebuild: &AgentHandle,
     is_strict: bool,
-) -> Result<Stopped, ErrorBody> {
-    let (space, name) = (&agent.space, &agent.definition.name);
+) -> Result<(Handover<'a>, Vec<Problem>), ErrorBody> {
     if stop::is_partitioned(agent).await? || deployed::current(agent).await?.is_some() {
-        check_level(space, "concerns partitions or a deployment")?;
+        check_level(&agent.space, "concerns partitions or a deployment")?;
     }
     check_needs(&agents.context, agent, rebuild).await?;
     let last = stop::together(agents, agent, rebuild).await?;
-    let work = agenda::difference(space, &rebuild.definition, None).await?;
-    let unmatched = work.unmatched();
-    if is_strict && !unmatched.is_empty() {
-        let text = format!(
-            "nothing has changed, because {}. See `synod rebuild diff {name}`. To swap anyway, run \
-             `synod rebuild accept {name}`",
-            unmatched.join("; and ")
-        );
-        return Err(error(Code::Refused, text));
-    }
-    if is_strict {
-        warnings::check_nothing_skipped(name, rebuild)?;
-    }
-    if !work.notes()?.is_empty() {
-        check_level(space, "changes schedules")?;
-    }
+    // Writers go on afterwards: the agent cannot end while its timers and activities wait.
+    let standstill = standstill::reach(agent, rebuild).await?;
+    let work = compare_work(agent, rebuild, is_strict).await?;
+    drop(standstill);
     check_invariants(agent, rebuild).await?;
-    let mut warnings = warnings::of_exchange(agents, agent, rebuild).await?;
-    let file = rebuild.definition.program.display().to_string();
-    warnings.extend(unmatched.into_iter().map(|text| warning(&file, text)));
+    let warnings = warnings::of_exchange(agents, agent, rebuild).await?;
     let version = deployed::prepare(&agents.context, agent, rebuild).await?;
-    Ok(Stopped { last, work, version, warnings })
+    Ok((Handover { agents, agent, is_strict, last, version, work }, warnings))
 }
 
 /// Refuses facts that break an invariant, as the exchange would. That would restart the agent from its file, which may have the
@@ -301,7 +275,7 @@ async fn check_invariants(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<
     let predicates = pairs(space, name, shared_by(&rebuild.definition)).await?;
     let (agent, with) = ((name.clone(), 0), (rebuild.definition.name.clone(), 0));
     let exchange = Exchange { agent, with, predicates, checked: None };
-    invariants::Check::new(space).of_exchange(&exchange, &own).await.map(drop)
+    check::of_exchange(space, &exchange, &own).await.map(drop)
 }
 
 /// Refuses a program that needs permissions which the agent lacks here. After the swap this node could run neither program.
@@ -408,51 +382,4 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
          {name}`. To go back anyway, run `synod rebuild accept {name}`"
     );
     Err(error(Code::Refused, text))
-}
-
-/// Moves a rebuild's cursor over the watched changes that the agent has handled after the last event. A rebuild watches
-/// nothing, and the exchange gives the agent its cursor.
-async fn pass_handled_changes(
-    agent: &AgentHandle,
-    rebuild: &AgentHandle,
-    last: u64,
-) -> Result<(), ErrorBody> {
-    let (of, name) = (agent.definition.name.clone(), rebuild.definition.name.clone());
-    let look = agent.space.read_state(move |state| {
-        let (old, new) = (state.agents().get(&of)?, state.agents().get(&name)?);
-        let (from, to) = (new.cursor, old.cursor.min(Position { index: last + 1, n: 0 }));
-        let (epoch, seq) = (new.epoch, new.next_seq());
-        let record = Record::default();
-        (from < to).then_some(Origin::Agent { name, epoch, seq, from, to, record, letter: None })
-    });
-    let Some(origin) = look.await.ok_or_else(stopping)? else { return Ok(()) };
-    let empty = Transaction::new(origin, 0, Vec::new(), Vec::new());
-    commit(&agent.space, &Command::Transact(empty)).await
-}
-
-/// Drops the letters that a rebuild has because the agent has not called another system for the event, unless the agent has
-/// that letter, too, or has not come to the event. Handed out again, they would make a call that somebody has given up, or that was never due.
-async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
-    let (space, name) = (&agent.space, rebuild.definition.name.clone());
-    let names = [agent.definition.name.clone(), name.clone()];
-    let look = space.read_state(move |state| {
-        let [old, new] = names.map(|name| state.agents().get(&name));
-        Some((old?.cursor, old?.letters.clone(), new?.letters.clone()))
-    });
-    let (next, old, new) = look.await.flatten().ok_or_else(stopping)?;
-    let unanswered = opened(space, new).into_iter().filter(|(position, letter)| {
-        *position < next && !old.contains_key(position) && is_no_outside(&letter.reason)
-    });
-    let positions: Vec<_> = unanswered.map(|(position, _)| position).collect();
-    if positions.is_empty() {
-        return Ok(());
-    }
-    let count = positions.len();
-    commit(space, &Command::DropLetters { agent: name, positions }).await?;
-    let text = format!(
-        "{count} dead letters of the rebuild were dropped: once_outside/2 was never called for \
-         their events"
-    );
-    agent.log.line("warning", &text);
-    Ok(())
 }

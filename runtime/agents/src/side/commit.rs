@@ -1,7 +1,7 @@
 //! Commits what goals propose.
 
 use super::kept::Senders;
-use super::switch;
+use super::{swapped, switch};
 use crate::context::{AgentHandle, Context};
 use crate::draft::{Committed, commit_or_find};
 use crate::goal::Goal;
@@ -20,6 +20,8 @@ use synod_space::{proposal_error, unknown_outcome};
 pub(super) struct Making {
     /// The hash of the engine's program.
     pub(super) program: [u8; 32],
+    /// Whether a swap has replaced that program.
+    pub(super) is_replaced: bool,
     /// How many subjects were forgotten before the run.
     pub(super) destroyed: u64,
     /// The reservation that the commit ends.
@@ -39,6 +41,10 @@ pub(super) async fn commit(
     if goals.first().is_some_and(|goal| !goal.context.rights.cover(space)) {
         return Verdict::Excluded;
     }
+    if making.is_replaced {
+        return swapped::refusal(agent);
+    }
+    swapped::give_way(agent, making.reservation, &mut draft).await;
     let senders = Senders::of(goals);
     let answers = senders.keep(space, &mut draft, answers, making.destroyed);
     draft.ops.extend(switch::fence(context, agent, &making.program));

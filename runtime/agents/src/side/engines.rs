@@ -1,5 +1,6 @@
 //! Starts the engines of goals, and finds out whether one that has waited is still of use.
 
+use super::swapped;
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
 use crate::load::{load_past, load_side};
@@ -48,7 +49,8 @@ pub(super) async fn start(
     context: &Arc<Context>,
 ) -> Result<Engine, ErrorBody> {
     let name = &agent.definition.name;
-    let (engine, loaded) = load_side(context, agent).await.map_err(|e| e.body())?;
+    let (mut engine, loaded) = load_side(context, agent).await.map_err(|e| e.body())?;
+    engine.is_replaced = swapped::is_replaced(agent, engine.program).await;
     let facts = loaded.declared.iter().map(|of| &of.predicate).chain(engine.predicates());
     agent.space.subjects().check_readable(facts).map_err(|why| why.body())?;
     // The space must know all keys that the engine reads by: otherwise none of its transactions is valid.

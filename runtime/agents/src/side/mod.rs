@@ -10,6 +10,7 @@ mod engines;
 pub(crate) mod kept;
 mod outcome;
 mod runner;
+pub(crate) mod swapped;
 pub(crate) mod switch;
 mod unavailable;
 

@@ -1,7 +1,7 @@
 //! Carries out the steps of one run: with its engine, its space and its clients.
 
 use super::commit::{Making, commit};
-use super::{engines, outcome, switch, unavailable};
+use super::{engines, outcome, swapped, switch, unavailable};
 use crate::context::goals::{Client, EngineProcess};
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
@@ -193,14 +193,16 @@ impl Runner {
 
     async fn prepare(&mut self) -> Result<Response, ErrorBody> {
         let Client { agent, goal, .. } = &*self.first;
+        let successor = swapped::successor(&self.context, agent).await;
+        let present = successor.as_ref().unwrap_or(agent);
         self.making.destroyed = agent.space.subjects().destroyed();
         if goal.as_of.is_none() {
-            switch::wait_for_program(agent).await?;
+            switch::wait_for_program(present).await?;
         }
         let replacements = agent.side_engines.replacements.load(SeqCst);
         let is_warm = match &self.engine {
             Some(engine) => {
-                replacements == self.replacements && engines::is_current(agent, engine).await
+                replacements == self.replacements && engines::is_current(present, engine).await
             }
             None => false,
         };
@@ -212,7 +214,7 @@ impl Runner {
                     Some(index) => {
                         Box::pin(engines::start_in_past(agent, &self.context, index)).await?
                     }
-                    None => Box::pin(engines::start(agent, &self.context)).await?,
+                    None => Box::pin(engines::start(present, &self.context)).await?,
                 };
                 let owner = Arc::downgrade(&agent.side_engines);
                 let process =
@@ -224,6 +226,7 @@ impl Runner {
         let engine = self.engine.insert(engine);
         engine.serve(goal);
         self.making.program = engine.program;
+        self.making.is_replaced = engine.is_replaced;
         Ok(Response::Ready {
             applied: agent.space.feed().applied(),
             has_modules: engine.has_modules(),

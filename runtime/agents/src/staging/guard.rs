@@ -1,7 +1,8 @@
 //! Checks the facts of an import against the invariants, as an engine does: on a replica of what these read.
 
-use super::rows::Row;
+use super::replica;
 use crate::stopping;
+use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Effect;
@@ -17,8 +18,16 @@ const MAX_CUTS: usize = 16;
 /// The most facts that are added to a replica.
 const MAX_ADDED: usize = 4_000_000;
 
+/// A fact of a file.
+#[derive(Clone)]
+pub(crate) struct Row {
+    pub(crate) line: u64,
+    pub(crate) predicate: Indicator,
+    pub(crate) fact: Bytes,
+}
+
 #[derive(Default)]
-pub(super) struct Guard {
+pub(crate) struct Guard {
     /// The invariants that concern the import, by their clause order.
     checkers: BTreeMap<i64, Checker>,
     /// The predicates that they read, and their facts.
@@ -28,22 +37,22 @@ pub(super) struct Guard {
     /// The number of the import's predicates when the invariants were chosen.
     covered: usize,
     /// The index of the replica.
-    pub(super) version: u64,
+    pub(crate) version: u64,
     /// The keys that the last check has read.
-    pub(super) reads: BTreeSet<u64>,
+    pub(crate) reads: BTreeSet<u64>,
 }
 
 impl Guard {
-    pub(super) fn is_needed(&self) -> bool {
+    pub(crate) fn is_needed(&self) -> bool {
         !self.checkers.is_empty()
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.added >= MAX_ADDED
     }
 
     /// Catches up with the space, for an import of these predicates.
-    pub(super) async fn renew(
+    pub(crate) async fn renew(
         mut self,
         space: &Space,
         written: &BTreeSet<Indicator>,
@@ -85,7 +94,7 @@ impl Guard {
     }
 
     /// Adds the invariants about further predicates, and the facts that it lacks for them.
-    pub(super) async fn cover(
+    pub(crate) async fn cover(
         mut self,
         space: &Space,
         written: &BTreeSet<Indicator>,
@@ -117,19 +126,8 @@ impl Guard {
         space.subjects().check_readable(&self.predicates).map_err(|why| why.body())?;
         let space = space.clone();
         blocking(move || {
-            for (mut facts, of) in facts {
-                if let Some(facts) =
-                    facts.take_if(|_| space.subjects().declared().arguments(&of).is_none())
-                {
-                    self.kb.share(&of, facts);
-                    continue;
-                }
-                let all = facts.iter().flat_map(|it| it.facts_after(None));
-                let open = all.filter_map(|(order, Fact { bytes, .. })| {
-                    let bytes = space.subjects().open_term(&bytes).of(&bytes)?;
-                    Some((order, Fact { id: Position::default(), bytes }))
-                });
-                self.kb.insert_all(&of, open.collect());
+            for (facts, of) in facts.into_iter().filter_map(|(facts, of)| Some((facts?, of))) {
+                replica::add(&mut self.kb, &space, &of, &of, facts);
             }
             self
         })
@@ -138,7 +136,7 @@ impl Guard {
 
     /// Returns how many of the rows can be committed together: the last ones may need others that follow, unless the import
     /// ends with them. If it `keeps` them, later checks see them as if they were committed.
-    pub(super) async fn admit(
+    pub(crate) async fn admit(
         mut self,
         rows: &[Row],
         is_end: bool,
