@@ -15,6 +15,7 @@ pub(super) struct Books {
     pub(super) rejected: Facts,
     pub(super) outcomes: Facts,
     pub(super) customers: Facts,
+    pub(super) tips: Facts,
     /// The orders that have a deadline.
     pub(super) deadlines: BTreeSet<u64>,
     /// The orders whose charges have no result yet.
@@ -61,6 +62,7 @@ impl Books {
             other_letters: letters.iter().filter(|it| lettered(it).is_none()).cloned().collect(),
             outcomes: facts("outcome(_, _)")?,
             rejected: facts("rejected(_)")?,
+            tips: facts("tipped(_, _)")?,
             customers: facts("customer(_, _)")?,
         })
     }

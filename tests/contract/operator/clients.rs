@@ -17,6 +17,7 @@ const PACE: Duration = Duration::from_millis(150);
 pub(super) enum Request {
     Order { item: u64, card: Card },
     Register,
+    Tip,
 }
 
 /// Whether a request's effect must be there.
@@ -74,22 +75,38 @@ impl<'a> Clients<'a> {
 
     /// Calls an export on one replica. Returns the status and the body.
     pub(super) fn call(&self, n: usize, export: &str, inputs: &Value) -> (u16, String) {
+        self.call_agent(n, SHOP, export, inputs)
+    }
+
+    /// The same for any agent.
+    pub(super) fn call_agent(
+        &self,
+        n: usize,
+        agent: &str,
+        export: &str,
+        inputs: &Value,
+    ) -> (u16, String) {
         let mut headers = self.authorization();
         if let Some(id) = inputs["id"].as_u64() {
             headers += &format!("Idempotency-Key: {export}-{id}\r\n");
         }
         self.replicas.web(
             n,
-            &format!("POST /v1/rpc/{SHOP}/{export}"),
+            &format!("POST /v1/rpc/{agent}/{export}"),
             &headers,
             &inputs.to_string(),
         )
     }
 
+    /// Returns a number that is unique in the round.
+    pub(super) fn next_serial(&self) -> u64 {
+        self.serial.fetch_add(1, Ordering::Relaxed)
+    }
+
     /// Records a new request, which is not sent yet. Returns its number.
     pub(super) fn prepare(&self, request: Request) -> u64 {
         let card = if let Request::Order { card, .. } = request { card } else { Card::Good };
-        let id = card.order(self.serial.fetch_add(1, Ordering::Relaxed));
+        let id = card.order(self.next_serial());
         let sent =
             Sent { request, effect: Effect::Possible, begun: Instant::now(), acknowledged: None };
         self.sent().insert(id, sent);
@@ -105,6 +122,7 @@ impl<'a> Clients<'a> {
                 "order",
                 &json!({"id": id, "item": item, "seconds": card.seconds_to_pay()}),
             ),
+            Request::Tip => self.call(n, "tip", &json!({ "id": id })),
             Request::Register => self.call(n, "register", &json!({ "id": id })),
         };
         // After a `forget`, a repeated write is confirmed without its answer.
@@ -137,9 +155,12 @@ impl<'a> Clients<'a> {
         while !is_over.load(Ordering::Relaxed) {
             let turn = self.pause();
             let card = Card::ALL[rng.below(Card::ALL.len() as u64) as usize];
-            let order = Request::Order { item: USUAL_ITEM, card };
-            let id =
-                self.submit(if rng.one_in(8) { Request::Register } else { order }, &mut rng)?;
+            let request = match rng.below(8) {
+                0 => Request::Register,
+                1..=3 if self.replicas.has_declarations => Request::Tip,
+                _ => Request::Order { item: USUAL_ITEM, card },
+            };
+            let id = self.submit(request, &mut rng)?;
             if rng.one_in(4) {
                 // As a client does that has missed the answer. The oracle sees whether the effect is repeated.
                 drop(self.send(rng.below(MAX_REPLICAS as u64) as usize, id));

@@ -1,5 +1,6 @@
 //! Test of routine operations: an operator works on a cluster whose shop is under load, with the command line and HTTP
-//! only. After each operation, the oracle checks that nothing is lost.
+//! only. After each operation, the oracle checks that nothing is lost. At the end, unchanged programs must replay and
+//! rebuild to the same facts.
 //!
 //! | variable | meaning |
 //! |---|---|
@@ -7,7 +8,7 @@
 //! | `OPERATOR_STEPS` | the operations to run, such as `deploy,rollback`; by default, nine different ones |
 //! | `OPERATOR_ROUNDS` | `all`, or numbers such as `3,4`: rounds of a walk that has every ordered pair of operations |
 //! | `OPERATOR_JOBS` | how many rounds run at a time (2) |
-//! | `OPERATOR_ENGINE` | `scryer` or `swi` |
+//! | `OPERATOR_ENGINE` | that of the shop: `scryer` or `swi` |
 //! | `OPERATOR_PATIENCE` | for how many seconds a rule may be violated while the cluster settles (60) |
 //! | `OPERATOR_VERBOSE` | `true` shows all commands, also those of a round that passes |
 //! | `OPERATOR_BIN` | another `synod` to test, which may be 0.3.0 |
@@ -16,6 +17,7 @@ mod backups;
 mod books;
 mod clients;
 mod derived;
+mod history;
 mod operations;
 mod oracle;
 #[allow(dead_code, reason = "another test binary uses the rest of it")]
@@ -25,6 +27,7 @@ mod rebuilds;
 mod replicas;
 mod round;
 mod shop;
+mod tills;
 mod upkeep;
 mod versions;
 mod violation;

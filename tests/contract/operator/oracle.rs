@@ -155,7 +155,7 @@ fn one_key_each(calls: &[Call]) -> Checked {
 }
 
 fn happened_once(books: &Books, n: usize, id: u64, sent: &Sent) -> Checked {
-    let facts = [&books.orders, &books.rejected, &books.customers];
+    let facts = [&books.orders, &books.rejected, &books.customers, &books.tips];
     let count: usize = facts.iter().filter_map(|facts| facts.get(&id)).map(Vec::len).sum();
     let (rule, allowed) = match sent.effect {
         Effect::Owed => (Rule::Once, 1..=1),

@@ -176,9 +176,14 @@ impl Replicas {
 
     /// Returns the shop's entry in a replica's list of `spaces` or `agents`.
     pub(super) fn shop_in(&self, n: usize, list: &str) -> Checked<Value> {
+        self.entry_in(n, list, SHOP)
+    }
+
+    /// The same for any name.
+    pub(super) fn entry_in(&self, n: usize, list: &str, name: &str) -> Checked<Value> {
         let all = self.ask(n, &format!("/v1/{list}"), &Value::Null)?;
-        let shop = all.as_array().unwrap().iter().find(|it| it["name"] == SHOP).cloned();
-        shop.ok_or_else(|| Rule::ReadyServes.violated(format!("the {list} of r{n} lack {SHOP}")))
+        let entry = all.as_array().unwrap().iter().find(|it| it["name"] == name).cloned();
+        entry.ok_or_else(|| Rule::ReadyServes.violated(format!("the {list} of r{n} lack {name}")))
     }
 
     /// Sends a request to the web API. Returns the connection, on which the answer comes.

@@ -8,8 +8,9 @@ use super::oracle::{self, Promised};
 use super::provider::Provider;
 use super::replicas::{LISTED, MAX_REPLICAS, Replicas, name};
 use super::shop::{self, SHOP, Version};
-use super::versions;
+use super::tills::{self, Till};
 use super::violation::{Checked, Rule, eventually};
+use super::{history, versions};
 use crate::support::setting;
 use crate::world::{RunOutput, SetOnDrop};
 use std::cell::RefCell;
@@ -52,6 +53,7 @@ pub(super) struct Round<'a> {
     pub(super) backup: Option<Backup>,
     /// What `synod rebuild back` returns to.
     pub(super) before_swap: Option<Promised>,
+    pub(super) tills: Vec<Till>,
     started: Instant,
     /// The steps so far, with their commands and what these have printed.
     journal: Vec<String>,
@@ -72,6 +74,7 @@ pub(super) fn run(plan: &Plan) -> Report {
         editions: Version::first().edition,
         backup: None,
         before_swap: None,
+        tills: Vec::new(),
         started: Instant::now(),
         journal: Vec::new(),
         steps: Vec::new(),
@@ -105,13 +108,18 @@ impl Round<'_> {
         let outcome = versions::deploy_version(self, Version::first())?;
         Rule::ReadyServes
             .demand(outcome == Outcome::Done, || "the first version is refused".to_owned())?;
+        if self.replicas.has_declarations {
+            tills::open(self, "till")?;
+        }
         self.issue_token()?;
         oracle::check(self)
     }
 
     fn work(&mut self, plan: &Plan) -> Checked {
         let (clients, rng, is_over) = (self.clients, self.rng.fork(), AtomicBool::new(false));
+        let (tills, replicas) = (self.tills.clone(), self.replicas);
         std::thread::scope(|scope| {
+            scope.spawn(|| tills::keep_busy(&tills, replicas, clients, &is_over));
             let load = scope.spawn(|| clients.keep_busy(rng, &is_over));
             let end_load = SetOnDrop(&is_over);
             let stepped =
@@ -120,13 +128,15 @@ impl Round<'_> {
             stepped.and(load.join().unwrap())
         })?;
         self.note("the load has ended");
-        oracle::check_settled(self)
+        oracle::check_settled(self)?;
+        if self.replicas.has_declarations { history::check(self) } else { Ok(()) }
     }
 
     fn step(&mut self, number: u16, operation: Operation) -> Checked {
         let begun = Instant::now();
         self.steps.push(operation);
         self.note(&format!("== {operation}"));
+        tills::restock(self)?;
         let outcome = operation.perform(self)?;
         oracle::check(self)?;
         self.outcomes.push((operation, outcome));
@@ -154,7 +164,8 @@ impl Round<'_> {
         Ok(ran.stdout)
     }
 
-    fn output(&mut self, n: usize, args: &[&str]) -> Checked<RunOutput> {
+    /// Runs a command that may refuse. Returns its status and its output.
+    pub(super) fn output(&mut self, n: usize, args: &[&str]) -> Checked<RunOutput> {
         let ran = self.replicas.synod(n, args);
         self.note(&format!("r{n}$ synod {}: exit {}", args.join(" "), ran.code));
         let lines = ran.stderr.lines().chain(ran.stdout.lines()).take(OUTPUT_LINES);
@@ -174,9 +185,14 @@ impl Round<'_> {
 
     /// Returns the replica that runs the agent, on which an operator moves or rebuilds it.
     pub(super) fn holder(&self) -> Checked<usize> {
+        self.holder_of(SHOP)
+    }
+
+    /// The same for any agent.
+    pub(super) fn holder_of(&self, agent: &str) -> Checked<usize> {
         let holds = |n: &usize| {
             self.replicas
-                .shop_in(*n, "agents")
+                .entry_in(*n, "agents", agent)
                 .is_ok_and(|it| it["state"] == "running" && it["holder"] == name(*n))
         };
         eventually(|| {

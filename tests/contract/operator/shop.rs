@@ -1,7 +1,7 @@
 //! The service under test: generated versions of a shop, and how its payment provider answers.
 //!
-//! Typed calls only broadcast events, and handlers do all the writing, so that a rebuild can lose nothing. No handler
-//! looks for duplicates: whatever happens twice leaves two facts.
+//! Most typed calls broadcast events, whose handlers write. A tip is written by its call, which a rebuild has to repeat.
+//! Nothing looks for duplicates: whatever happens twice leaves two facts.
 
 use super::provider::Call;
 use std::collections::BTreeSet;
@@ -12,6 +12,10 @@ pub(super) const SHOP: &str = "shop";
 pub(super) const USUAL_ITEM: u64 = 0;
 /// Items from this number on are not for sale, unless a version makes an exception.
 pub(super) const FIRST_UNSOLD_ITEM: u64 = 1000;
+
+const TIPS: &str = ":- agent(record(all)).
+:- exported(tip(+id:integer), [writes]).
+tip(Id) :- new_id(Number), assertz(tipped(Id, Number)).";
 
 /// How the provider treats the charge of an order. The order's number says so, which lets the provider be a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +105,7 @@ impl Version {
         self.report_day.map(|day| format!("cron(\"0 2 {day} 2 *\")"))
     }
 
-    /// Returns the program. Without `has_declarations` it is one for 0.3.0, which lacks `needs` and `schedule`.
+    /// Returns the program. Without `has_declarations` it is one for 0.3.0, which lacks `needs`, `schedule` and tips.
     pub(super) fn text(&self, provider: &str, has_declarations: bool) -> String {
         let Self { edition, currency, migrations, partitions, exceptions, .. } = self;
         let exceptions: Vec<_> = exceptions.iter().collect();
@@ -110,7 +114,7 @@ impl Version {
 :- use_module(library(lists)).
 :- agent(letters(errors)).
 :- agent(events([registered/2+subject(1)])).
-:- replicated([order{migrations}/3, rejected/1, outcome/2, customer/2+subject(1)]).
+:- replicated([order{migrations}/3, rejected/1, tipped/2, outcome/2, customer/2+subject(1)]).
 :- invariant(no_such_item(Id), (order{migrations}(Id, Item, _), Item < 0)).
 :- exported(order(+id:integer, +item:integer, +seconds:integer), [writes]).
 :- exported(register(+id:integer), [writes]).
@@ -171,6 +175,7 @@ on(event(_, schedule, report))."#
         }));
         if has_declarations {
             lines.push(r#":- agent(needs([http("127.0.0.1"), secret(pay)]))."#.to_owned());
+            lines.push(TIPS.to_owned());
         }
         if *partitions > 0 {
             lines.push(format!(":- agent(partitions({partitions}))."));

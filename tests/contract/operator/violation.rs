@@ -15,6 +15,7 @@ pub(super) enum Rule {
     HonestCommands,
     ReadyServes,
     Derived,
+    Repeatable,
 }
 
 impl Rule {
@@ -41,6 +42,7 @@ impl Rule {
             Self::ReadyServes => {
                 "all ready nodes are in one space, run the deployed version, and serve"
             }
+            Self::Repeatable => "an unchanged program replays and rebuilds to the same facts",
             Self::Derived => "the answers of tabled rules and live goals follow from the facts",
         }
     }
