@@ -95,3 +95,29 @@ fn a_standby_with_the_replaced_file_writes_nothing() {
     world.run_ok(["rebuild", "back", "a"]);
     assert_eq!(call(standby, "add", 3).0, 200);
 }
+
+#[test]
+fn a_swap_that_a_crash_has_interrupted_is_given_up_if_the_rebuild_lacks_a_write() {
+    let world = World::new();
+    let mut node = world.up(&[]);
+    node.run_kept(&world.program("a.pl", &program(1)), "a", json!({}));
+    let before_the_call = node.broadcast("mark");
+    assert_eq!(call(&node, "add", 1).0, 200);
+    world.run_ok(["rebuild", "a", &world.program("new.pl", &program(2))]);
+    // The file of Synod 0.3 has no index.
+    for (reached, edition) in [(Some(before_the_call), 1), (None, 2)] {
+        let [agent, rebuild] = ["a", "a.rebuild"].map(|name| {
+            let epoch = node.wait_agent(name, |it| it["state"] == "running")["epoch"].take();
+            let file = std::fs::read(world.data.join(format!("agents/{name}/agent.json")));
+            (serde_json::from_slice::<serde_json::Value>(&file.unwrap()).unwrap(), epoch)
+        });
+        node.kill();
+        let mut begun = json!({"version": 1, "agent": agent, "rebuild": rebuild});
+        reached.into_iter().for_each(|index| begun["reached"] = index.into());
+        std::fs::write(world.data.join("agents/a.rebuild/exchange.json"), begun.to_string())
+            .unwrap();
+        node = world.up(&[]);
+        node.wait_agent("a", |it| it["state"] == "running");
+        assert_eq!(node.query("a", "added(1, By)"), [format!("By = {edition}")]);
+    }
+}

@@ -114,6 +114,7 @@ fn main() -> ExitCode {
         sandbox::TESTS,
         speed::TESTS,
         surprises::TESTS,
+        table_order::TESTS,
         tables::TESTS,
         template::TESTS,
         terms::TESTS,
