@@ -28,6 +28,9 @@ pub struct DeployRequest {
     /// Only return the plan, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
+    /// With `dry_run`: also replay the events and calls of this last period on the program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compare_ms: Option<u64>,
 }
 
 /// A request to deploy an earlier version again.

@@ -1,6 +1,6 @@
 //! What a deployment changes in its space, and what it leaves behind.
 
-use crate::PendingKind;
+use crate::{DeployComparison, PendingKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -28,6 +28,9 @@ pub struct DeployPlan {
     /// After a dry run: why the deployment would be refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
+    /// With `compare_ms`, unless there is a refusal: what the version would have done differently.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<DeployComparison>,
 }
 
 impl DeployPlan {

@@ -1,5 +1,6 @@
 //! `synod deploy`.
 
+use super::comparison::show_all;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsStr;
@@ -11,7 +12,7 @@ use synod::api::{
 use synod_agents::sources;
 use synod_capability::MAX_BODY_BYTES;
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, say, units,
+    CallError, Client, EngineArg, Failure, Global, Table, Verdict, consent, encode, say, units,
 };
 use synod_verbs::{SpaceArg, lines};
 use tokio::time::{Instant, sleep};
@@ -40,6 +41,15 @@ pub(super) struct Deploy {
     /// Also deploy this text file, which must be in or below the program's folder; may be repeated
     #[arg(long, env = "SYNOD_WITH", value_name = "FILE", hide_env = true)]
     with: Vec<PathBuf>,
+    /// First replay the events and calls of this last period, such as 1d, and show what would have differed
+    ///
+    /// If something differs or cannot be repeated, the command asks at a terminal. Otherwise it deploys nothing, and exits
+    /// with 1.
+    #[arg(long, env = "SYNOD_COMPARE", value_name = "PERIOD", hide_env = true, value_parser = period)]
+    compare: Option<u64>,
+    /// With --compare, deploy whatever differs
+    #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
+    yes: bool,
     #[command(flatten)]
     dry_run: DryRun,
     #[command(flatten)]
@@ -100,13 +110,14 @@ impl Deploy {
                     self.agent.unwrap_or_else(|| text(file.file_stem())),
                     sources::files(&file, &self.with)?,
                 );
-                let request = DeployRequest {
+                let mut request = DeployRequest {
                     main: text(file.file_name()),
                     files,
                     engine: self.engine.asked,
                     space: self.space.space,
                     author,
-                    dry_run: self.dry_run.dry_run,
+                    dry_run: self.dry_run.dry_run || self.compare.is_some(),
+                    compare_ms: self.compare,
                 };
                 if json!(request).to_string().len() > MAX_BODY_BYTES {
                     return Err(Failure::in_file(
@@ -116,9 +127,21 @@ impl Deploy {
                          publish`",
                     ));
                 }
-                let mut done = client.post::<Deployed>(&path(&name, ""), &request).await;
-                add_folder(&mut done, &file, &request);
-                tell(&client, global, &name, done?).await
+                let post = async |request: &DeployRequest| {
+                    let mut done = client.post::<Deployed>(&path(&name, ""), request).await;
+                    add_folder(&mut done, &file, request);
+                    done
+                };
+                let mut done = post(&request).await?;
+                if self.compare.is_some() && !self.dry_run.dry_run {
+                    check_agreement(global, &name, &done, self.yes)?;
+                    // The same text is sent again, whatever has become of the file.
+                    (request.dry_run, request.compare_ms) = (false, None);
+                    let comparison = done.plan.comparison;
+                    done = post(&request).await?;
+                    done.plan.comparison = comparison;
+                }
+                tell(&client, global, &name, done).await
             }
             Some(Other::Rollback {
                 of: Named { name, space },
@@ -149,6 +172,40 @@ impl Deploy {
             }
         }
     }
+}
+
+fn period(text: &str) -> Result<u64, String> {
+    let period = Some(units::milliseconds_with_unit(text)?).filter(|it| *it > 0);
+    period.ok_or_else(|| "that would compare nothing: give a period such as 1d".to_owned())
+}
+
+/// Shows the comparison of a dry run. Fails unless nothing differs or the user agrees.
+fn check_agreement(
+    global: &Global,
+    name: &str,
+    tried: &Deployed,
+    has_agreed: bool,
+) -> Result<(), Failure> {
+    let Some(compared) = &tried.plan.comparison else {
+        return Err(Failure::error(
+            tried.plan.refusal.as_deref().unwrap_or("nothing was compared"),
+        ));
+    };
+    let mut out = global.out().for_verdict();
+    if !out.is_json() {
+        show_all(name, compared, &mut out)?;
+    }
+    let asks = !out.is_json() && consent::is_attended();
+    if compared.is_clean() || has_agreed || asks && consent::agrees("Deploy anyway?")? {
+        return Ok(());
+    }
+    if out.is_json() {
+        out.json(tried)?;
+    }
+    let why = if compared.differ > 0 { "it behaves differently" } else { "a part was skipped" };
+    Err(Failure::No(format!(
+        "the new version of {name} was not deployed, because {why}: add --yes to accept that"
+    )))
 }
 
 /// Says where an agent goes on after its deployment was removed.
@@ -212,8 +269,12 @@ fn show_plan(global: &Global, name: &str, done: &Deployed) -> Result<Verdict, Fa
     let (mut others, planned) = (done.warnings.clone(), plan.warnings());
     others.retain(|it| !planned.contains(&it.text));
     lines::print_warnings(&others);
+    let is_clean = plan.comparison.as_ref().is_none_or(|it| it.is_clean());
     let mut text = match (&plan.refusal, is_new) {
         (Some(_), _) => format!("dry run: version {version} of {name} would be refused in {space}"),
+        (None, true) if !is_clean => {
+            format!("dry run: version {version} of {name} would need --yes in {space}")
+        }
         (None, true) => {
             format!("dry run: version {version} of {name} would be deployed in {space}")
         }
@@ -222,7 +283,12 @@ fn show_plan(global: &Global, name: &str, done: &Deployed) -> Result<Verdict, Fa
         }
     };
     text.extend(plan_lines(plan).into_iter().map(|(topic, it)| format!("\n  {topic}: {it}")));
-    let verdict = global.answer(done, text)?;
+    let mut out = global.out().for_verdict();
+    if let Some(compared) = plan.comparison.as_ref().filter(|_| !out.is_json()) {
+        show_all(name, compared, &mut out)?;
+    }
+    out.either(done, text)?;
+    let verdict = if is_clean { Verdict::Yes } else { Verdict::No };
     plan.refusal.as_ref().map_or(Ok(verdict), |why| Err(Failure::error(why)))
 }
 

@@ -4,6 +4,7 @@
 mod address_args;
 mod agent_options;
 mod cluster_args;
+mod comparison;
 mod config_file;
 mod deploy;
 mod detach;

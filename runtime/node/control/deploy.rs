@@ -28,12 +28,17 @@ async fn deploy(
 ) -> Reply<Deployed> {
     let (name, space) = (name?.0, node.spaces.get(request.space.as_deref())?);
     let author = author(&node.spaces, request.author.clone());
-    to_its_end(async move {
+    let reader = match request.compare_ms {
+        Some(_) => Some(node.logs.reader().await?),
+        None => None,
+    };
+    let deployed = async move {
         let mut done = deploy::deploy(&node.agents, &space, &name, request, author).await?;
         add_missing_grants(&node, &space, &name, &mut done).await;
         Ok(done)
-    })
-    .await
+    };
+    // A comparison changes nothing and may take long, so it ends with its client.
+    if reader.is_some() { Ok(Json(deployed.await?)) } else { to_its_end(deployed).await }
 }
 
 async fn roll_back(

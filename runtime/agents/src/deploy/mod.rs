@@ -1,5 +1,6 @@
 //! `synod deploy`: puts a program into its space, from where all members take it.
 
+mod compare;
 mod plan;
 mod start_schedules;
 
@@ -35,7 +36,11 @@ pub async fn deploy(
     request: DeployRequest,
     author: String,
 ) -> Result<Deployed, ErrorBody> {
-    let DeployRequest { main, mut files, engine, dry_run, .. } = request;
+    let DeployRequest { main, mut files, engine, dry_run, compare_ms, .. } = request;
+    if compare_ms.is_some() && !dry_run {
+        let text = "compare_ms needs dry_run: look at the comparison, then deploy without both";
+        return Err(error(Code::BadRequest, text));
+    }
     if let Some(path) = files.keys().find(|it| !is_path(it)) {
         let text = format!(
             "{path}: invalid file name: use only letters, digits, spaces and _ - . and do not \
@@ -58,7 +63,7 @@ pub async fn deploy(
     });
     let hash = hex(&identity(&text, engine.or(before.await.flatten())));
     let new = Version { hash, main, author, begun, ..Version::default() };
-    switch(agents, space, name, new, text, dry_run).await
+    switch(agents, space, name, new, text, (dry_run, compare_ms)).await
 }
 
 /// Refuses a version that names a data file which only the current one has: nothing would fail before it is read.
@@ -130,7 +135,7 @@ pub async fn roll_back(
         swap: false,
         ..old.clone()
     };
-    switch(agents, space, name, new, text, dry_run).await
+    switch(agents, space, name, new, text, (dry_run, None)).await
 }
 
 /// Returns the versions of a deployed agent.
@@ -190,7 +195,7 @@ fn switch<'a>(
     name: &'a str,
     new: Version,
     text: String,
-    dry_run: bool,
+    (dry_run, compare_ms): (bool, Option<u64>),
 ) -> BoxFuture<'a, Result<Deployed, ErrorBody>> {
     Box::pin(async move {
         check_name(name)?;
@@ -210,7 +215,7 @@ fn switch<'a>(
             return Err(error(Code::Exists, text));
         }
         let (plan, warnings) =
-            plan::make(&agents.context, space, name, &new, &text, dry_run).await?;
+            plan::make(&agents.context, space, name, &new, &text, dry_run, compare_ms).await?;
         let reply = |before: Option<u64>, version: u64| {
             let (space, is_new) = (space.name().to_owned(), before != Some(version));
             Deployed { space, version, is_new, warnings, dry_run, plan }

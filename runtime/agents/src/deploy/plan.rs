@@ -1,5 +1,6 @@
 //! Loads a version without running it, and finds what the switch to it would mean. A deployment and its dry run share this.
 
+use super::compare::compare;
 use super::start_schedules;
 use crate::agenda::declared::{self, leading_claims};
 use crate::context::folders::Folders;
@@ -38,6 +39,7 @@ pub(super) async fn make(
     version: &Version,
     text: &str,
     dry_run: bool,
+    compare_ms: Option<u64>,
 ) -> Result<(DeployPlan, Vec<Problem>), ErrorBody> {
     check_name_is_free(context, space, name)?;
     check_no_other_rebuild(&context.node, space, name).await?;
@@ -60,7 +62,7 @@ pub(super) async fn make(
     let handle = AgentHandle::idle(context, definition, space.clone(), log);
     handle.side_engines.is_deployed.store(true, Ordering::Relaxed);
     handle.side_engines.modules_folder.get_or_init(|| folder.join("modules").display().to_string());
-    let made = load_and_plan(context, &handle, version, text, dry_run).await;
+    let made = load_and_plan(context, &handle, version, text, dry_run, compare_ms).await;
     handle.log.close();
     if is_new && made.is_err() {
         drop(tokio::fs::remove_dir_all(&own).await);
@@ -97,6 +99,7 @@ async fn load_and_plan(
     version: &Version,
     text: &str,
     dry_run: bool,
+    compare_ms: Option<u64>,
 ) -> Result<(DeployPlan, Vec<Problem>), ErrorBody> {
     let (space, name) = (&handle.space, &handle.definition.name);
     let role = Role::Side { agent: name.clone(), lasting: false };
@@ -122,6 +125,10 @@ async fn load_and_plan(
         fits => fits.err().map(|why| why.message),
     };
     let due = due.unwrap_or_default();
+    let comparison = match compare_ms.filter(|_| refusal.is_none()) {
+        Some(period) => Some(compare(context, handle, (hash, &due), period).await?),
+        None => None,
+    };
     let (agent, heads) = (name.clone(), Arc::clone(&loaded.handlers));
     let plan = DeployPlan {
         migrations: due.iter().map(describe).collect(),
@@ -137,6 +144,7 @@ async fn load_and_plan(
             .map(ToString::to_string)
             .collect(),
         refusal,
+        comparison,
         ..left_behind::find(handle, &loaded).await?
     };
     let mut texts = plan.warnings();

@@ -1,5 +1,6 @@
 //! `synod replay --agent`: another program handles what an agent has handled, and the results are compared.
 
+use super::super::comparison::{say_gaps, show, totals};
 use super::Replay;
 use bytes::Bytes;
 use clap::ValueEnum;
@@ -13,8 +14,7 @@ use std::time::Duration;
 use synod::past::export::Exporter;
 use synod::past::{At, Filter, Past, PastError, Span};
 use synod::process::this_program;
-use synod::replay::{Comparison, Mark, Program, Told};
-use synod::rfc3339;
+use synod::replay::{Program, Told};
 use synod::scratch::Files;
 use synod_cli::{Failure, Global, Out, Progress, Verdict, say};
 use synod_core::command::Command;
@@ -26,8 +26,6 @@ use synod_verbs::log::{Source, chunks, past, path};
 const CHUNK_BYTES: usize = 256 << 10;
 /// Maximum memory of the engine.
 const MAX_MEMORY: u64 = 1 << 30;
-/// Triggers that are printed for each run.
-const MAX_SHOWN: usize = 8;
 
 /// The pace of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -82,6 +80,7 @@ impl Replay {
             file,
             engine: self.engine.asked,
             packs: self.packs.allow_pack.clone(),
+            readable: Vec::new(),
             modules: files.path().to_owned(),
             space: self.space.space.clone().unwrap_or_else(|| "replay".to_owned()),
             subjects: self.subjects(global).await?,
@@ -105,10 +104,7 @@ impl Replay {
             out.json(&summary)?;
         } else {
             let Told { runs, triggers, differ, .. } = summary.told;
-            out.line(format_args!(
-                "{name}: {triggers} triggers replayed; {differ} of {runs} runs give a different \
-                 result"
-            ))?;
+            out.line(totals(&name, triggers, differ, runs))?;
         }
         if summary.told.left_out > 0 {
             say(format_args!(
@@ -117,8 +113,7 @@ impl Replay {
                 summary.told.left_out
             ));
         }
-        summary.remarks.iter().for_each(|what| say(format_args!("synod: {what}")));
-        summary.skipped.iter().for_each(|what| say(format_args!("synod: skipped: {what}")));
+        say_gaps(&summary.remarks, &summary.skipped);
         Ok(if summary.told.differ == 0 && summary.skipped.is_empty() {
             Verdict::Yes
         } else {
@@ -242,28 +237,6 @@ fn is_after(until: At, index: u64, time: u64) -> bool {
         At::Index(until) => index > until,
         At::Time(until) => time > until,
     }
-}
-
-fn show(run: &Comparison, out: &mut Out) -> Result<(), Failure> {
-    if out.is_json() {
-        return out.json(run);
-    }
-    out.line(format_args!("@ {} {}", run.index, rfc3339::format(run.time)))?;
-    for trigger in run.triggers.iter().take(MAX_SHOWN) {
-        out.line(format_args!("  on {trigger}"))?;
-    }
-    if run.triggers.len() > MAX_SHOWN {
-        out.line(format_args!("  on {} more", run.triggers.len() - MAX_SHOWN))?;
-    }
-    for (mark, line) in &run.lines {
-        let mark = match mark {
-            Mark::Same => ' ',
-            Mark::Was => '-',
-            Mark::Would => '+',
-        };
-        out.line(format_args!("{mark}   {line}"))?;
-    }
-    run.notes.iter().try_for_each(|note| out.line(format_args!("!   {note}")))
 }
 
 /// Calls `command` with each command of an export: the space's id, its index, time and bytes. Ends when that returns

@@ -49,6 +49,8 @@ pub struct Program {
     pub engine: Option<EngineKind>,
     /// The packs of SWI-Prolog that it may load.
     pub packs: Vec<String>,
+    /// The folders that it may read beside its own.
+    pub readable: Vec<String>,
     /// A folder for modules of the space.
     pub modules: PathBuf,
     /// The space's name.
@@ -106,7 +108,7 @@ impl Engine {
         };
         let role = Role::Agent { name: agent.to_owned(), epoch: 1, first: true };
         let (time_ms, memory_bytes) = (program.max_time_ms, program.max_memory);
-        let start = Start {
+        let mut start = Start {
             space: program.space.clone(),
             at: version,
             limits: Limits { time_ms, memory_bytes, inferences: 0 },
@@ -114,6 +116,7 @@ impl Engine {
             swi,
             ..plain_start(role, "replay", &program.file, &program.modules)
         };
+        start.sandbox.read.clone_from(&program.readable);
         let mut engine = Self {
             process: Process::start(spawned, start, timeout)?,
             declared: BTreeSet::new(),

@@ -14,12 +14,12 @@ use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;
 use modules::Modules;
-use run::NewRun;
-pub use run::{Comparison, Line, Mark};
+use run::{Line, NewRun};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_agent_core::Watches;
 use synod_agent_core::history::{Commit, History, Reason, Run, Tally};
+pub use synod_api::Comparison;
 use synod_api::EngineKind;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::{Command, Exchange, Origin, Transaction};
@@ -145,6 +145,16 @@ impl Replay {
         self.history.state.index()
     }
 
+    /// Sets the watches that handlers which are passed over have begun.
+    pub(crate) fn assume_watches(&mut self, watches: &Watches) {
+        self.history.watches = Some(watches.clone());
+    }
+
+    /// Returns the state after the last command.
+    pub(crate) fn state(&self) -> &State {
+        &self.history.state
+    }
+
     /// Returns the facts after the last command.
     pub fn kb(&self) -> &Kb {
         self.history.state.kb()
@@ -244,7 +254,8 @@ impl Replay {
         self.counts.runs += 1;
         self.counts.triggers += shown.len() as u64;
         let time = self.history.state.time();
-        let compared = Comparison::new(commit.index, time, shown, &was, &would.lines, would.notes);
+        let (lines, notes) = (run::marked(&was, &would.lines), would.notes);
+        let compared = Comparison { index: commit.index, time, triggers: shown, lines, notes };
         self.counts.differ += u64::from(compared.differs());
         Ok(Some(compared))
     }

@@ -1,7 +1,7 @@
 //! Compares a recorded run of an agent with that of the changed program.
 
-use serde::Serialize;
 use std::collections::BTreeMap;
+use synod_api::LineMark as Mark;
 use synod_api::json::text_of;
 use synod_core::agenda::{Entry, is_bookkeeping, time_in};
 use synod_core::apply::Effect;
@@ -16,36 +16,8 @@ use synod_prolog::trigger_term;
 use synod_term::Term;
 
 /// Something that a run wrote, emitted or sent, as text.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
-pub struct Line(String);
-
-/// Which of the two runs has a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Mark {
-    /// Both runs.
-    Same,
-    /// Only the recorded run.
-    Was,
-    /// Only the changed program's run.
-    Would,
-}
-
-/// A recorded run compared with the changed program's.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Comparison {
-    /// The index of the recorded run's command.
-    pub index: u64,
-    /// The time of the recorded run, in microseconds since 1970 (UTC).
-    pub time: u64,
-    /// The triggers: arguments of `on/1`, or `call(Goal,Caller)`.
-    pub triggers: Vec<String>,
-    /// What was written, emitted and sent, in order.
-    pub lines: Vec<(Mark, Line)>,
-    /// Handlers of the new program that failed or threw, and engines that died.
-    pub notes: Vec<String>,
-}
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Line(String);
 
 /// The changed program's run.
 #[derive(Debug, Default)]
@@ -151,28 +123,9 @@ impl Line {
     }
 }
 
-impl Comparison {
-    pub(super) fn new(
-        index: u64,
-        time: u64,
-        triggers: Vec<String>,
-        was: &[Line],
-        would: &[Line],
-        notes: Vec<String>,
-    ) -> Self {
-        Self { index, time, triggers, lines: diff(was, would), notes }
-    }
-
-    /// Whether the changed program did something else.
-    pub fn differs(&self) -> bool {
-        self.lines.iter().any(|(mark, _)| *mark != Mark::Same)
-    }
-}
-
-impl std::fmt::Display for Line {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
+/// Returns the lines of both runs, each with its mark.
+pub(super) fn marked(was: &[Line], would: &[Line]) -> Vec<(Mark, String)> {
+    diff(was, would).into_iter().map(|(mark, line)| (mark, line.0)).collect()
 }
 
 /// Size of the table from which the longest common subsequence is read, at most. It is the product of both lengths.
