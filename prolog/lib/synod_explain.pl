@@ -58,7 +58,8 @@ perform(fails(M:Goal), _, _) :-
     \+ clauses(Call, M, Goal, _).
 perform(earlier, _, M) :-
     host(trigger, [Trigger]),
-    ending(run_query(M, on(Trigger)), true, 0).
+    work(Trigger, Goal),
+    ending(run_query(M, Goal), true, 0).
 perform(handler(Purpose), Given, Program) :-
     (   Given = tested(Result, M:on(Trigger)) -> true ; host(trigger, [Trigger]), Result = Given, M = Program ),
     (   Purpose == failure ->
@@ -67,7 +68,11 @@ perform(handler(Purpose), Given, Program) :-
         host_do(first(First))
     ;   true
     ),
-    ending(opaque(on(Trigger), M, 0, P), true, P).
+    work(Trigger, Goal),
+    ending(opaque(Goal, M, 0, P), true, P).
+
+work(Trigger, Goal) :-
+    (   Trigger = '$past_call'(Call) -> Goal = Call ; Goal = on(Trigger) ).
 
 % A goal may throw after some of its answers.
 all_answers(Goal, M) :-
@@ -76,9 +81,11 @@ all_answers(Goal, M) :-
 
 ending(Run, Goal, P) :-
     fresh_tables,
+    begin_chance,
     (   catch(synod_explain:Run, Ball, true) -> ( var(Ball) -> Result = ok ; Result = threw(Ball), P = 0 )
     ;   Result = no, P = 0
     ),
+    end_chance,
     outcome(Result, Goal, Outcome),
     host_do(ended(Outcome, P)).
 

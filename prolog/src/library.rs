@@ -19,7 +19,7 @@ macro_rules! synod {
     ($($own:tt)+) => {
         text!(
             "synod": "module" "declarations" "exports" "transactions" "ranges" "invariants" "migrations" "outside" "events" "replies"
-                "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "places" "networks" "groups" "blobs";
+                "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "ids" "places" "networks" "groups" "blobs";
             $($own)+
         )
     };
@@ -40,6 +40,7 @@ pub(crate) const FOR_SWI: &[(&str, &str)] = &[
     ("synod_counters", text!(".": "synod_counters"; "swi": "synod_counters")),
     module!("swi", "synod_answers"),
     module!("swi", "synod_calls"),
+    module!("swi", "synod_chance"),
     module!("swi", "synod_changes"),
     module!("swi", "synod_check"),
     module!("swi", "synod_engine"),
@@ -138,7 +139,7 @@ pub(crate) const EVALUATED: &[Evaluated] = &[
         name: "synod",
         shared: text!(
             "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "timers" "schedules" "dates"
-                "activities" "json" "places"
+                "activities" "json" "ids" "places"
         ),
         own: "",
     },

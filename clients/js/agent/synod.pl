@@ -16,7 +16,7 @@
             once_outside/2, outcome/2, remote_all/3, remote_all/4, first_answer/2, first_answer/3,
             http_request/3,
             remote_maplist/3, remote_maplist/4, datagram_send/2, udp_send/2, udp_request/3, udp_request/4, watch/1,
-            watch/2, unwatch/1, this_node/1, space_members/1, net_address/2, net_peers/1, agent_log/3,
+            watch/2, unwatch/1, new_id/1, this_node/1, space_members/1, net_address/2, net_peers/1, agent_log/3,
             group_join/2, group_part/1, group_member/2, blob_file/2
           ]).
 :- autoload(library(apply)).
@@ -456,6 +456,6 @@ system:term_expansion((:- schedule(_, _)), (:- throw(error(synod(unavailable, Te
 only_on_nodes([ agent/1, exported/1, exported/2, send/2, transaction/2, linearizable/1, as_of/2, once_outside/2,
                 outcome/2, remote_all/3, remote_all/4, first_answer/2, first_answer/3, remote_maplist/3,
                 http_request/3,
-                remote_maplist/4, datagram_send/2, udp_send/2, udp_request/3, udp_request/4, watch/1, watch/2, unwatch/1, this_node/1,
+                remote_maplist/4, datagram_send/2, udp_send/2, udp_request/3, udp_request/4, watch/1, watch/2, unwatch/1, new_id/1, this_node/1,
                 space_members/1, net_address/2, net_peers/1, agent_log/3, group_join/2, group_part/1,
                 group_member/2, blob_file/2 ]).

@@ -212,7 +212,8 @@ explain(_) :-
     host_do(give_up).
 
 run(0, Event, Result) :-
-    (   dispatch(Event) -> Result = ok
+    (   Event = '$past_call'(Goal) -> past_call(Goal, Result)
+    ;   dispatch(Event) -> Result = ok
     ;   Result = no
     ).
 run(Inferences, Event, Result) :-
@@ -220,6 +221,14 @@ run(Inferences, Event, Result) :-
     call_with_inference_limit(synod_engine:run(0, Event, Result0), Inferences, Limit),
     (   Limit == inference_limit_exceeded -> host_do(inferences)
     ;   Result = Result0
+    ).
+
+% As the call itself, it leaves nothing in the machine. The host knows how it has ended in a fork.
+past_call(Goal, Result) :-
+    synod_program:program_module(Module),
+    (   \+ solved_here(Goal) -> Result = ok
+    ;   call(Module:Goal) -> Result = ok
+    ;   Result = no
     ).
 
 handled(ok, _, Word) :-
@@ -237,6 +246,7 @@ handled(threw(Ball), _, Word) :-
 solve(stop, _).
 solve(goal(IsOutside, Kind, File), Inferences) :-
     typed_goal(File, Goal, Names),
+    synod:note_goal(Goal),
     (   Kind == terms, '$skip_max_list'(Count, 64, Names, _), Count < 64 ->
         equations(Names0, Values0, Names),
         % Not a list: the host would take one of single letters for text.

@@ -14,6 +14,8 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     take_range/2,           % +Head, +Request: has the host retract facts; fails if it cannot tell which unify
     is_built_in/1,          % +Head: no program can define it
     fresh_tables/0,         % drops the answers of tabled predicates
+    begin_chance/0,         % precedes a part of a run whose clock and random numbers may be recorded
+    end_chance/0,           % follows it
     variables/2,            % @Term, -Variables: in the order in which the host finds them
     post_residual/1,        % +Goal: a constraint from another agent's answer
     formatted/3,            % +Format, +Arguments, -Text: what format/2 would write
@@ -31,6 +33,10 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
 :- use_module(library(synod_printing), [variables/2]).
 :- use_module(library(synod_tables)).
 :- use_module(library(synod_terms), [is_list/1]).
+
+% This machine asks the host at each draw: see synod_guards.
+begin_chance.
+end_chance.
 
 is_replicated(Name, Arity) :-
     synod_program:replicated_pi(Name, Arity).

@@ -4,6 +4,7 @@
 
 :- use_module(library(lists), [last/2, member/2]).
 :- use_module(library(synod_answers), [threw/1]).
+:- use_module(library(synod_chance)).
 :- use_module(library(synod_goals)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_names), [send_own_predicates/0]).
@@ -44,6 +45,7 @@ load_program(File) :-
     host(checked, true),
     run_script,
     guard_tests,
+    watch_libraries,
     retractall(synod_program:loading(_)),
     % Tests call the handlers themselves.
     (   current_predicate(Module:on/1), \+ module_property(synod_test, file(_)) ->
@@ -94,17 +96,28 @@ serve(Role, Inferences) :-
     repeat,
     host(next_goal, Request),
     \+ \+ ignore(catch(solve(Request, Role, Inferences), Ball, threw(Ball))),
+    end_chance,
     host_do(goal_end),
     fail.
 
 handle(Event, Inferences, Word) :-
     abolish_all_tables,
     catch(run(Inferences, Event, Result), Ball, Result = threw(Ball)),
+    end_chance,
     handled(Result, Event, Word),
     !,
     ( Word == explain -> explain(Result) ; true ).
 
+% As the call itself, it leaves nothing in the machine. The host knows how it has ended in a fork.
+run(Inferences, '$past_call'(Goal), Result) :-
+    !,
+    program_module(Module),
+    (   \+ in_own_process(Module, Goal) -> Result = ok
+    ;   begin_chance,
+        ( limited(Inferences, Module:Goal) -> Result = ok ; Result = no )
+    ).
 run(Inferences, Event, Result) :-
+    begin_chance,
     ( limited(Inferences, dispatch(Event)) -> Result = ok ; Result = no ).
 
 handled(ok, _, Word) :-

@@ -1,11 +1,12 @@
 /** Goals of clients and of other agents. */
 
-:- module(synod_goals, [explain/1, limited/2, solve/3]).
+:- module(synod_goals, [explain/1, in_own_process/2, limited/2, solve/3]).
 
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod), []).
 :- use_module(library(synod_answers)).
 :- use_module(library(synod_calls)).
+:- use_module(library(synod_chance)).
 :- use_module(library(synod_changes)).
 :- use_module(library(synod_counters), []).
 :- use_module(library(synod_facts), [is_fact/2, is_replicated/2]).
@@ -26,6 +27,7 @@ solve(goal(IsOutside, Kind, Text), Role, Inferences0) :-
         ( Verdict == Judged -> Permitted = Read ; Permitted = Verdict )
     ),
     expand_goal(Permitted, Goal),
+    synod:note_goal(Goal),
     writes_known(Kind, Module, Goal),
     ( Kind == explain -> host(explain, explain), explain(goal(Goal, Inferences)) ; solved_here(Role, Module, Goal) ),
     ( Kind == terms -> Form = terms(Names) ; Kind == call -> Form = goal(Read) ; Form = text(Names) ),
@@ -122,19 +124,27 @@ writes_known(Kind, Module, Goal) :-
 
 % Succeeds in the process that solves the goal: a forked child, if the goal may leave something. At a toplevel it is to stay.
 solved_here(Role, Module, Goal) :-
-    (   Role \== toplevel, may_change(Module, Goal) ->
+    ( Role == toplevel -> true ; in_own_process(Module, Goal) ),
+    synod_counters:begin_goal.
+
+in_own_process(Module, Goal) :-
+    (   may_change(Module, Goal) ->
         host(twin, Seed),
         integer(Seed),
         set_random(seed(Seed))
     ;   true
-    ),
-    synod_counters:begin_goal.
+    ).
 
 % The host keeps the writes of a client's transaction when it gets the answer, and rolls them back if there is none.
 answers(Kind, Goal, Form) :-
-    (   Kind == transact -> host_do(transact), answers(once(Goal), Form)
+    (   Kind == transact -> host_do(transact), begin_chance, answers(first_answer(Goal), Form)
     ;   answers(Goal, Form)
     ).
+
+first_answer(Goal) :-
+    call(Goal),
+    !,
+    end_chance.
 
 answers(Goal, Form) :-
     abolish_all_tables,

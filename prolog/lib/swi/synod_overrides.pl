@@ -1,4 +1,4 @@
-/** The built-in predicates that have to know of replicated ones.
+/** The built-in predicates that have to know of replicated ones, or of the record of a run.
 
 They are defined in `synod_builtins`, from which `user`, and so each module of the program, inherits before `system`. That also
 reaches goals that are built at run time. SWI-Prolog's libraries do not inherit from it, and cannot write facts.
@@ -7,6 +7,7 @@ reaches goals that are built at run time. SWI-Prolog's libraries do not inherit 
 :- module(synod_overrides, [override_builtins/0]).
 
 :- use_module(library(synod), []).
+:- use_module(library(synod_chance), []).
 :- use_module(library(synod_facts)).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_tables), [note_abolished/1]).
@@ -34,6 +35,9 @@ override(transaction(G, Test, Mutex), [0, 0, +], both(system:transaction(G, Test
 override(snapshot(G), [0], undone(snapshot(G))).
 override(abolish_all_tables, [], synod_tables:abolish_tables).
 override(tnot(G), [0], synod_tables:negated(G)).
+override(get_time(Time), [-], synod_chance:clock(Time)).
+override(statistics(Key, Value), [+, -], synod_chance:statistic(Key, Value)).
+override(set_random(Option), [+], synod_chance:seed_with(Option)).
 % No catch/3 ends the exception of the built-in one.
 override(abort, [], throw(aborted)).
 override(halt, [], quit(0)).

@@ -3,11 +3,12 @@
 :- module(synod_system, [
     host/2, host_do/1, fact/1, is_replicated/2, is_built_in/1, fresh_tables/0, variables/2, post_residual/1, formatted/3,
     must_be/2, domain_error/3, instantiation_error/1, type_error/3, append/3, maplist/2, member/2,
-    take_once/1, take_range/2, is_matched_by_host/1
+    take_once/1, take_range/2, is_matched_by_host/1, begin_chance/0, end_chance/0
 ]).
 
 :- use_module(library(apply), [maplist/2]).
 :- use_module(library(lists), [append/3, member/2]).
+:- use_module(library(synod_chance), [begin_chance/0, end_chance/0]).
 :- use_module(library(synod_facts), [fact/1, is_matched_by_host/1, is_replicated/2, take/1, take_range/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(error), []).

@@ -25,7 +25,8 @@
 % | `engine(swi)`, `engine(scryer)` | Selects the [engine](../concepts/engines.md), overriding `--engine`. Put it in the main file; `:- if` is allowed. |
 % | `read_as(user(_, string, list))` | Says whether the text in each argument of a fact or event is a string or a list, for [a switch of engine](../concepts/engines.md#switch-engines). Also takes a list of such patterns. |
 % | `needs([http("api.example.com"), secret(pay)])` | Lists the permissions without which a node [does not run the agent](../operating/deploy.md#grant-permissions): `http(Host)`, `secret(Name)`, `read(Folder)`, `write(Folder)`, `pack(Name)`, `multicast(Group)`, `net`, `no_sandbox`. Without it, the agent needs what it last ran with. |
-% | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. |
+% | `record(all)` | Stores with each commit the inputs of its calls, and [what its runs took from outside](../concepts/recording.md), so that replays, traces and rebuilds repeat them exactly. |
+% | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. It can be combined with `record(all)`. |
 % | `letters(errors)` | Keeps events whose handlers fail or throw as [dead letters](#dead-letters). |
 % | `events([registered/3+subject(1)])` | Declares the subject of events, as in `replicated/1`. |
 % | `batch(N)` | Commits at most N events (1 to 256) per transaction; each still succeeds or fails alone. Without it, batches hold up to 256, or 4,096 if commits are slow. `batch(1)` is much slower, but logs each event's changes separately. Setting N also batches handlers that call other agents, so a conflict in the batch repeats their calls. |
@@ -53,7 +54,7 @@ agent_option(Option) :-
     ;   Option = engine(Name), member(Name0, [scryer, swi]), Name == Name0 -> host_do(engine(Name))
     ;   Option = read_as(Patterns) -> forall(item(Patterns, agent/1, Pattern), host_do(read_as(Pattern)))
     ;   Option = needs(Needs) -> host_do(needs), forall(item(Needs, agent/1, Need), agent_need(Need))
-    ;   Option = record(Bool), member(Bool0, [true, false]), Bool == Bool0 -> host_do(records(Bool))
+    ;   Option = record(What), member(What0, [all, true, false]), What == What0 -> host_do(records(What))
     ;   Option = letters(Which), member(Which0, [fatal, errors]), Which == Which0 -> host_do(letters(Which))
     ;   Option = events(PIs) -> forall(item(PIs, agent/1, Item), event_subjects(Item))
     ;   Option = batch(N), integer(N), N >= 1, N =< 256 -> host_do(batch(N))

@@ -101,8 +101,7 @@ caller(Who) :- host(caller, found(Who)).
 %
 % Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. Fails without a JWT.
 caller_claim(Path, Value) :-
-    host(caller_claims, found(Claims)),
-    json_get(Claims, Path, Value).
+    host(caller_claim(Path), found(Value)).
 
 % permitted(+Goal0, -Goal, +Inferences0, -Inferences): for a typed goal from elsewhere. Goal throws if others may not call
 % Goal0.
@@ -123,6 +122,19 @@ permit(PIs, Goal, Most) :-
     (   Reply == whole -> host(permit(whole(Goal)), Most)
     ;   Most = Reply
     ).
+
+% Tells the host of a goal that the machine has read, for the log's note of who has written what.
+note_goal(Goal) :-
+    (   callable(Goal), catch(functor(Goal, Name, Arity), error(_, _), fail), Arity =< 255 -> true
+    ;   Name = call, Arity = 1
+    ),
+    (   host(solves(Name, Arity), true) -> catch(synod:tell_host(solves(Goal)), error(_, _), true)
+    ;   true
+    ).
+
+% For catch/3, which needs a predicate of this module.
+tell_host(Request) :-
+    host_do(Request).
 
 % The predicates that a goal calls, without the control constructs in which it combines them.
 % What is no goal yet is called as by call/1. A negation counts as two goals, as in `( A -> fail ; true )`.

@@ -236,6 +236,7 @@ or another file.
     watch/1,                % +PI, or live(Goal)
     watch/2,                % +PI, +Options
     unwatch/1,              % +PI, or live(Goal)
+    new_id/1,               % -Id
     self/1,                 % -Agent
     caller/1,               % ?Who
     caller_claim/2,         % +Path, ?Value

@@ -20,7 +20,8 @@
 % - Without a quorum, Goal is not called and the handler waits until its time limit. A rebuild uses only stored answers.
 % - The handler is not batched, unless the program sets `batch(N)`.
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
-%   `once_outside/3` as replicated to retract old ones.
+%   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds do not need these
+%   facts, and also repeat the failures and errors of Goal.
 %
 % Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal; `existence_error(answer, Key)` in
 % a rebuild.
@@ -29,17 +30,36 @@ once_outside(Key, Goal) :-
     ;   instantiation_error(once_outside/2)
     ),
     unqualified(Goal, Plain),
+    % The random numbers after Goal must not depend on whether it has run.
+    end_chance,
+    (   catch(synod:solved_outside(Key, Goal, Plain), Error, true) ->
+        begin_chance,
+        (   var(Error) -> true
+        ;   throw(Error)
+        )
+    ;   begin_chance,
+        false
+    ).
+
+solved_outside(Key, Goal, Plain) :-
     host(outside(Key), Known),
     (   Known = done(Answer) ->
         (   Plain = Answer -> true
         ;   host_do(other_outside),
             domain_error(answer_of(Answer), Plain, once_outside/2)
         )
-    ;   catch(Goal, Error, ( host_do(failed_outside), throw(Error) )) ->
+    ;   Known = threw(Error) -> throw(Error)
+    ;   Known == failed -> false
+    ;   catch(Goal, Error, synod:threw_outside(Error)) ->
         host_do(outside(Key, Plain))
-    ;   host_do(failed_outside),
+    ;   host_do(failed_outside(failed)),
         false
     ).
+
+% An error may hold what the host cannot take, such as a stream.
+threw_outside(Error) :-
+    catch(synod:tell_host(failed_outside(threw(Error))), error(_, _), synod:tell_host(failed_outside)),
+    throw(Error).
 
 unqualified(Goal, Plain) :-
     (   nonvar(Goal), Goal = _:Goal1 -> unqualified(Goal1, Plain)

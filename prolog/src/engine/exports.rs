@@ -261,6 +261,18 @@ impl Exports {
         self.has_writers().then(|| self.writer_among(called_by(goal))).flatten()
     }
 
+    /// Whether the program exports or defines a predicate.
+    pub(super) fn is_of_program(&self, name: &str, arity: u32) -> bool {
+        self.rules.iter().any(|rule| rule.arity == arity as usize && rule.name == name)
+            || self.own.rules.contains(&(name.to_owned(), arity))
+    }
+
+    /// Whether a predicate is exported with a secret input.
+    pub(super) fn has_secret(&self, name: &str, arity: u32) -> bool {
+        let is_meant = |it: &&Arc<Signature>| it.name == name && it.fields.len() == arity as usize;
+        self.signatures.iter().filter(is_meant).flat_map(|it| &it.fields).any(|it| it.is_secret)
+    }
+
     /// Whether a goal calls an exported predicate.
     pub(super) fn has(&self, goal: &Term) -> bool {
         predicate(goal).is_ok_and(|(name, arity)| {

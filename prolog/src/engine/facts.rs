@@ -11,13 +11,14 @@ use super::tables::Tables;
 use super::tables::purity::Purity;
 use super::watched::Watched;
 use crate::frame::{Changes, ForkedWrite, Reading, StoredFact};
-use crate::terms::arguments::encoded;
+use crate::terms::arguments::{decoded, encoded};
 use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::apply::Effect;
 use synod_core::kb::{End, Indicator, Kb, Range};
 use synod_core::transaction::{Draft, Found, Savepoint, View};
 use synod_term::Term;
+use synod_term::spelling::normal;
 
 /// The most keys of one predicate that a live goal is known to have read. Beyond that, any write to it concerns the goal.
 const MAX_LIVE_KEYS: usize = 1 << 15;
@@ -295,6 +296,14 @@ impl Facts {
         Ok(Some(next))
     }
 
+    /// Retracts the first fact that is equal to this one. Returns false if there is none.
+    pub(super) fn retract_equal(&mut self, fact: &[u8]) -> Result<bool, Ball> {
+        let (wanted, mut all) = (normal(fact), self.enumerate(decoded(fact)?, false)?);
+        let mut found = std::iter::from_fn(|| all.next(&self.replica.kb, &mut self.view));
+        let Some(found) = found.find(|it| normal(&it.fact) == wanted) else { return Ok(false) };
+        self.retract(all.predicate(), found.order, Some(&found.fact))
+    }
+
     /// Returns the next fact that matches, for [`Facts::retract_found`].
     pub(super) fn next_to_retract(&mut self, number: u64) -> Result<Option<ToRetract>, Ball> {
         let enumeration = self.enumerations.take(number)?;
@@ -419,6 +428,12 @@ impl Facts {
         self.view.add_note(note.clone()).map_err(errors::unwritable)?;
         self.journal.note(before, || ForkedWrite::Note { note: note.to_vec() });
         Ok(())
+    }
+
+    /// Writes the note of a run, for which a full transaction has room, too.
+    pub(super) fn add_run_note(&mut self, note: bytes::Bytes) {
+        self.journal.note(self.view.savepoint(), || ForkedWrite::Note { note: note.to_vec() });
+        self.view.force_note(note);
     }
 
     pub(super) fn savepoint(&self) -> Savepoint {

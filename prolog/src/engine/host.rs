@@ -9,7 +9,6 @@ mod callers;
 mod calls;
 mod cron_warnings;
 mod evaluated;
-mod exchange;
 mod explaining;
 mod exported;
 mod fallback;
@@ -18,14 +17,18 @@ mod goals;
 mod group;
 mod handlers;
 mod http;
+mod ids;
 mod invariants;
 mod loading;
 mod member;
+mod notes;
 mod partitions;
 mod ranges;
 mod replies;
 mod requests;
 mod retract;
+mod taking;
+mod tape;
 mod transact;
 mod trial;
 mod writes;
@@ -47,7 +50,6 @@ use crate::reading::Reading;
 use crate::terms::arguments::signed;
 use crate::terms::errors::{self, Ball};
 use batch::Batch;
-use calls::Asked;
 use goals::Goals;
 use group::Group;
 use loading::Loading;
@@ -91,7 +93,10 @@ pub(crate) struct Host {
     /// The `read_as` rules of the program.
     pub(crate) reading: Reading,
     next_call: u64,
-    asked: Asked,
+    taking: taking::Taking,
+    /// The seed for the next run that draws random numbers.
+    spare_seed: Option<i64>,
+    ids: ids::Ids,
     explaining: explaining::Explaining,
     /// Only in a fork: the way of its tables to the engine.
     handover: Option<forked::Handover>,
@@ -162,7 +167,9 @@ impl Host {
             notation,
             warned_patterns: BTreeSet::new(),
             next_call: 0,
-            asked: Asked::default(),
+            taking: Default::default(),
+            spare_seed: None,
+            ids: Default::default(),
             explaining: Default::default(),
             handover: None,
             trial: None,

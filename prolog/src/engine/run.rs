@@ -178,7 +178,9 @@ impl RunState {
             self.test_agenda.roll_back(mark.planned);
         }
         let since = self.effects.split_off(mark.effects.min(self.effects.len()));
-        let is_kept = |e: &Effect| matches!(e, Effect::Output { .. } | Effect::Log { .. });
+        let is_kept = |e: &Effect| {
+            matches!(e, Effect::Output { .. } | Effect::Log { .. } | Effect::Unrecorded { .. })
+        };
         self.effects.extend(since.into_iter().filter(is_kept));
         self.bytes = mark.bytes + self.effects[mark.effects..].iter().map(size).sum::<usize>();
     }

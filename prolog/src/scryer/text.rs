@@ -27,7 +27,8 @@ fn write_value(value: &Value<'_>, parts: &mut usize, out: &mut String) -> Option
             text::write_encoded(term, out, &format!("_{parts}_")).ok()?;
         }
         Value::Compound(name, arguments) => {
-            out.push_str(name);
+            let quote = if name.starts_with('$') { "'" } else { "" };
+            out.extend([quote, name, quote]);
             for (n, argument) in arguments.iter().enumerate() {
                 out.push(if n == 0 { '(' } else { ',' });
                 write_value(argument, parts, out)?;

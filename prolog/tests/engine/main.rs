@@ -38,6 +38,7 @@ mod oracle;
 mod own_names;
 mod prepared;
 mod queries;
+mod records;
 mod sandbox;
 mod speed;
 #[path = "../../../tests/support/mod.rs"]
@@ -111,6 +112,7 @@ fn main() -> ExitCode {
         own_names::TESTS,
         prepared::TESTS,
         queries::TESTS,
+        records::TESTS,
         sandbox::TESTS,
         speed::TESTS,
         surprises::TESTS,

@@ -54,7 +54,7 @@ fn member(text: &str, kind: GoalKind) -> Member {
     Member { id: 1, goal, kind, chunk: 100, context: GoalContext::at(0) }
 }
 
-fn transactions(texts: &[&str]) -> Vec<Member> {
+pub(crate) fn transactions(texts: &[&str]) -> Vec<Member> {
     texts.iter().map(|text| member(text, GoalKind::Transact)).collect()
 }
 
@@ -89,13 +89,13 @@ fn results(node: &mut Node) -> Vec<MemberResult> {
     }
 }
 
-fn run(node: &mut Node, members: &[Member]) -> Vec<MemberResult> {
+pub(crate) fn run(node: &mut Node, members: &[Member]) -> Vec<MemberResult> {
     send(node, members, 0);
     results(node)
 }
 
 /// Returns the answers and the output of a member, and how it has ended unless that is with an answer.
-fn told(result: &MemberResult) -> String {
+pub(crate) fn told(result: &MemberResult) -> String {
     let MemberResult::Ended { answers, end, output, .. } = result else {
         return format!("{result:?}");
     };

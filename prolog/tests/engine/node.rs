@@ -12,6 +12,7 @@ use synod_core::apply::{self, Change, Refusal, State};
 use synod_core::command::{Claim, Command, Declaration, Mode, Op, Origin, Transaction};
 use synod_core::kb::{End as ClauseEnd, Indicator};
 use synod_core::replies::Report;
+use synod_core::runs::RunNote;
 use synod_core::snapshot::{Meta, Writer as SnapshotWriter};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::*;
@@ -40,6 +41,8 @@ pub(crate) struct Node {
     goal: u64,
     /// Whether the engine is to find where handlers fail.
     pub(crate) locates: bool,
+    /// Whether triggers are those of a replay.
+    pub(crate) is_fixed: bool,
     /// Whether goals are from elsewhere.
     pub(crate) is_restricted: bool,
     /// The role of whoever asks them.
@@ -61,6 +64,8 @@ pub(crate) struct Node {
     /// The notes with replies and refusals. As a node does if nobody waits for them, it keeps them out of the space.
     pub(crate) reports: Vec<Op>,
     pub(crate) proposals: Vec<(Run, Vec<Effect>)>,
+    /// The operations of the proposals. As a node below the third level does, it keeps the notes of runs out of the space.
+    pub(crate) drafts: Vec<Vec<Op>>,
     /// How many keys the last proposal had read.
     pub(crate) reads: usize,
     /// The predicates that count as watched.
@@ -187,6 +192,7 @@ impl Node {
             batch: 0,
             goal: 0,
             locates: false,
+            is_fixed: false,
             is_restricted: false,
             role: "voter",
             conflicts: 0,
@@ -198,6 +204,7 @@ impl Node {
             fallbacks: vec![],
             reports: vec![],
             proposals: vec![],
+            drafts: vec![],
             reads: 0,
             watched: vec![],
         };
@@ -349,7 +356,7 @@ impl Node {
         Changes { to: self.state.index(), more: false, base: None, sequence: w.into_vec(), time: 0 }
     }
 
-    fn decide(&mut self, draft: Draft) -> Outcome {
+    fn decide(&mut self, mut draft: Draft) -> Outcome {
         if let Some(id) = self.unknown.take() {
             return Outcome::Unknown { id };
         }
@@ -358,6 +365,8 @@ impl Node {
             self.conflicts = self.conflicts.saturating_sub(1);
             return Outcome::Conflict { keys: vec!["a key".into()] };
         }
+        self.drafts.push(draft.ops.clone());
+        draft.ops.retain(|op| !matches!(op, Op::Note { note } if RunNote::is_one(note)));
         let is_report =
             |op: &Op| matches!(op, Op::Note { note } if Report::event_in(note).is_some());
         let (reports, ops): (Vec<Op>, Vec<Op>) = draft.ops.into_iter().partition(is_report);
@@ -434,33 +443,22 @@ impl Node {
     }
 
     pub(crate) fn send_triggers(&mut self, items: Vec<Trigger>) {
+        self.send_batch(self.changes_since(0), items);
+    }
+
+    fn send_batch(&mut self, changes: Changes, items: Vec<Trigger>) {
         self.batch += 1;
-        let changes = self.changes_since(0);
-        let (batch, watched) = (self.batch, self.watched.clone());
-        self.send(&ToEngine::Triggers {
-            batch,
-            changes,
-            items,
-            watched,
-            is_fixed: false,
-            locates: self.locates,
-        });
+        let Self { batch, is_fixed, locates, .. } = *self;
+        let watched = self.watched.clone();
+        self.send(&ToEngine::Triggers { batch, changes, items, watched, is_fixed, locates });
     }
 
     /// Handles events after a frame that had no room for any change.
     pub(crate) fn events_before_changes(&mut self, texts: &[&str]) {
         self.expect_next();
-        self.batch += 1;
         let changes = Changes { to: 0, more: true, base: None, sequence: Vec::new(), time: 0 };
         let items = texts.iter().map(|text| self.event(text)).collect();
-        self.send(&ToEngine::Triggers {
-            batch: self.batch,
-            changes,
-            items,
-            watched: vec![],
-            is_fixed: false,
-            locates: self.locates,
-        });
+        self.send_batch(changes, items);
         self.wait_for_next();
     }
 

@@ -15,6 +15,8 @@ pub const RUN: (&str, usize) = ("$run", 6);
 /// What stands in place of a caller, an input or taken values whose subject is forgotten.
 pub const ERASED: &str = "forgotten";
 const USER: (&str, usize) = ("user", 1);
+/// The ids of `new_id/1` are below this one. Runs that commit nothing make theirs up from here on.
+pub const FIRST_UNSTORED_ID: u64 = 9_000_000_000_000_000;
 
 /// What has run.
 #[derive(Clone, Debug, PartialEq, Eq)]

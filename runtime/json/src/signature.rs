@@ -6,7 +6,7 @@ use crate::types::Type;
 use crate::write::to_text;
 use synod_term::Term;
 
-const HINT: &str = "write +name:Type or -name:Type, with string, atom, integer, number, boolean, json, oneof(Atoms) or list(Type)";
+const HINT: &str = "write +name:Type or -name:Type, with string, atom, integer, number, boolean, json, oneof(Atoms) or list(Type); an input may be secret(Type)";
 
 /// A predicate whose arguments are the fields of JSON objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub struct Field {
     pub is_input: bool,
     /// Its type.
     pub kind: Type,
+    /// Whether it is an input of the type `secret(Type)`, whose calls the log does not record.
+    pub is_secret: bool,
 }
 
 impl Field {
@@ -38,7 +40,10 @@ impl Field {
             _ => return None,
         };
         let ("+" | "-", Term::Atom(name)) = (mode, inner.parts().next()?) else { return None };
-        Some(Self { name: name.to_string(), is_input: mode == "+", kind: Type::of(kind, 0)? })
+        let is_input = mode == "+";
+        let is_secret = is_input && kind.functor() == Some(("secret", 1));
+        let kind = Type::of(if is_secret { kind.parts().next()? } else { kind }, 0)?;
+        Some(Self { name: name.to_string(), is_input, kind, is_secret })
     }
 }
 
@@ -83,7 +88,7 @@ impl Signature {
             return Err("the body is no object: send the inputs by their names".to_owned());
         }
         let (mut args, mut outputs) = (Vec::new(), 0..);
-        for Field { name, is_input, kind } in &self.fields {
+        for Field { name, is_input, kind, .. } in &self.fields {
             let mut given =
                 body.parts().flat_map(Term::parts).flat_map(member).filter(|it| it.0 == name);
             args.push(match (given.next(), is_input) {

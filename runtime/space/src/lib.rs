@@ -139,6 +139,7 @@ struct Inner {
     sharing: Arc<sharing::Sharing>,
     scrubber: Arc<Scrubber>,
     node_session: NodeSession,
+    unused_ids: tokio::sync::Mutex<std::ops::Range<u64>>,
     schedule_session: NodeSession,
     unasked: confirming::Unasked,
     freshness: freshness::Freshness,
@@ -462,6 +463,11 @@ impl Space {
     /// The node's own session.
     pub fn node_session(&self) -> &NodeSession {
         &self.inner.node_session
+    }
+
+    /// The ids for `new_id/1` that this node has reserved and not given out.
+    pub fn unused_ids(&self) -> &tokio::sync::Mutex<std::ops::Range<u64>> {
+        &self.inner.unused_ids
     }
 
     /// Called at regular intervals: records the number of commands for the rate, checks the disk and the snapshot, and

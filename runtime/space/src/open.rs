@@ -392,6 +392,7 @@ impl OpenSpace {
             unasked: Default::default(),
             freshness: super::freshness::Freshness::new(),
             hearsay: Default::default(),
+            unused_ids: Default::default(),
             node_session: NodeSession::new(self.node.clone(), self.seed),
             schedule_session: NodeSession::new(SENDER.to_owned(), self.seed.map(|byte| !byte)),
             observer: None,

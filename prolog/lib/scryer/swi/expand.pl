@@ -95,9 +95,9 @@ function(A**B, X) :-
     ;   X is A**B
     ).
 function(integer(A), X) :- synod_numbers:exact(round(A), X).
-function(random(A), X) :- must_be(positive_integer, A), '$random_integer'(0, A, X).
+function(random(A), X) :- must_be(positive_integer, A), synod_guards:drawn(0, A, X).
 function(random_float, X) :- random(X).
-function(cputime, X) :- '$cpu_now'(X).
+function(cputime, X) :- synod_guards:processor_time(X).
 function(realtime, X) :- get_time(T), X is truncate(T).
 function(max_integer, 9223372036854775807).
 function(min_integer, -9223372036854775808).

@@ -290,10 +290,10 @@ statistics(Key, Value) :-
     Value = Found.
 
 statistic(Key, Value) :-
-    (   memberchk(Key, [cputime,process_cputime]) -> '$cpu_now'(Value)
-    ;   Key == inferences -> '$inference_count'(Value)
+    (   memberchk(Key, [cputime,process_cputime]) -> synod_guards:processor_time(Value)
+    ;   Key == inferences -> synod_guards:inference_count(Value)
     ;   memberchk(Key, [runtime,process_runtime]) ->
-        '$cpu_now'(T),
+        synod_guards:processor_time(T),
         Now is truncate(T*1000),
         since(swi_runtime, Now, Value)
     ;   Key == walltime ->
@@ -308,9 +308,10 @@ statistic(Key, Value) :-
     ).
 
 since(Name, Now, [Now,Since]) :-
-    (   bb_get(Name, Last) -> Since is Now-Last
-    ;   Since = 0
+    (   bb_get(Name, Last) -> Passed is Now-Last
+    ;   Passed = 0
     ),
+    synod_host:host(observed(statistics(Name), Passed), Since),
     bb_put(Name, Now).
 
 %% time(:Goal) is nondet.
@@ -330,7 +331,7 @@ time(Goal) :-
     ).
 
 random(X) :-
-    '$random_integer'(0, 0x20000000000000, N),
+    synod_guards:drawn(0, 0x20000000000000, N),
     X is N/0x20000000000000.
 
 random_between(Low, High, X) :-
@@ -338,14 +339,14 @@ random_between(Low, High, X) :-
     must_be(integer, High),
     High >= Low,
     Top is High+1,
-    '$random_integer'(Low, Top, X0),
+    synod_guards:drawn(Low, Top, X0),
     X = X0.
 
 random_member(X, Xs) :-
     list(Xs),
     length(Xs, N),
     N > 0,
-    '$random_integer'(0, N, I),
+    synod_guards:drawn(0, N, I),
     nth0(I, Xs, X).
 
 random_permutation(Xs, Ys) :-
@@ -356,7 +357,7 @@ random_permutation(Xs, Ys) :-
 
 with_random_keys([], []).
 with_random_keys([X|Xs], [K-X|Ps]) :-
-    '$random_integer'(0, 0x20000000000000, K),
+    synod_guards:drawn(0, 0x20000000000000, K),
     with_random_keys(Xs, Ps).
 
 set_random(Option) :-

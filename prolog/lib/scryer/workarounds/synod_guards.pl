@@ -6,7 +6,7 @@ synod_repairs. `tests/long/builtins` looks for more of both.
 
 :- module(synod_guards, []).
 
-:- use_module(library(synod_host), [host/2]).
+:- use_module(library(synod_host), [host/2, host_do/1]).
 
 %%%% Built-in predicates. The arguments keep their order, so that the loader can use the guard of a closure as it is.
 
@@ -138,6 +138,11 @@ in_library(sockets, '$socket_server_accept'(A, B, C, D, E, F, G), accepted(A, B,
 in_library(crypto, '$crypto_random_byte'(Byte), random_byte(Byte)).
 in_library(crypto, '$ed25519_verify_raw'(A, B, C, D), verified(A, B, C, D)).
 in_library(random, '$set_seed'(Seed), seeded(Seed)).
+in_library(random, '$random_integer'(Low, High, N), drawn(Low, High, N)).
+in_library(random, '$maybe', tossed).
+in_library(time, '$current_time'(Text), time_text(Text)).
+in_library(time, '$cpu_now'(Seconds), processor_time(Seconds)).
+in_library(uuid, crypto_n_random_bytes(Count, Bytes), uuid_bytes(Count, Bytes)).
 in_library(arithmetic, msb_(N, Start, Bits), bits(N, Start, Bits)).
 in_library(dif, X \= Y, apart(X, Y)).
 
@@ -192,10 +197,6 @@ not_opened(Context) :-
     host(lacks_files, true),
     throw(error(resource_error(open_files), Context)).
 
-random_byte(Byte) :-
-    '$crypto_random_byte'(Found),
-    Byte = Found.
-
 verified(Key, Data, Encoding, Signature) :-
     (   lists:length(Key, 32), is_point(Key) -> '$ed25519_verify_raw'(Key, Data, Encoding, Signature)
     ;   throw(error(domain_error(public_key, Key), ed25519_verify/4))
@@ -217,10 +218,6 @@ little_endian([Char|Chars], N) :-
     little_endian(Chars, Rest),
     N is Rest*256 + Byte.
 
-seeded(Seed) :-
-    Bits is Seed mod 2^64,
-    '$set_seed'(Bits).
-
 % The library would count on until it meets a result that is given.
 bits(N, Start, Bits) :-
     (   N =:= 0 -> Bits = Start
@@ -228,6 +225,52 @@ bits(N, Start, Bits) :-
         Next is Start+1,
         bits(Half, Next, Bits)
     ).
+
+%%%% The clock and chance. The host records what a run takes of them, and has the values of a run that is repeated.
+
+seeded(Seed) :-
+    Bits is Seed mod 2^64,
+    host_do(own_seed),
+    '$set_seed'(Bits).
+
+before_draw :-
+    host(seed, Seed),
+    ( integer(Seed) -> '$set_seed'(Seed) ; true ).
+
+drawn(Low, High, N) :-
+    before_draw,
+    '$random_integer'(Low, High, Found),
+    N = Found.
+
+tossed :-
+    before_draw,
+    '$maybe'.
+
+% Keys and tokens are made of these, so they stay out of the log.
+random_byte(Byte) :-
+    host_do(unrecorded('cryptographic random numbers')),
+    secure_byte(Byte).
+
+secure_byte(Byte) :-
+    '$crypto_random_byte'(Found),
+    Byte = Found.
+
+uuid_bytes(Count, Bytes) :-
+    lists:length(Now, Count),
+    lists:maplist(synod_guards:secure_byte, Now),
+    host(observed(uuid_bytes, Now), Bytes).
+
+time_text(Text) :-
+    '$current_time'(Now),
+    host(observed(current_time, Now), Text).
+
+processor_time(Seconds) :-
+    '$cpu_now'(Now),
+    host(observed(statistics(cputime), Now), Seconds).
+
+inference_count(Count) :-
+    '$inference_count'(Now),
+    host(observed(statistics(inferences), Now), Count).
 
 %%%% Expansions.
 

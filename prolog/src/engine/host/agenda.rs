@@ -26,13 +26,21 @@ impl Host {
                 return Err(errors::permission("access", "event_time", Term::atom("load")));
             }
             (Phase::Handler, Some(trigger)) => match (trigger.position(), trigger) {
-                (Some(at), _) => return Ok(at.clone()),
+                (Some(at), _) => {
+                    let time = self.past_event_time().unwrap_or(at.time);
+                    let at = Position { time, taken: Vec::new(), ..*at };
+                    // A rebuild has the change only from the handler's note.
+                    if matches!(trigger, Trigger::Changed { .. }) {
+                        self.keep_event_time(time);
+                    }
+                    return Ok(at);
+                }
                 (_, &Trigger::Recorded { time: Some(time), .. }) => {
                     *self.batch.told_time.insert(time)
                 }
                 _ => *self.batch.told_time.insert(self.batch.time),
             },
-            _ => self.goal_time()?,
+            _ => self.goal_time().inspect(|time| self.keep_event_time(*time))?,
         };
         let origin = self.goals.attempt.as_ref().map_or(0, |it| it.origin);
         Ok(Position { origin, ..Position::new(0, 0, time) })
@@ -167,7 +175,7 @@ impl Host {
         // A deployment compares these schedules with those that the new on(start) would set.
         let is_of_start = when.repeats()
             && self.run.phase == Phase::Handler
-            && self.batch.handled_trigger() == Some(&Trigger::Start);
+            && self.batch.handled_trigger().is_some_and(Trigger::is_start);
         let cause = if is_of_start { Term::atom(BY_START) } else { cause_of(&cause) };
         let progress = agenda::schedule_progress(author, cause);
         Ok(Entry { progress, ..Entry::schedule(event.clone(), due, rule) })

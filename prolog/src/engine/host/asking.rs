@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use synod_core::subject::{KeyId, KeyRing};
 use synod_term::Term;
-use synod_term::spelling::normal;
 
 /// Keys that are requested at once, at most. The answer is a term.
 const MAX_KEYS: usize = 16_384;
@@ -30,12 +29,17 @@ impl Host {
         file: Option<&Term>,
     ) -> Result<Reply, Ball> {
         let ask = Ask::Capability { goal: encoded(goal)?.to_vec(), file: file.map(chars) };
-        self.watchdog.without_timer(|| ask_node(&mut self.link, ask)).map(Reply::Term)
+        self.ask_untimed(ask).map(Reply::Term)
+    }
+
+    pub(super) fn ask_untimed(&mut self, ask: Ask) -> Result<Term, Ball> {
+        self.watchdog.without_timer(|| ask_node(&mut self.link, ask))
     }
 
     /// Returns the addresses to try for a socket. The node resolves names, since the system's resolver needs files and
     /// libraries that the sandbox hides.
     pub(super) fn addresses(&mut self, host: &Term) -> Result<Term, Ball> {
+        self.taking.lack(|| "sockets".to_owned());
         let (name, sandbox) = (chars(host), &self.start.sandbox);
         let is_name = !name.is_empty() && !name.contains(':') && name.parse::<Ipv4Addr>().is_err();
         if !(is_name && sandbox.on && sandbox.net) {
@@ -43,31 +47,6 @@ impl Host {
         }
         let what = encoded(&Term::structure("addresses", [host.clone()]))?.into();
         self.ask(Ask::About { what })
-    }
-
-    /// Begins a goal of `once_outside/2`. Returns `done(Goal)` if it has an answer from before, else `none`.
-    pub(super) fn begin_outside(&mut self, key: &Term) -> Result<Term, Ball> {
-        if self.run.recorded.is_some() {
-            let known = self.run.test_answers.get(&*normal(&encoded(key)?)).cloned();
-            return Ok(known.map_or(Term::atom("none"), |it| Term::structure("done", [it])));
-        }
-        self.check_call(true)?;
-        let known = self.ask(Ask::Outside { key: normal(&encoded(key)?).to_vec() })?;
-        if known == Term::atom("none") {
-            self.batch.callers.enter_outside();
-        }
-        Ok(known)
-    }
-
-    /// Keeps the answer of such a goal.
-    pub(super) fn end_outside(&mut self, key: &Term, goal: &Term) -> Result<(), Ball> {
-        if self.run.recorded.is_some() {
-            self.run.test_answers.insert(normal(&encoded(key)?).to_vec(), goal.clone());
-            return Ok(());
-        }
-        self.batch.callers.leave_outside();
-        let goal = encoded(goal).inspect_err(|_| drop(self.ask(Ask::FailedOutside)))?;
-        self.ask(Ask::DoneOutside { key: encoded(key)?.to_vec(), goal: goal.to_vec() }).map(drop)
     }
 }
 

@@ -8,6 +8,8 @@
 //! the list shares, or that hides a change from a watch ([`crate::engine::watched`]). That handler is undone and begins the
 //! next list. If it passes the limit even then, it has failed. A handler that calls is a list by itself ([`super::callers`]).
 
+mod noting;
+mod past;
 mod turns;
 
 use super::callers::{Callers, Turn};
@@ -17,9 +19,12 @@ use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unex
 use crate::engine::{diagnostics, exit};
 use crate::frame::{Effect, Failed, FromEngine, Place, Run, ToEngine, Trigger};
 use crate::terms::errors::{self, Ball};
+use past::is_of_client;
+use std::io::PipeWriter;
 use std::ops::{ControlFlow, Range};
 use std::time::{Duration, Instant};
 use synod_core::time::SLOW_COMMIT;
+use synod_core::transaction::Savepoint;
 use synod_term::Term;
 
 /// The most handlers that are committed together. The node decides how many it sends.
@@ -91,6 +96,11 @@ pub(super) struct Batch {
     has_run: bool,
     /// Whether earlier events have left too few descriptors, so that a new engine has to continue.
     lacks_descriptors: bool,
+    /// Up to where the list has written nothing but the notes of its handlers.
+    end_of_only_notes: Savepoint,
+    /// In the fork of a past call: the way to the engine. In the engine: why the call has not succeeded there.
+    pub(super) to_parent: Option<PipeWriter>,
+    failure_of_fork: Option<String>,
 }
 
 impl Batch {
@@ -127,6 +137,9 @@ impl Host {
             }
             let before = self.batch.ended;
             self.evaluate_list();
+            while self.carry_over_list() {
+                self.evaluate_list();
+            }
             // The machine also has to follow the writes with its copies. An empty list has it ask again.
             if self.batch.ended < self.batch.len || self.facts.copies.has_updates() {
                 return Ok(Reply::Triggers(self.machine_turn(self.batch.ended > before)));
@@ -165,11 +178,15 @@ impl Host {
 
     /// Ends a handler, which has failed if there is a message. Replies `stop` if the list ends here, and `explain` in a copy.
     pub(super) fn handler_ended(&mut self, failed: Option<String>) -> Result<Reply, Ball> {
-        let has_place = self.run.refusal.is_none()
+        let is_of_client = self.batch.handled_trigger().is_some_and(is_of_client);
+        let failed = failed.or(self.batch.failure_of_fork.take());
+        let has_place = !is_of_client
+            && self.run.refusal.is_none()
             && failed.as_deref().is_some_and(|it| {
                 ![UNHANDLED_GAP, UNHANDLED_LETTER, UNHANDLED_ERROR, UNHANDLED_WORK].contains(&it)
             });
         let failed = self.settle_refusal(self.batch.mark, failed);
+        self.end_forked_call(failed.as_ref());
         let failed = failed.or_else(|| self.violation().map(|ball| ball.to_string()));
         let printed = self.output.drain();
         let failed = failed.map(shortened);
@@ -184,9 +201,13 @@ impl Host {
             || !fits
             || (may_lack && failed.is_some())
             || (failed.is_some() && self.makes_letter());
+        // The next list of a replay would lack the writes of this one.
+        let has_passed_limit = has_passed_limit && !(is_of_client && self.batch.is_fixed);
+        let (note, lacks_room) = self.draft_note(failed.is_some());
         self.batch.has_run |= self.run.phase == Phase::Handler;
         let turn = self.batch.callers.turn();
         let is_undone = turn == Turn::Next
+            || lacks_room
             || !is_first && (has_passed_limit || self.facts.watched.hides_change());
         if lacks_descriptors || is_undone {
             self.batch.lacks_descriptors = lacks_descriptors;
@@ -198,11 +219,13 @@ impl Host {
             found => found.and_then(ControlFlow::continue_value).flatten(),
         };
         self.batch.ended += 1;
+        let ends_list = has_passed_limit && failed.is_some();
         if let Some(text) = failed {
-            self.add_failure(text, has_passed_limit, place);
-            if has_passed_limit {
-                return Ok(self.end_list());
-            }
+            self.add_failure(text, has_passed_limit && !is_of_client, place);
+        }
+        self.end_record(note);
+        if ends_list {
+            return Ok(self.end_list());
         }
         if self.outdates_rest() {
             return Ok(self.end_batch());
@@ -297,6 +320,7 @@ impl Host {
     /// Returns the error if the running trigger needs a clause.
     fn why_unhandled(&self) -> Option<&'static str> {
         match self.batch.handled_trigger() {
+            Some(Trigger::PastCall { .. }) => Some("failed"),
             Some(Trigger::Gap { .. }) => Some(UNHANDLED_GAP),
             Some(trigger) if trigger.position().is_some_and(|it| it.needs_clause) => {
                 Some(UNHANDLED_WORK)
@@ -345,7 +369,8 @@ impl Host {
         let batch = &mut self.batch;
         let left = batch.items.len() - batch.first;
         let max = batch.max_len.unwrap_or(MAX_LIST).min(self.loading.max_batch.unwrap_or(MAX_LIST));
-        batch.len = left.min(max);
+        let is_whole = batch.is_fixed && batch.items.get(batch.first).is_some_and(is_of_client);
+        batch.len = if is_whole { left } else { left.min(max) };
         let is_alone = |t: &Trigger| t.properties().is_alone || batch.callers.has(t);
         let list = &batch.items[batch.first..batch.first + batch.len];
         if let Some(at) = list.iter().position(is_alone) {
@@ -353,7 +378,8 @@ impl Host {
         }
         (batch.ended, batch.in_machine) = (0, 0);
         batch.failed.clear();
-        batch.has_called = false;
+        (batch.has_called, batch.end_of_only_notes) = Default::default();
+        self.ids.begin();
         self.facts.begin();
         self.facts.expect_handlers(batch.len);
         self.run.clear();
@@ -387,19 +413,24 @@ impl Host {
     }
 
     fn start_handler(&mut self) {
+        self.begin_taking();
+        self.start_run();
+    }
+
+    /// Precedes each run of a handler: the evaluator's and the machine's.
+    fn start_run(&mut self) {
         self.batch.mark = Some(self.run.mark(&self.facts));
         self.batch.has_passed_limit = false;
         self.batch.has_lost_call = false;
         self.batch.traced = 0;
         self.batch.callers.begin_handler();
-        self.explaining.exchanges.clear();
-        self.asked.begin(false);
         self.facts.watched.begin_handler();
         self.facts.begin_run();
         self.watchdog.start_timer();
     }
 
     fn commit_list(&mut self) {
+        self.drop_idle_notes();
         self.note_time();
         self.facts.enumerations.clear();
         let batch = &mut self.batch;
@@ -418,7 +449,7 @@ impl Host {
         let list = &batch.items[batch.first..batch.first + batch.len];
         let has_position = list.iter().any(Trigger::has_position);
         // The space notes the first run of an epoch, even if it has written nothing.
-        let is_start = matches!(list.first(), Some(Trigger::Start));
+        let is_start = list.first().is_some_and(Trigger::is_start);
         if self.facts.is_read_only() && !has_position && !is_start && !has_passed_limit {
             let effects = std::mem::take(&mut self.run.effects);
             self.link.send(&FromEngine::Effects { run, effects });
@@ -492,7 +523,8 @@ impl Host {
         self.facts.begin();
         self.run.clear();
         let item = u32::try_from(self.batch.first).unwrap_or(u32::MAX);
-        let failed = vec![Failed { item, text, is_letter: true, place: None }];
+        let is_letter = !self.batch.items.get(self.batch.first).is_some_and(is_of_client);
+        let failed = vec![Failed { item, text, is_letter, place: None }];
         let run = Run::Batch {
             batch: self.batch.number,
             first: item,

@@ -8,28 +8,11 @@ use crate::terms::arguments::{
     arguments, chars, decoded, encoded, encoded_within, items, number, renumber_variables,
 };
 use crate::terms::errors::{self, Ball};
-use std::collections::VecDeque;
 use std::io::Write;
 use synod_term::Term;
 
 /// The most variables in one answer of a call. More would clash with those of the next answer.
 const VARIABLES_PER_ANSWER: u32 = 1 << 20;
-
-/// Bytes of answers that are kept for the machine.
-const MAX_KEPT_BYTES: usize = 4 << 20;
-
-/// What the running goal has asked other agents while it ran without the machine. If the machine takes it over, it asks
-/// the same from the beginning, and gets the same answers: nobody is called twice.
-#[derive(Debug, Default)]
-pub(super) struct Asked {
-    answers: VecDeque<(Question, SomeAnswers)>,
-    /// What they take.
-    bytes: usize,
-    /// Whether the goal still runs without the machine.
-    pub(super) is_noted: bool,
-    /// Whether the goal is one of a group. It is then run again for the conflicts of others, or by another engine.
-    pub(super) is_in_group: bool,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Question {
@@ -39,56 +22,31 @@ pub(super) enum Question {
         chunk: u32,
         timeout_ms: u64,
     },
+    Udp {
+        scope: String,
+        term: Vec<u8>,
+        timeout_ms: u64,
+    },
     /// Further answers of a call.
     More(u64),
 }
 
 /// Some answers of a call.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SomeAnswers {
     pub(super) call: u64,
     /// Encoded `answer(Goal, Residuals)` terms.
     pub(super) answers: Vec<Vec<u8>>,
     pub(super) more: bool,
     /// What the goal has thrown after them.
-    error: Option<Vec<u8>>,
-    output: Vec<u8>,
+    pub(super) error: Option<Vec<u8>>,
+    pub(super) output: Vec<u8>,
 }
 
 impl SomeAnswers {
     /// Whether there is more to do than to take the answers.
     pub(super) fn is_plain(&self) -> bool {
         self.error.is_none() && self.output.is_empty()
-    }
-}
-
-impl Asked {
-    /// Forgets what earlier goals have asked.
-    pub(super) fn begin(&mut self, is_noted: bool) {
-        self.answers.clear();
-        (self.bytes, self.is_noted) = (0, is_noted);
-    }
-
-    /// Whether the answers of another call would be kept. A goal goes on in the machine otherwise.
-    pub(super) fn can_keep(&self) -> bool {
-        self.bytes < MAX_KEPT_BYTES && !self.is_in_group
-    }
-
-    fn keep(&mut self, question: Question, found: SomeAnswers) {
-        let answers: usize = found.answers.iter().map(Vec::len).sum();
-        self.bytes += size_of::<(Question, SomeAnswers)>() + answers;
-        self.answers.push_back((question, found));
-    }
-
-    fn known(&mut self, question: &Question) -> Option<SomeAnswers> {
-        if self.is_noted {
-            return None;
-        }
-        let is_known = self.answers.front().is_some_and(|(known, _)| known == question);
-        if !is_known {
-            self.answers.clear();
-        }
-        self.answers.pop_front().map(|(_, answers)| answers)
     }
 }
 
@@ -119,12 +77,15 @@ impl Host {
         self.reply_answers(found)
     }
 
-    /// Asks another agent, unless the same was asked before the machine took the goal over.
-    pub(super) fn ask_agent(&mut self, question: Question) -> SomeAnswers {
-        if let Some(known) = self.asked.known(&question) {
-            return known;
-        }
-        let call = match question.clone() {
+    /// Has the node ask another agent. [`Host::ask_agent`] first looks at what an earlier run has got.
+    pub(super) fn ask_agent_now(&mut self, question: Question) -> SomeAnswers {
+        let call = match question {
+            Question::Udp { scope, term, timeout_ms } => {
+                self.next_call += 1;
+                let call = self.next_call;
+                self.link.send(&FromEngine::UdpRequest { call, scope, term, timeout_ms });
+                call
+            }
             Question::Call { agent, goal, chunk, timeout_ms } => {
                 self.next_call += 1;
                 let call = self.next_call;
@@ -138,17 +99,14 @@ impl Host {
                 call
             }
         };
-        let found = self.receive_answers(call);
-        if self.asked.is_noted {
-            self.asked.keep(question, found.clone());
-        }
-        found
+        self.receive_answers(call)
     }
 
     /// Ends a call whose other answers nobody wants.
     pub(super) fn close_call(&mut self, call: u64) {
         self.called.remove(&call);
         self.spelled_calls.remove(&call);
+        let call = self.forget_call(call);
         self.link.send(&FromEngine::CallClose { call });
     }
 
@@ -161,10 +119,7 @@ impl Host {
     ) -> Result<Reply, Ball> {
         let term = encoded_within(term, MAX_UDP_BYTES, "sent_term_bytes")?;
         self.check_call(true)?;
-        self.next_call += 1;
-        let (call, timeout_ms) = (self.next_call, number(timeout)?);
-        self.link.send(&FromEngine::UdpRequest { call, scope, term, timeout_ms });
-        let found = self.receive_answers(call);
+        let found = self.ask_agent(Question::Udp { scope, term, timeout_ms: number(timeout)? });
         self.reply_answers(found)
     }
 

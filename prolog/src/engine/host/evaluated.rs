@@ -15,11 +15,12 @@ use synod_term::Term;
 /// The host calls that the machine can make again if the evaluator gives up.
 const QUESTIONS: &[&str] = &[
     "caller",
-    "caller_claims",
+    "caller_claim",
     "count",
     "event_time",
     "more",
     "nesting",
+    "new_id",
     "node",
     "range",
     "self",
@@ -48,9 +49,7 @@ impl Host {
     /// the answers that were sent.
     pub(super) fn evaluate_goal(&mut self, goal: &Term, values: &Term) -> bool {
         let Some(mut evaluator) = self.evaluator.take() else { return false };
-        self.asked.begin(true);
         let is_solved = self.answer_here(&mut *evaluator, goal, values);
-        self.asked.is_noted = false;
         if is_solved {
             evaluator.end(self);
         }
@@ -105,6 +104,7 @@ impl Host {
         };
         self.fallback = Some(why);
         self.goals.repeated = sent;
+        self.taking.rewind(true);
         self.restart_goal();
         false
     }
@@ -172,7 +172,7 @@ impl World for Host {
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
-        if !self.asked.can_keep() {
+        if !self.can_keep_call() {
             return Err(Beyond);
         }
         self.check_call(false)?;
@@ -183,7 +183,7 @@ impl World for Host {
     }
 
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond> {
-        if !self.asked.can_keep() {
+        if !self.can_keep_call() {
             return Err(Beyond);
         }
         let found = self.ask_agent(Question::More(call));
@@ -226,6 +226,6 @@ impl World for Host {
     }
 
     fn is_goal_typed(&self) -> bool {
-        self.goals.signature.is_none()
+        self.goals.signature.is_none() && !self.is_past_call()
     }
 }

@@ -1,7 +1,6 @@
 //! The engine's side of explanations: it has copies of itself run a goal or a handler ([`super::trial`]), and judges what they find.
 
-use super::exchange::Exchange;
-use super::trial::{Purpose, Trial, is_outward};
+use super::trial::{Purpose, Trial};
 use super::{Host, Reply};
 use crate::engine::explain::copy::{self, Forked};
 use crate::engine::{conversions, exit};
@@ -25,8 +24,6 @@ const BURST: Duration = Duration::from_secs(8);
 /// What each such run counts for at least, and how many times as long it takes to earn that again.
 const MIN_COST: Duration = Duration::from_secs(1);
 const REST: u32 = 20;
-/// The most replies from outside that are kept for a handler's second run.
-const MAX_EXCHANGES: usize = 32;
 
 #[derive(Default)]
 pub(super) struct Explaining {
@@ -36,8 +33,6 @@ pub(super) struct Explaining {
     rested_at: Option<Instant>,
     /// Where the last handler of a test has failed.
     tested: Option<Place>,
-    /// What the running handler has asked of others.
-    pub(super) exchanges: Vec<Exchange>,
 }
 
 /// What the last copy has found.
@@ -81,15 +76,7 @@ impl Host {
         if self.group.is_shared() {
             return self.request_in_group(name, args);
         }
-        if self.is_atomic_attempt() {
-            return self.request_in_attempt(name, args);
-        }
-        let reply = self.carry_out(name, args);
-        let Explaining { locates, exchanges, .. } = &mut self.explaining;
-        if *locates && is_outward(name) && exchanges.len() < MAX_EXCHANGES {
-            exchanges.push(Exchange::new(name, args, &reply));
-        }
-        reply
+        self.carry_out(name, args)
     }
 
     fn try_out(&mut self, purpose: &Purpose, time: Duration) -> InEngine<Found> {
@@ -127,8 +114,7 @@ impl Host {
             drop(waiting);
             match forked {
                 Ok(Forked::Copy(findings)) => {
-                    let exchanges = std::mem::take(&mut self.explaining.exchanges);
-                    self.begin_trial(Trial::new(purpose.clone(), findings, native, exchanges));
+                    self.begin_trial(Trial::new(purpose.clone(), findings, native));
                     return Break(Reply::Term(Term::atom("explain")));
                 }
                 // Only the end of the engine tells the node of a damaged table.
@@ -189,7 +175,7 @@ impl Host {
         }
         let place = self.locate(&Purpose::Failure)?;
         // The answers of another agent may be about the subjects of its space.
-        let has_called = self.explaining.exchanges.iter().any(Exchange::is_call);
+        let has_called = self.taking.has_called_agent;
         Continue(place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
     }
 

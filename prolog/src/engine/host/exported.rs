@@ -1,6 +1,7 @@
 //! Exports on the host's side: their declaration, typed calls, and who calls.
 
 use super::Host;
+use crate::engine::conversions;
 use crate::engine::run::Phase;
 use crate::frame::{Answer, Caller, Export};
 use crate::terms::arguments::{arguments, items};
@@ -86,20 +87,12 @@ impl Host {
         Ok(Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None })
     }
 
-    /// Returns `found(Who)` or `found(Claims)`, or `none`.
-    pub(super) fn caller(&self, wants_claims: bool) -> Term {
+    /// Returns what `caller/1` gives.
+    pub(super) fn who_calls(&self) -> Option<Term> {
         let named = |kind: &str, name: &str| Some(Term::structure(kind, [Term::atom(name)]));
-        let tested = self.goals.tested_caller.as_ref().map_or(&[][..], arguments);
-        let found = match (tested, &self.goals.caller) {
-            ([who, claims], _) => Some(if wants_claims { claims } else { who }.clone()),
-            _ if !matches!(self.run.phase, Phase::Goal | Phase::Transaction)
-                || self.run.recorded.is_some() =>
-            {
-                None
-            }
-            (_, caller) if wants_claims => {
-                caller.as_ref().and_then(|it| synod_json::from_text(&it.claims).ok())
-            }
+        match (self.tested_caller(), &self.goals.caller) {
+            ([who, _], _) => Some(who.clone()),
+            _ if !self.is_called() => self.past_caller(),
             (_, None) => Some(Term::atom("local")),
             (_, Some(Caller { agent, node, role, .. })) => match role.as_str() {
                 Caller::USER => named("user", node),
@@ -109,7 +102,38 @@ impl Host {
                 _ if agent.is_empty() => named("node", node),
                 _ => named("agent", agent),
             },
+        }
+    }
+
+    /// Whether the caller is a user, and so has claims.
+    pub(super) fn has_user(&self) -> bool {
+        self.run.recorded.is_none()
+            && self.who_calls().is_some_and(|who| who.predicate() == Some(("user", 1)))
+    }
+
+    /// Returns `found(Who)` or `none`.
+    pub(super) fn caller(&self) -> Term {
+        let found = |who| self.native(Term::structure("found", [who]));
+        self.who_calls().map_or(Term::atom("none"), found)
+    }
+
+    /// Returns `found(Value)` or `absent`. The machine gets one claim at a time, so that the record of a run has no others.
+    pub(super) fn caller_claim(&self, path: Term) -> Result<Term, Ball> {
+        let claims = match (self.tested_caller(), &self.goals.caller) {
+            ([_, claims], _) => Some(claims.clone()),
+            (_, Some(caller)) if self.is_called() => synod_json::from_text(&caller.claims).ok(),
+            _ => None,
         };
-        found.map_or(Term::atom("none"), |it| self.native(Term::structure("found", [it])))
+        let found = claims.and_then(|it| conversions::answer("json_get", &[self.native(it), path]));
+        found.unwrap_or_else(|| Ok(Term::atom("absent")))
+    }
+
+    fn tested_caller(&self) -> &[Term] {
+        self.goals.tested_caller.as_ref().map_or(&[], arguments)
+    }
+
+    /// Whether a goal runs that is no test.
+    fn is_called(&self) -> bool {
+        matches!(self.run.phase, Phase::Goal | Phase::Transaction) && self.run.recorded.is_none()
     }
 }

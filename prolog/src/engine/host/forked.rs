@@ -1,7 +1,9 @@
 //! Goals that may leave something in the machine run in a fork, which ends with them. If the goal runs alone, the fork talks
 //! to the node. If it is one of several, the fork tells the engine what it has done, and the engine does the same.
+//! So does the fork of a past call.
 
 use super::goals::seed;
+use super::notes::Note;
 use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::fork::{self, Ending, Process};
@@ -13,6 +15,7 @@ use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::time::Duration;
 use synod_core::command::{Op, RangeRead};
 use synod_core::kb::{End, Indicator};
+use synod_core::runs::RunNote;
 use synod_core::transaction::Draft;
 use synod_term::Term;
 use synod_term::cbor::Writer;
@@ -35,7 +38,7 @@ impl Host {
         // A fork needs no further one.
         if self.goals.is_child || self.may_act_itself() && self.split() {
             // Otherwise all forks would draw the same numbers.
-            return Ok(Reply::Term(Term::Integer(i64::from(seed()?))));
+            return Ok(Reply::Term(Term::Integer(seed()?)));
         }
         self.goals.is_running = false;
         Ok(Reply::Term(Term::atom("solved")))
@@ -47,17 +50,24 @@ impl Host {
         let has_tables = !self.facts.tables.purity().tables.is_empty();
         let (tables, to_engine) = has_tables.then(io::pipe).and_then(Result::ok).unzip();
         let handover = to_engine.map(|pipe| Handover { pipe, version, mark });
-        let forked = self.group.is_shared().then(io::pipe).transpose().and_then(|pipe| {
-            // Otherwise the fork might find it locked by a thread that it does not have.
-            let _waiting = self.link.lock();
-            Ok((fork::fork(&self.watchdog)?, pipe))
-        });
+        let is_past = self.is_past_call();
+        let forked =
+            (is_past || self.group.is_shared()).then(io::pipe).transpose().and_then(|pipe| {
+                // Otherwise the fork might find it locked by a thread that it does not have.
+                let _waiting = self.link.lock();
+                Ok((fork::fork(&self.watchdog)?, pipe))
+            });
         // The engine reads until the pipe is closed, so it must not hold this end itself.
         self.handover = handover.filter(|_| matches!(forked, Ok((Process::Child, _))));
         match forked {
             Ok((Process::Child, pipe)) => {
                 self.goals.is_child = true;
-                if let (Some(running), Some((_, writer))) = (&mut self.group.running, pipe) {
+                self.ids.begin();
+                self.spare_seed = None;
+                if is_past {
+                    self.batch.to_parent = pipe.map(|(_, writer)| writer);
+                    self.facts.journal.start();
+                } else if let (Some(running), Some((_, writer))) = (&mut self.group.running, pipe) {
                     running.to_parent = Some(writer);
                     // The processor time of a fork begins anew.
                     running.earlier_time = Duration::ZERO;
@@ -68,12 +78,14 @@ impl Host {
             Ok((Process::Parent(child), Some((mut reader, writer)))) => {
                 drop(writer);
                 let told = ForkedMember::read_from(&mut reader).ok().flatten();
-                if told.is_none() {
+                if told.is_none() && !is_past {
                     self.link.send(&FromEngine::Abandoned { member: self.group.place() });
                 }
                 self.join(child, tables);
                 let Some(told) = told else { exit::success() };
-                if self.repeat_fork(told).is_err() {
+                if is_past {
+                    self.repeat_forked_call(told);
+                } else if self.repeat_fork(told).is_err() {
                     self.group.give_up_member();
                 }
             }
@@ -159,7 +171,7 @@ impl Host {
         Ok(())
     }
 
-    fn repeat_write(&mut self, write: ForkedWrite) -> Result<(), Ball> {
+    pub(super) fn repeat_write(&mut self, write: ForkedWrite) -> Result<(), Ball> {
         match write {
             ForkedWrite::Add { is_first, fact } => {
                 self.facts.add(if is_first { End::First } else { End::Last }, &fact)
@@ -168,6 +180,11 @@ impl Host {
                 self.facts.retract_found(&Indicator::new(&name, arity), order, None).map(drop)
             }
             ForkedWrite::Emit { event } => self.facts.emit(&event),
+            // Whether it fits into the group is decided when the member ends.
+            ForkedWrite::Note { note } if RunNote::is_one(&note) => {
+                self.goals.note_of_fork = Note::decode(&note);
+                Ok(())
+            }
             ForkedWrite::Note { note } => self.facts.note(&decoded(&note)?),
         }
     }

@@ -2,6 +2,7 @@
 
 use super::attempt::Attempt;
 use super::fallback::Fallback;
+use super::notes::Note;
 use super::{Host, Reply};
 use crate::activity::attempt_in;
 use crate::engine::descriptors::Descriptors;
@@ -14,6 +15,7 @@ use crate::terms::errors::{self, Ball};
 use std::fs::File;
 use std::io::Read;
 use std::sync::Arc;
+use synod_core::runs::{Input, Work};
 use synod_json::Signature;
 use synod_term::{Term, text};
 
@@ -48,6 +50,9 @@ pub(super) struct Goals {
     pub(super) caller: Option<Caller>,
     /// `Who-Claims`, while a test pretends that somebody calls.
     pub(super) tested_caller: Option<Term>,
+    /// What its note says of it, and the note that its fork has made.
+    pub(super) work: Option<(Work, Input)>,
+    pub(super) note_of_fork: Option<Note>,
     /// That of a typed call.
     pub(super) signature: Option<Arc<Signature>>,
     /// What the values of the goal's variables stand for, if the machine tells only them.
@@ -178,6 +183,7 @@ impl Host {
         if let Some(writer) = self.loading.access.writer_in(&goal) {
             return Err(errors::permission("call", "outside_transaction", writer));
         }
+        self.take_goal(&goal);
         let shape = Shape::of(&goal);
         let values = shape.as_ref().map_or(Term::EMPTY, Shape::variables);
         self.goals.variables = shape.map(Variables::Of);
@@ -315,6 +321,7 @@ impl Host {
 
     /// Returns a goal and `v(…)` with its variables, whose names it notes.
     pub(super) fn name_variables(&mut self, read: text::Read, as_terms: bool) -> (Term, Term) {
+        self.take_goal(&read.term);
         let values = of_variables(read.variables.iter().map(|(_, n)| *n));
         let names = read.variables.into_iter().map(|(name, _)| name).collect();
         self.goals.variables = Some(Variables::Named { names, as_terms });
@@ -351,9 +358,10 @@ fn word(kind: &GoalKind) -> Term {
 }
 
 /// Returns a random number with which a machine begins its own.
-pub(super) fn seed() -> Result<u32, Ball> {
-    let mut bytes = [0; 4];
+pub(super) fn seed() -> Result<i64, Ball> {
+    let mut bytes = [0; 8];
     let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
     read.map_err(|error| errors::system(error.to_string()))?;
-    Ok(u32::from_ne_bytes(bytes))
+    // Scryer keeps integers of 55 bits in one cell.
+    Ok((u64::from_ne_bytes(bytes) >> 10) as i64)
 }

@@ -3,6 +3,7 @@
 
 use super::Host;
 use super::batch::thread_time;
+use super::notes::Kinds;
 use crate::engine::fork::{self, Ending};
 use crate::engine::run::{Mark, Proposed, conflict, unexpected};
 use crate::frame::{
@@ -41,6 +42,8 @@ pub(super) struct Group {
     /// Whether the machine has got a goal, and so may have opened something.
     pub(super) has_used_machine: bool,
     round: Round,
+    /// What the notes of the round say.
+    pub(super) kinds: Kinds,
     pub(super) running: Option<Running>,
 }
 
@@ -215,7 +218,6 @@ impl Host {
         if let Some(evaluator) = &mut self.evaluator {
             evaluator.limit(slice_ms.map(|millis| millis * STEPS_PER_MILLI));
         }
-        self.asked.is_in_group = is_shared;
         self.run.end_conflicts();
         self.watchdog.start_timer();
         self.reach(members.iter().map(|it| it.context.at_least).max().unwrap_or(0));
@@ -231,6 +233,8 @@ impl Host {
     fn begin_round(&mut self) {
         let ends_at = self.group.slice.map(|slice| Instant::now() + slice * SLICES_PER_ROUND);
         self.group.round = Round { ends_at, ..Round::default() };
+        self.group.kinds = Kinds::default();
+        self.ids.begin();
         self.run.clear();
         // Transactions share one view. Each read gets its own.
         if self.group.is_transactional {

@@ -36,6 +36,8 @@ pub(super) struct Loading {
     pub(super) partitions: Option<Term>,
     pub(super) key_rule: Option<Result<Vec<u8>, String>>,
     pub(super) records: bool,
+    /// Whether the log gets the inputs of calls, and what runs take from outside.
+    pub(super) records_all: bool,
     /// Whether an event becomes a letter if its handler throws or fails.
     pub(super) letters: bool,
     /// The most events that the program lets be committed together.
@@ -105,7 +107,7 @@ impl Host {
         let inferences = Term::integer(self.start.limits.inferences);
         let file = Term::atom(self.start.program.as_str());
         // Otherwise all copies of a template would draw the same numbers.
-        let seed = Term::Integer(i64::from(seed()?));
+        let seed = Term::Integer(seed()?);
         Ok(Reply::Term(Term::structure("start", [file, Term::atom(role), inferences, seed])))
     }
 

@@ -15,7 +15,7 @@ impl Host {
     /// Prepares the facts and the watchdog for a member.
     pub(super) fn begin_member(&mut self, member: &Member) {
         self.run.phase = Phase::Goal;
-        self.asked.begin(false);
+        self.taking = Default::default();
         if !self.group.is_transactional {
             self.facts.earlier_reads = matches!(member.kind, GoalKind::Live).then(Default::default);
             self.facts.begin();
@@ -84,12 +84,19 @@ impl Host {
         let (mark, began, is_read_only) = (running.mark, running.began, running.is_read_only);
         let to_parent = running.to_parent.take();
         let mut result = self.result_of(running);
+        let is_transactional = self.group.is_transactional;
+        let has_answer =
+            matches!(&result, MemberResult::Ended { answers, .. } if !answers.is_empty());
         if let Some(pipe) = to_parent {
+            self.goal_note(mark.savepoint)
+                .into_iter()
+                .for_each(|it| self.facts.add_run_note(it.bytes));
             self.tell_parent(pipe, result, mark);
         }
-        let is_transactional = self.group.is_transactional;
         if is_read_only && is_transactional && self.group.is_shared() && self.has_changed(mark) {
             result = MemberResult::Alone;
+        } else if is_transactional && has_answer && !self.note_member(mark) {
+            result = MemberResult::Later;
         }
         match &result {
             MemberResult::Ended { .. } if !is_transactional => {}

@@ -38,7 +38,7 @@ impl Host {
         Err(Term::structure("refused", [why?]))
     }
 
-    /// Rolls a handler back to its mark if it has refused. Returns its failure, which a refusal is not.
+    /// Rolls a handler back to its mark if it has refused. Returns its failure, which only the refusal of a past call is.
     pub(super) fn settle_refusal(
         &mut self,
         mark: Option<Mark>,
@@ -46,6 +46,10 @@ impl Host {
     ) -> Option<String> {
         let (Some(why), Some(mark)) = (self.run.refusal.take(), mark) else { return failed };
         self.run.roll_back(&mut self.facts, mark);
+        if self.is_past_call() {
+            let refused = why.map(|why| Term::structure("refused", [why]));
+            return Some(refused.unwrap_or_else(|ball| ball).to_string());
+        }
         let ball = why.and_then(|why| self.note_ending(Ending::Refused, why)).err()?;
         self.note_error(&ball);
         Some(ball.to_string())

@@ -15,8 +15,8 @@ use synod_core::kb::End;
 use synod_term::Term;
 
 impl Host {
-    /// Does the work of [`Host::request`].
-    pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+    /// Carries out a request to which no earlier run has left the reply.
+    pub(super) fn carry_out_now(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
         match (name, args) {
             // The most frequent request: an answer for another agent, which may not be the last.
             ("v", values) => self.answered_values(true, values),
@@ -80,8 +80,13 @@ impl Host {
             ("exports_of", [of]) => self.ask(Ask::Exports { agent: chars(of) }).map(Reply::Term),
             ("fate", [id]) => self.ask(Ask::Fate { id: chars(id) }).map(Reply::Term),
 
-            ("caller", []) => Ok(Reply::Term(self.caller(false))),
-            ("caller_claims", []) => Ok(Reply::Term(self.caller(true))),
+            ("caller", []) => Ok(Reply::Term(self.caller())),
+            ("caller_claim", [path]) => self.caller_claim(take(path)).map(Reply::Term),
+            ("new_id", []) => Ok(Reply::Term(Term::integer(self.new_id()?))),
+            ("observed", [_, value]) => Ok(Reply::Term(take(value))),
+            ("seed", []) => self.take_seed().map(Reply::Term),
+            ("next_seed", [is_spent]) => self.next_seed(is_true(is_spent)).map(Reply::Term),
+            ("solves", [name, arity]) => Ok(self.name_goal(&chars(name), arity_of(arity)?)),
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
             ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?.time as f64 / 1e6))),
@@ -167,16 +172,18 @@ impl Host {
             ("goal_end", []) => {}
             ("call_close", [call]) => self.close_call(number(call)?),
             ("outside", [key, goal]) => self.end_outside(key, goal)?,
-            ("other_outside", []) => drop(self.ask(Ask::OtherOutside)?),
-            ("failed_outside", []) => {
-                self.batch.callers.leave_outside();
-                if self.run.recorded.is_none() {
-                    self.ask(Ask::FailedOutside)?;
-                }
+            ("other_outside", []) => {
+                self.lack_outside();
+                self.ask(Ask::OtherOutside)?;
             }
+            ("failed_outside", ending) => self.fail_outside(ending.first())?,
+            ("solves", [goal]) => self.take_goal(goal),
+            ("own_seed", []) => self.note_own_seed(),
+            ("unrecorded", [what]) => self.taking.lack(|| chars(what)),
             ("test", []) => {
                 self.run.recorded = Some(Vec::new());
                 self.run.test_answers.clear();
+                self.ids.make_up_after(0);
                 self.goals.tested_caller = None;
                 self.run.test_agenda = TestAgenda::with_declared(&self.loading.schedules);
                 self.accept_test_writes();
@@ -212,6 +219,7 @@ impl Host {
                 let need = format!("{}:{}", chars(kind), chars(argument));
                 self.loading.needs.get_or_insert_default().push(need);
             }
+            ("records", [what]) if chars(what) == "all" => self.loading.records_all = true,
             ("records", [is_on]) => self.loading.records = is_true(is_on),
             ("letters", [of]) => self.loading.letters |= chars(of) == "errors",
             ("batch", [max]) => self.loading.max_batch = Some(index(max)?),

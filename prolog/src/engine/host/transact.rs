@@ -87,7 +87,15 @@ impl Host {
             return Proposed::Refused(ball);
         }
         self.goals.note_action(&self.link);
-        self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, Run::Transaction)
+        if let Some(note) = self.goal_note(Savepoint::default()) {
+            self.facts.add_run_note(note.bytes);
+        }
+        let proposed =
+            self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, Run::Transaction);
+        if matches!(proposed, Proposed::Committed) {
+            self.taking.tape.drop_ids();
+        }
+        proposed
     }
 
     pub(super) fn end_transaction(&mut self) {

@@ -2,7 +2,6 @@
 
 mod steps;
 
-use super::exchange::Exchange;
 use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::explain::copy;
@@ -50,7 +49,7 @@ pub(super) enum Purpose {
 }
 
 /// Whether a request is answered from outside of the engine.
-pub(super) fn is_outward(name: &str) -> bool {
+fn is_outward(name: &str) -> bool {
     matches!(
         name,
         "call"
@@ -73,7 +72,6 @@ pub(super) struct Trial {
     findings: PipeWriter,
     /// The calls that earlier copies have found too heavy, each with a place inside of it.
     native: Vec<(usize, Option<Place>)>,
-    exchanges: VecDeque<Exchange>,
     tree: Tree,
     tables: Tables,
     trace: Trace,
@@ -95,15 +93,13 @@ impl Trial {
         purpose: Purpose,
         findings: PipeWriter,
         native: Vec<(usize, Option<Place>)>,
-        exchanges: Vec<Exchange>,
     ) -> Self {
         let (tables, trace, counts, traced, triggers, mark, first, root) = Default::default();
-        let (exchanges, tree) = (exchanges.into(), Tree::new());
+        let tree = Tree::new();
         Self {
             purpose,
             findings,
             native,
-            exchanges,
             tree,
             tables,
             trace,
@@ -152,6 +148,10 @@ impl Host {
                 trial.first.1 = self.run.recorded.is_none().then(|| self.facts.savepoint());
                 trial.triggers.extend(self.batch.handled_trigger().cloned());
                 self.undo_handler();
+                // The tape of a test has all of its handlers.
+                if self.run.recorded.is_none() {
+                    self.taking.rewind(false);
+                }
             }
             Purpose::Overrun { trigger, .. } => {
                 trial.triggers.push_back(trigger.clone());
@@ -165,6 +165,7 @@ impl Host {
                 self.run.phase = Phase::Handler;
             }
         }
+        self.ids.make_up();
         self.trial = Some(Box::new(trial));
     }
 
@@ -221,14 +222,13 @@ impl Host {
             // The node has brought the replica up to date, and both runs have to see the same.
             ("linearizable", _) if is_goal => return Ok(Reply::Done),
             ("call_close", _) if !is_goal => return Ok(Reply::Done),
-            ("other_outside", Purpose::Trace { .. }) => return Ok(Reply::Done),
-            (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => {
-                let known = trial.exchanges.pop_front().filter(|it| it.is_for(name, args));
-                let Some(known) = known else { exit::success() };
-                return known.reply();
-            }
+            ("other_outside", _) if !is_goal => return Ok(Reply::Done),
+            _ if self.is_on_tape(name, args) => {}
+            (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => exit::success(),
             ("http" | "udp_request", _) => trial.stop("call another system"),
-            ("call" | "call_all", Purpose::Trace { .. }) => trial.stop("call another agent"),
+            ("call" | "call_more" | "call_all", Purpose::Trace { .. }) => {
+                trial.stop("call another agent")
+            }
             ("capability", _) if args.len() > 1 => trial.stop("store a file"),
             ("outside", _) if is_goal => trial.stop("call once_outside/2"),
             ("as_of", _) if is_goal => self.run.phase = Phase::Goal,
@@ -245,7 +245,8 @@ impl Host {
                 trial.stop("write");
             }
         }
-        if name == "outside" && !matches!(reply, Ok(Reply::Term(Term::Compound(..)))) {
+        if name == "outside" && !matches!(&reply, Ok(Reply::Term(it)) if *it != Term::atom("none"))
+        {
             trial.stop("call once_outside/2, whose answer is not kept");
         }
         if let (Some(args), Ok(reply)) = (asked, &reply) {
@@ -261,6 +262,10 @@ impl Host {
     fn next_task(&mut self, trial: &mut Trial) -> Term {
         if let Some(trigger) = trial.triggers.pop_front() {
             self.batch.set_only(trigger);
+            if matches!(trial.purpose, Purpose::Trace { .. }) {
+                self.begin_taking();
+                self.taking.is_repeated = true;
+            }
         }
         trial.mark = Some(self.run.mark(&self.facts));
         self.output.drain();

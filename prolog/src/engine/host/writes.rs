@@ -70,7 +70,9 @@ impl Host {
             _ if effect.is_of_agent() && self.is_partition() => {
                 return Err(super::partitions::refusal(&effect));
             }
-            _ if effect.is_of_agent() && matches!(self.start.role, Role::Side { .. }) => {
+            _ if effect.is_of_agent()
+                && (matches!(self.start.role, Role::Side { .. }) || self.is_past_call()) =>
+            {
                 return Err(errors::permission("perform", "effect", Term::atom("goal")));
             }
             // It is sent at the end of the round.

@@ -4,6 +4,7 @@ mod calls;
 pub(crate) mod capability;
 mod gather;
 mod http;
+mod ids;
 pub(crate) mod outside;
 
 use crate::context::Context;
@@ -102,6 +103,7 @@ async fn about(
     let (name, _) = what.predicate().unwrap_or_default();
     match (name, &*what.parts().collect::<Vec<_>>()) {
         ("time", []) => Ok(integer(space.time())),
+        ("ids", [Term::Integer(wanted)]) => ids::lease(space, wanted.unsigned_abs()).await,
         ("members", []) => Ok(members_of(space, context)),
         ("addresses", [Term::Atom(host)]) if engine.has_sockets => Ok(addresses_of(host).await),
         ("instances", [Term::Atom(agent)]) => {

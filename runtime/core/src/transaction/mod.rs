@@ -241,6 +241,30 @@ impl View {
         Ok(())
     }
 
+    /// Whether a note of so many bytes fits into the transaction.
+    pub fn has_room_for(&self, bytes: usize) -> bool {
+        self.bytes + OP_BYTES + bytes <= MAX_TRANSACTION_BYTES
+    }
+
+    /// Writes a note even if the transaction is full. The caller bounds what goes beyond the limit.
+    pub fn force_note(&mut self, note: Bytes) {
+        self.bytes += OP_BYTES + note.len();
+        self.steps.push(Step::Noted(note));
+    }
+
+    /// Whether a fact that the view had added before a point was retracted since.
+    pub fn undoes_before(&self, point: Savepoint) -> bool {
+        let mut added = BTreeSet::new();
+        self.steps.iter().skip(point.steps).any(|step| match step {
+            Step::Added(of, _, order) => {
+                added.insert((*order, of));
+                false
+            }
+            Step::Removed(of, order) => self.op(step).is_none() && !added.contains(&(*order, of)),
+            Step::Emitted(_) | Step::Noted(_) => false,
+        })
+    }
+
     /// Returns a point to which the writes can be rolled back.
     pub fn savepoint(&self) -> Savepoint {
         Savepoint { steps: self.steps.len(), bytes: self.bytes }

@@ -230,7 +230,7 @@ triggers! {
         position: Position,
         /// The argument of `on/1`, encoded.
         term: Vec<u8>,
-    } is _(Encoded(term)) from Record;
+    } is _(Encoded(term)) from Record, is_alone: is_start(term);
     /// A past call of a predicate, which runs once in place of `on/1`.
     17 => PastCall {
         /// Only its time, and what it took.
@@ -275,6 +275,18 @@ impl Trigger {
         own.filter(|(name, _)| *name != "_").chain(OF_CAPABILITIES.iter().copied())
     }
 
+    /// Whether it is `start`, now or in a past run.
+    pub fn is_start(&self) -> bool {
+        matches!(self, Self::Start)
+            || matches!(self, Self::PastHandler { term, .. } if is_start(term))
+    }
+
+    /// Whether it stands for a past run, whichever engine gets it.
+    pub fn is_past(&self) -> bool {
+        matches!(self, Self::PastHandler { .. } | Self::PastCall { .. } | Self::PastWrites { .. })
+            || self.position().is_some_and(|it| !it.taken.is_empty())
+    }
+
     /// Whether it is kept as a letter if it cannot be handled.
     pub fn can_be_letter(&self) -> bool {
         self.properties().letter != Letter::Never
@@ -316,6 +328,10 @@ impl What {
             Self::Retract => "retract",
         }
     }
+}
+
+fn is_start(term: &[u8]) -> bool {
+    synod_term::shape::predicate(term) == Some(("start", 0))
 }
 
 fn named<'a>(name: &'static str, mut arguments: Vec<Value<'a>>) -> Value<'a> {

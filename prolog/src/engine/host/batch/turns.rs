@@ -1,17 +1,25 @@
 //! The evaluator and the machine take turns with the handlers of a list.
 
 use super::MAX_LIST;
-use crate::engine::evaluator::Handled;
+use crate::engine::evaluator::{Beyond, Evaluator, Handled};
 use crate::engine::host::callers::Turn;
 use crate::engine::host::calls::print;
 use crate::engine::host::fallback::Fallback;
 use crate::engine::host::{Host, Reply};
 use crate::engine::run::Phase;
+use crate::frame::Trigger;
+use crate::terms::arguments::arguments;
 use std::ops::Range;
+use synod_term::Term;
 
 /// The most handlers of a list that a machine runs whose host calls are text. They take several times as long, and a conflict
 /// repeats them. It does not hold where commits are slow, nor in a replay, whose later lists would lack the writes of the first.
 const MAX_MACHINES: usize = 64;
+
+/// Whether a trigger needs no program.
+fn is_for_host(trigger: &Trigger) -> bool {
+    matches!(trigger, Trigger::PastWrites { .. })
+}
 
 impl Host {
     /// Runs handlers without the machine, up to the first one that needs it.
@@ -19,11 +27,13 @@ impl Host {
         let Some(mut evaluator) = self.evaluator.take() else { return };
         while self.run.phase == Phase::Handler && self.batch.ended < self.batch.len {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
-            let term = (!trigger.properties().is_alone).then(|| trigger.value().decode());
+            let term = (!trigger.properties().is_alone && !is_for_host(trigger))
+                .then(|| trigger.value().decode());
             let Some(trigger) = term.flatten().map(|it| self.native(it)) else { break };
-            self.asked.begin(true);
-            let handled = evaluator.handle(&trigger, self);
-            self.asked.is_noted = false;
+            let handled = match arguments(&trigger) {
+                [goal] if self.is_past_call() => self.evaluate_once(&mut *evaluator, goal),
+                _ => evaluator.handle(&trigger, self),
+            };
             let turn = self.batch.callers.turn();
             if turn == Turn::Next {
                 self.run.refusal = None;
@@ -44,9 +54,8 @@ impl Host {
             if fallback.is_some() {
                 (self.fallback, self.run.refusal) = (fallback, None);
                 self.undo_handler();
-                let asked = std::mem::take(&mut self.asked);
-                self.start_handler();
-                self.asked = asked;
+                self.taking.rewind(true);
+                self.start_run();
                 break;
             }
             let output = evaluator.take_output();
@@ -58,12 +67,14 @@ impl Host {
                 }
             }
             let hides_change = self.batch.ended > 0 && self.facts.watched.hides_change();
-            if hides_change {
+            let (note, lacks_room) = self.draft_note(false);
+            if hides_change || lacks_room {
                 self.undo_handler();
                 self.end_list();
                 break;
             }
             self.batch.ended += 1;
+            self.end_record(note);
             if handled == Ok(Handled::Skipped) {
                 self.note_skipped();
             }
@@ -80,6 +91,22 @@ impl Host {
         self.evaluator = Some(evaluator);
     }
 
+    fn evaluate_once(
+        &mut self,
+        evaluator: &mut dyn Evaluator,
+        goal: &Term,
+    ) -> Result<Handled, Beyond> {
+        match evaluator.call(goal, &Term::atom("v"), self) {
+            Ok(true) => {
+                evaluator.end(self);
+                Ok(Handled::Succeeded)
+            }
+            Ok(false) => Ok(Handled::Failed),
+            Err(_) if evaluator.thrown().is_some() => Ok(Handled::Threw),
+            Err(beyond) => Err(beyond),
+        }
+    }
+
     /// Returns the next triggers for the machine. It gets one, and twice as many each time that the evaluator takes none between.
     pub(super) fn machine_turn(&mut self, has_evaluated: bool) -> Range<usize> {
         let batch = &mut self.batch;
@@ -93,7 +120,8 @@ impl Host {
         if is_bounded && batch.turn_len >= left {
             batch.len = batch.len.min(batch.ended + left);
         }
-        let count = batch.turn_len.min(batch.len - batch.ended);
+        let rest = &batch.items[batch.first + batch.ended..batch.first + batch.len];
+        let count = rest.iter().take(batch.turn_len).take_while(|it| !is_for_host(it)).count();
         batch.in_machine += count;
         batch.has_rest = batch.ended + count < batch.len;
         let turn = batch.first + batch.ended..batch.first + batch.ended + count;

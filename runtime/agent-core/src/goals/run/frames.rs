@@ -35,7 +35,9 @@ fn may_act(frame: &FromEngine) -> bool {
 fn may_be_held(frame: &FromEngine) -> bool {
     use FromEngine::{Call, CallAll, CallMore, Http, UdpRequest};
     match frame {
-        FromEngine::Ask { ask: Ask::About { what } } => shape::predicate(what) == Some(("time", 0)),
+        FromEngine::Ask { ask: Ask::About { what } } => {
+            matches!(shape::predicate(what), Some(("time", 0) | ("ids", 1)))
+        }
         FromEngine::Ask { .. } => false,
         Call { .. } | CallMore { .. } | CallAll { .. } | Http { .. } | UdpRequest { .. } => false,
         _ => true,

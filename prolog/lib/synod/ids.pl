@@ -1,0 +1,20 @@
+
+%%%% Ids.
+
+%% new_id(-Id) is det.
+%
+% Id is a positive integer that no other call in this space gets, on any node. It is below 2^53, so JSON can carry it.
+% Unlike a counter in a fact, it causes no conflicts. A replay or a rebuild gets the same Id again.
+%
+% ```
+% add(Title, Id) :- new_id(Id), assertz(todo(Id, Title, open)).
+% ```
+%
+% Ids have gaps, and ascend only roughly: to sort by age, store `event_time/1`. They are easy to guess, and those in facts
+% that you import from another space may come again. In each test of `synod test`, they count from 1.
+%
+% Errors: `permission_error(create, id, Where)` while the program loads, in `on(engine)`, and in read-only goals.
+new_id(Id) :-
+    (   var(Id) -> host(new_id, Id)
+    ;   throw(error(uninstantiation_error(Id), new_id/1))
+    ).
