@@ -5,6 +5,7 @@ mod api_page;
 mod audit;
 mod builtins;
 mod classics;
+mod consent;
 mod edges;
 mod http;
 mod limits;

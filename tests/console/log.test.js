@@ -55,3 +55,15 @@ test('of a command that changed many facts some are shown', async (t) => {
   await command.getByText('and more').waitFor();
   assert.equal(await command.locator('.assert').count(), 12);
 });
+
+test('writes name their calls, and are selected by these', async (t) => {
+  await node.ask('/v1/transact', { agent: 'bank', goal: 'asserta(account(called, 1))' });
+  const page = await openTab(t, 'Log');
+  await page.getByLabel('Calls of').fill('asserta');
+  await page.getByLabel('Caller').press('Enter');
+  await page.getByText('1 found').waitFor();
+  assert.match(await page.locator('.timeline li').innerText(), /account\(called,1\)\s*in asserta\/1 for local/);
+  await page.getByLabel('Caller').fill('nobody');
+  await page.getByLabel('Caller').press('Enter');
+  await page.getByText('0 found').waitFor();
+});

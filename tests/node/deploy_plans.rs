@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Runs a test for each engine, with a function that writes `shop.pl`.
-fn on_engines(test: impl Fn(&World, Node, &dyn Fn(&str) -> String)) {
+pub(crate) fn on_engines(test: impl Fn(&World, Node, &dyn Fn(&str) -> String)) {
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("plans")) {
         let world = World::new();
         let first = format!(":- use_module(library(synod)).\n:- agent(engine({engine})).");

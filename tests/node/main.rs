@@ -31,6 +31,7 @@ mod datagrams;
 mod dead_disk;
 mod deaths;
 mod default_space;
+mod deploy_compare;
 mod deploy_plans;
 mod disk;
 mod distant;
@@ -43,6 +44,8 @@ mod erasure_behind;
 mod erasure_keys;
 #[cfg(feature = "erasure")]
 mod erasure_left;
+#[cfg(feature = "erasure")]
+mod erasure_runs;
 mod examples;
 mod exports;
 mod first_events;

@@ -1,6 +1,8 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
 mod broken;
+#[cfg(all(feature = "erasure", feature = "backup"))]
+mod callers;
 mod cluster;
 mod declared;
 mod deploy;

@@ -30,13 +30,17 @@ pub(crate) struct Replica {
     pub(super) alias: Alias,
     /// The predicates that are sealed in the base, by their names in the space.
     sealed: BTreeSet<Indicator>,
+    /// Which arguments of facts and events name subjects.
+    pub(super) subjects: Declared,
 }
 
 impl Replica {
     /// Creates an empty replica. [`Replica::reload`] reads the base.
     pub(super) fn new(base: Option<PathBuf>, alias: Alias, sealed: Option<&SealedFacts>) -> Self {
-        let sealed = sealed.iter().flat_map(|sealed| &sealed.predicates);
-        let sealed = sealed.map(|of| Indicator::new(&of.name, of.arity)).collect();
+        let all = sealed.iter().flat_map(|it| it.predicates.iter().zip(it.arguments.clone()));
+        let subjects: Declared =
+            all.map(|(of, named)| (Indicator::new(&of.name, of.arity), named)).collect();
+        let sealed = subjects.all().map(|(of, _)| of.clone()).collect();
         let (kb, declared) = (Kb::replica(), BTreeMap::new());
         Self {
             kb,
@@ -47,6 +51,7 @@ impl Replica {
             further: [invariant::predicate()].into(),
             alias,
             sealed,
+            subjects,
         }
     }
 

@@ -31,7 +31,7 @@ pub(crate) enum Holders {
 pub(crate) async fn create(context: &Context, space: &Space, of: Holders) -> Result<(), String> {
     let subjects = space.subjects();
     let _alone = subjects.creating.lock().await;
-    if subjects.awaits_keys() && !subjects.is_used() && space.membership().members().len() < 2 {
+    if subjects.awaits_keys() && !subjects.is_used() && !space.expects_keys() {
         give_up_lost(space).await;
     }
     let version = space.feed().applied();

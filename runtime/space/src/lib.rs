@@ -184,6 +184,11 @@ impl Space {
         &self.inner.subjects
     }
 
+    /// Whether this node lacks keys that another member can bring. The only member of an imported space has to do without.
+    pub fn expects_keys(&self) -> bool {
+        self.subjects().awaits_keys() && self.membership().members().len() > 1
+    }
+
     /// Stores the keys of the space's subjects. Returns false if the space uses others.
     pub async fn install_keys(&self, keys: KeyRing) -> io::Result<bool> {
         let (subjects, feed) = (Arc::clone(&self.inner.subjects), Arc::clone(&self.inner.feed));

@@ -137,6 +137,13 @@ impl Host {
         self.facts.view().has_room_for(note.bytes.len())
     }
 
+    /// Returns the trigger of the run and what it has written, whose subjects seal its record.
+    fn touched(&self, writes: Option<Savepoint>) -> Vec<Bytes> {
+        let written = writes.map(|it| self.facts.view().touched_since(&self.facts.replica.kb, it));
+        let trigger = self.batch.handled_trigger().and_then(crate::trigger_term);
+        written.into_iter().flatten().chain(trigger.map(Bytes::from)).collect()
+    }
+
     /// Only the first run of a command goes without its record for lack of room: any other can begin the next command.
     fn note_of(
         &self,
@@ -151,7 +158,10 @@ impl Host {
         let agent = self.agent().split('@').next().unwrap_or_default();
         let note = |input, taken| {
             let (agent, work, caller) = (agent.to_owned(), work.clone(), caller.clone());
-            Note::of(RunNote { agent, work, is_entangled, caller, input, taken: Term::list(taken) })
+            let mut note =
+                RunNote { agent, work, is_entangled, caller, input, taken: Term::list(taken) };
+            self.facts.replica.subjects.list_in(&mut note, || self.touched(writes));
+            Note::of(note)
         };
         let fits =
             |it: &Note| !is_first || it.bytes.len() <= MAX_EXCESS_BYTES || self.has_room_for(it);

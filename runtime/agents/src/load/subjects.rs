@@ -220,5 +220,6 @@ pub(crate) fn sealed_facts(declared: &Declared, changes: u64) -> SealedFacts {
     let predicate =
         |of: &Indicator| frame::Predicate { name: of.name.to_string(), arity: of.arity };
     let predicates = declared.all().map(|(of, _)| predicate(of)).collect();
-    SealedFacts { predicates, changes }
+    let arguments = declared.all().map(|(_, arguments)| arguments.to_vec()).collect();
+    SealedFacts { predicates, arguments, changes }
 }

@@ -57,7 +57,8 @@ struct Task {
     reader: crate::change_reader::Reader,
     steps: steps::StepReader,
     dropped: crate::agenda::in_flight::DroppedClauses,
-    batch_subjects: crate::run_notes::BatchSubjects,
+    /// How many keys were destroyed before the engine got its batch.
+    destroyed: u64,
     watches: effects::Watches,
     activities: Option<crate::agenda::activities::Running>,
     tending: partitions::Tending,
@@ -175,7 +176,7 @@ impl Task {
                 if calls_unseen {
                     engine.begin_outside_call(&self.handle.outside_calls)?;
                 }
-                self.batch_subjects = crate::run_notes::BatchSubjects::of(space, &items, &about);
+                self.destroyed = space.subjects().destroyed();
                 // What is logged from now on is sealed by the keys of the batch's subjects.
                 let subjects = (!about.is_empty()).then(|| Arc::clone(space.subjects()));
                 let seal =

@@ -134,7 +134,7 @@ impl Task {
 
     async fn propose(&mut self, command: Bytes) -> Verdict {
         use {NotProposed as N, Unavailable as U};
-        let command = self.batch_subjects.seal(&self.handle.space, command).await;
+        let command = crate::run_notes::seal_handlers(&self.handle.space, command, self.destroyed);
         // On a full disk this may take long, and the node may shut down meanwhile.
         let abandoned = async {
             self.context.wait_for_stop().await;

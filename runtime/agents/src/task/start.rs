@@ -251,7 +251,7 @@ impl Task {
             loading: None,
             fresh: None,
             unmigrated: None,
-            batch_subjects: Default::default(),
+            destroyed: 0,
             log_end: None,
             reader: Default::default(),
             steps: Default::default(),

@@ -55,7 +55,7 @@ impl StepReader {
         loaded: &Loaded,
         after: u64,
     ) -> Result<Read, Unread> {
-        if rebuild.space.subjects().lacks_keys() {
+        if rebuild.space.subjects().lacks_keys() || rebuild.space.expects_keys() {
             return Err(Unread::Sealed);
         }
         let mut read = self.try_read((rebuild, of), loaded, after).await;

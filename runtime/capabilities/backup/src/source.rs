@@ -141,9 +141,7 @@ impl Source {
 
     /// Adds the keys that an open space uses. Their file may be damaged, or still have a key that was destroyed.
     pub fn add_keys_of(&mut self, space: &Space) {
-        // The only member of an imported space has nobody to get the keys of past users from.
-        let is_shared = space.membership().members().len() > 1;
-        if space.subjects().lacks_keys() || is_shared && space.subjects().awaits_keys() {
+        if space.subjects().lacks_keys() || space.expects_keys() {
             return self.note_no_keys(space.name(), "this node does not have them");
         }
         let subjects = space.subjects().get();

@@ -17,6 +17,12 @@ pub const KEYS: &str = "$keys";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Declared(BTreeMap<Indicator, Vec<u32>>);
 
+impl FromIterator<(Indicator, Vec<u32>)> for Declared {
+    fn from_iter<T: IntoIterator<Item = (Indicator, Vec<u32>)>>(all: T) -> Self {
+        Self(all.into_iter().collect())
+    }
+}
+
 impl Declared {
     /// Reads the declarations of a knowledge base.
     pub fn of(kb: &Kb) -> Self {

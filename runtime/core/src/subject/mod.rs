@@ -36,4 +36,3 @@ pub use ring::{KeyId, KeyRing};
 pub use runs::user_subject;
 pub use seal::SealError;
 pub use seal::{Opened, Subjects, find_keys};
-pub use touched::Circumstances;

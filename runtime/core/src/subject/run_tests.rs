@@ -2,11 +2,10 @@ use super::tests::{holds, sealed, subjects, term};
 use super::*;
 use crate::change::{Change, Effect};
 use crate::command::Op;
-use crate::kb::{End, Indicator};
-use crate::runs::{Input, RunNote, Work};
+use crate::kb::End;
+use crate::runs::{Input, RunNote};
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::collections::BTreeSet;
 use synod_term::Term;
 
 fn note(arguments: &str) -> Op {
@@ -22,19 +21,24 @@ fn person(name: &str) -> Op {
 }
 
 fn notes(ops: &[Op]) -> Vec<Bytes> {
-    let note = |op: &Op| if let Op::Note { note } = op { Some(note.clone()) } else { None };
-    ops.iter().filter_map(note).collect()
+    ops.iter().filter_map(RunNote::in_op).cloned().collect()
 }
 
-/// Seals the notes. The first operation retracts rita, if it retracts, and triggers name tom.
+/// Lists the subjects of each run's assertions, as an engine does, and seals the notes.
 fn seal(subjects: &Subjects, ops: &[Op], is_overtaken: bool) -> Vec<Bytes> {
-    let retracted = &[(0, sealed(&self::subjects(), &term("person(rita, a, b)")))].into();
-    let of_trigger = &|work: &Work| match work {
-        Work::At(_) => subjects.touched_by(&term("event(1, me, person(tom, a, b))")),
-        _ => BTreeSet::new(),
-    };
-    let mut ops = ops.to_vec();
-    subjects.seal_runs(&mut ops, &Circumstances { retracted, of_trigger, is_overtaken });
+    let (mut ops, mut written) = (ops.to_vec(), Vec::new());
+    for op in &mut ops {
+        match op {
+            Op::Assert { fact, .. } => written.push(fact.clone()),
+            Op::Note { note } if RunNote::is_one(note) => {
+                let mut run = RunNote::decode(note).unwrap();
+                subjects.declared.list_in(&mut run, || std::mem::take(&mut written));
+                *note = run.encode().unwrap();
+            }
+            _ => {}
+        }
+    }
+    subjects.seal_runs(&mut ops, is_overtaken);
     notes(&ops)
 }
 
@@ -65,28 +69,19 @@ fn lost_with(subject: &str, notes: &[Bytes]) -> Vec<usize> {
 #[test]
 fn a_record_is_lost_with_the_subjects_of_its_own_run() {
     let ops = [
-        Op::Retract { predicate: Indicator::new("person", 3), order: 0 },
+        Op::Note { note: sealed(&subjects(), &term("person(rita, a, b)")) },
         call("local"),
         person("will"),
         call("local"),
-        Op::Assert { end: End::Last, fact: sealed(&subjects(), &term("paid(sue, sam, 1)")) },
+        Op::Assert { end: End::Last, fact: term("paid(sue, sam, 1)").into() },
         note("at(3, 0), 0, [], [], [hunter2]"),
         note("call(add, 1), 0, local, input(add(person(ina, a, b))), [person(andy, hunter2, b)]"),
     ];
     let stored = seal(&subjects(), &ops, false);
     assert!(!stored.iter().any(|note| holds(note, "hunter2")));
     assert_eq!(open(&subjects(), &stored), open(&subjects(), &notes(&ops)));
-    let lost =
-        ["rita", "will", "sue", "sam", "tom", "ina", "andy"].map(|it| lost_with(it, &stored));
-    assert_eq!(lost, [[0], [1], [2], [2], [2], [3], [3]]);
-}
-
-#[test]
-fn entangled_runs_share_their_subjects() {
-    let entangled = note("call(add, 1), 1, local, input(add(1)), []");
-    let ops = [call("local"), person("ann"), entangled, person("bob"), call("local")];
-    let stored = seal(&subjects(), &ops, false);
-    assert_eq!([lost_with("ann", &stored), lost_with("bob", &stored)], [vec![0, 1], vec![2]]);
+    let lost = ["rita", "will", "sue", "sam", "ina", "andy"].map(|it| lost_with(it, &stored));
+    assert_eq!(lost, [[0], [1], [2], [2], [3], [3]]);
 }
 
 #[test]

@@ -1,92 +1,90 @@
 //! Which subjects each run of a command has touched, and so which keys seal its note.
+//!
+//! A command does not tell that: it has neither triggers nor retracted facts, its handlers have no bounds, and writes that
+//! cancel out are gone. So the engine lists those subjects in a last item of what the run took, which the node removes.
 
-use super::declared::is_sealed;
+use super::declared::Declared;
 use super::ring::KeyId;
 use super::runs::user_subject;
 use super::seal::{Subjects, outer_key};
 use crate::command::Op;
 use crate::runs::{Input, RunNote, Work, user_in};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use synod_term::Term;
 
-/// What the operations of a command do not tell of its runs.
-pub struct Circumstances<'a> {
-    /// The retracted facts that name subjects, as they are stored, by the numbers of their operations.
-    pub retracted: &'a BTreeMap<usize, Bytes>,
-    /// Returns the keys of the subjects in the trigger of a run.
-    pub of_trigger: &'a dyn Fn(&Work) -> BTreeSet<KeyId>,
-    /// Whether a key was destroyed since the runs began.
-    pub is_overtaken: bool,
+/// The functor of the item `'$about'([s(Subject), …])`.
+const ABOUT: &str = "$about";
+
+impl Declared {
+    /// Lists the subjects of a run in its note, if that has a record. `touched` returns its trigger and its writes, encoded.
+    pub fn list_in(&self, run: &mut RunNote, touched: impl FnOnce() -> Vec<Bytes>) {
+        if self.is_empty() || !run.has_record() {
+            return;
+        }
+        let mut subjects = BTreeSet::new();
+        for term in touched().iter().flat_map(|term| Term::decode_spelled(term)) {
+            self.each_subject(&term, |subject| subjects.extend(subject.encode()));
+        }
+        if !subjects.is_empty() {
+            // A bare list of atoms with one letter would be a text.
+            let subjects = subjects.iter().flat_map(|it| Term::decode(it));
+            let subjects = Term::list(subjects.map(|it| Term::structure("s", [it])).collect());
+            let items = run.taken.parts().cloned().chain([Term::structure(ABOUT, [subjects])]);
+            run.taken = Term::list(items.collect());
+        }
+    }
 }
 
 impl Subjects {
-    /// Seals the notes of runs among the operations of a command. The others may be sealed already.
+    /// Seals the notes of runs among the operations of a command. The others may be sealed already. `is_overtaken` if a key
+    /// was destroyed since the runs began.
     ///
     /// This adds no reads: if a key is destroyed before the commit, the record is lost, as it would be a moment later.
-    pub fn seal_runs(&self, ops: &mut [Op], known: &Circumstances<'_>) {
-        let find = |term: &Term, ids: &mut _| self.find_touched(term, known.is_overtaken, ids);
-        let (mut runs, mut written) = (Vec::new(), BTreeSet::new());
-        for (n, op) in ops.iter().enumerate() {
-            let term = match op {
-                Op::Note { note } if RunNote::is_one(note) => {
-                    let ids = std::mem::take(&mut written);
-                    runs.extend(RunNote::decode(note).map(|run| (n, run, ids)));
-                    continue;
-                }
-                _ if self.declared.is_empty() => continue,
-                Op::Assert { fact: term, .. }
-                | Op::Emit { event: term }
-                | Op::Note { note: term } => Some(term),
-                Op::Retract { .. } => known.retracted.get(&n),
+    pub fn seal_runs(&self, ops: &mut [Op], is_overtaken: bool) {
+        // A subject that is forgotten during a run gets a new key, which would keep readable what the run knew. Its first key
+        // is destroyed, so with that one the record is erased at once.
+        let first_keys = self.keys.only([]);
+        let key_for = |it: &[u8]| if is_overtaken { &first_keys } else { &self.keys }.id_of(it);
+        let mut notes = Vec::new();
+        for op in ops {
+            let Op::Note { note } = op else { continue };
+            let Some(mut run) = RunNote::decode(note) else {
+                notes.push(note.clone());
+                continue;
             };
-            if let Some(Ok(term)) = term.map(|term| Term::decode_spelled(term)) {
-                find(&term, &mut written);
-            }
-        }
-        // An entangled run has taken a write of some earlier one out of the command.
-        let entangled = runs.iter().rposition(|(_, run, _)| run.is_entangled).map_or(0, |n| n + 1);
-        let shared: BTreeSet<_> = runs[..entangled].iter().flat_map(|it| &it.2).copied().collect();
-        for (nth, (n, run, mut ids)) in runs.into_iter().enumerate() {
-            if run.has_record() && !self.declared.is_empty() {
-                if nth < entangled {
-                    ids.clone_from(&shared);
-                }
-                ids.extend((known.of_trigger)(&run.work));
-                find(&run.taken, &mut ids);
-                if let Input::Recorded(input) = &run.input {
-                    find(input, &mut ids);
-                }
-            }
-            let user = user_in(&run.caller).map(user_subject);
-            let user = user.map(|user| self.key_for(&user, known.is_overtaken));
-            if let Some(note) = self.keys.seal_run(run, user, ids) {
-                ops[n] = Op::Note { note };
+            let mut ids = BTreeSet::<KeyId>::new();
+            self.each_touched(&mut run, std::mem::take(&mut notes), |subject| {
+                ids.extend(outer_key(subject).or_else(|| Some(key_for(&subject.encode().ok()?))));
+            });
+            let user = user_in(&run.caller).map(|name| key_for(&user_subject(name)));
+            if let Some(sealed) = self.keys.seal_run(run, user, ids) {
+                *note = sealed;
             }
         }
     }
 
-    /// Returns the keys of the subjects that an encoded term names, whether it is sealed or not.
-    pub fn touched_by(&self, term: &[u8]) -> BTreeSet<KeyId> {
-        let mut found = BTreeSet::new();
-        if (is_sealed(term) || !self.declared.is_empty())
-            && let Ok(term) = Term::decode_spelled(term)
+    /// Takes the list of subjects out of a run. Passes these to a function, and those that its record names. `notes` are the
+    /// other notes since the run before.
+    fn each_touched(&self, run: &mut RunNote, notes: Vec<Bytes>, mut with: impl FnMut(&Term)) {
+        if self.declared.is_empty() || !run.has_record() {
+            return;
+        }
+        if let Term::List(items) = &mut run.taken
+            && let Some(about) = items.pop_if(|it| it.predicate() == Some((ABOUT, 1)))
         {
-            self.find_touched(&term, false, &mut found);
+            about.parts().flat_map(Term::parts).flat_map(Term::parts).for_each(&mut with);
+            run.taken = Term::list(std::mem::take(items));
         }
-        found
-    }
-
-    fn find_touched(&self, term: &Term, is_overtaken: bool, found: &mut BTreeSet<KeyId>) {
-        self.declared.each_subject(term, |subject| {
-            let of_plain = || Some(self.key_for(&subject.encode().ok()?, is_overtaken));
-            found.extend(outer_key(subject).or_else(of_plain));
-        });
-    }
-
-    /// Returns the key for a record about a subject. One that is forgotten during the run would get a new key, which kept
-    /// readable what the run knew. Its first key is destroyed, so the record is erased at once.
-    fn key_for(&self, subject: &[u8], is_overtaken: bool) -> KeyId {
-        if is_overtaken { self.keys.only([]).id_of(subject) } else { self.keys.id_of(subject) }
+        self.declared.each_subject(&run.taken, &mut with);
+        if let Input::Recorded(input) = &run.input {
+            self.declared.each_subject(input, &mut with);
+        }
+        // The engine does not know the key of an activity, which is in the result before the writes of its goal.
+        if matches!(run.work, Work::Call(_) | Work::Goal(_)) {
+            for note in notes.iter().flat_map(|note| Term::decode_spelled(note)) {
+                self.declared.each_subject(&note, &mut with);
+            }
+        }
     }
 }

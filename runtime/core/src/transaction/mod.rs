@@ -265,6 +265,24 @@ impl View {
         })
     }
 
+    /// Returns the terms that were written or retracted since a point, also those whose writes cancel out.
+    pub fn touched_since(&self, kb: &Kb, point: Savepoint) -> Vec<Bytes> {
+        let mut own = BTreeMap::new();
+        // From the end, where the last retraction of an own fact is.
+        let terms = self.steps[point.steps..].iter().rev().filter_map(|step| match step {
+            Step::Added(of, _, order) => self.writes.get(of)?.own(*order).cloned(),
+            Step::Removed(of, order) => match self.writes.get(of)? {
+                writes if writes.is_removed(*order) => Some(kb.predicate(of)?.fact(*order)?.bytes),
+                writes => {
+                    let left = own.entry(of).or_insert_with(|| writes.retracted_since(0).iter());
+                    left.next_back().map(|it| it.fact.clone())
+                }
+            },
+            Step::Emitted(term) | Step::Noted(term) => Some(term.clone()),
+        });
+        terms.collect()
+    }
+
     /// Returns a point to which the writes can be rolled back.
     pub fn savepoint(&self) -> Savepoint {
         Savepoint { steps: self.steps.len(), bytes: self.bytes }

@@ -245,6 +245,8 @@ wire_struct! {
     pub struct SealedFacts {
         /// The predicates, by their names in the space.
         pub predicates: Vec<Predicate>,
+        /// For each of them, the arguments that name subjects.
+        pub arguments: Vec<Vec<u32>>,
         /// How often the space had changed them.
         pub changes: u64,
     }

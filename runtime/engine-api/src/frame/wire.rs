@@ -82,6 +82,7 @@ impl Element for u64 {}
 impl Element for u32 {}
 impl Element for String {}
 impl Element for Vec<u8> {}
+impl Element for Vec<u32> {}
 impl<T: Element> Element for Option<T> {}
 
 /// Returns the bytes of a field that is a text or a term.

@@ -5,7 +5,8 @@
 use super::{Commands, Past, PastError, Span};
 use synod_core::apply::{Chain, time_after};
 use synod_core::command::Command;
-use synod_core::runs::RunNote;
+use synod_core::runs::{Input, RunNote, Work};
+use synod_term::Term;
 
 /// Searches a span for records that are not sealed.
 #[derive(Debug)]
@@ -44,10 +45,21 @@ impl RecordGuard {
             self.span.since = None;
             let Ok(Command::Transact(it)) = Command::decode(&command) else { continue };
             let mut runs = it.ops.iter().filter_map(|op| RunNote::decode(RunNote::in_op(op)?));
-            if runs.any(|run| run.has_record()) {
+            if runs.any(|run| is_private(&run)) {
                 return Err(PastError::Recorded(self.place.index));
             }
         }
         Ok(())
     }
+}
+
+/// Whether a note tells more than the log does anyway: ids, the time, the node, and a watched change.
+fn is_private(run: &RunNote) -> bool {
+    let is_public = |item: &Term| {
+        let key = item.parts().next().and_then(Term::predicate);
+        item.predicate() == Some(("ids", 2))
+            || matches!(key, Some(("time" | "event_time" | "node", 0)))
+    };
+    matches!(run.input, Input::Recorded(_)) && !matches!(run.work, Work::At(_))
+        || !run.taken.parts().all(is_public)
 }

@@ -1,0 +1,30 @@
+//! What the command line asks at a terminal before it goes on.
+
+use crate::pty::Terminal;
+use crate::world::World;
+
+const PROGRAM: &str = "
+:- use_module(library(synod)).
+:- replicated(done/1).
+on(event(_, _, order(N))) :- publish(orders, N), assertz(done(N)).
+";
+
+#[test]
+fn nothing_is_sent_again_or_deployed_without_a_yes() {
+    let world = World::on_loopback();
+    let node = world.up(&[]);
+    node.broadcast("order(1)");
+    let answer = |args: &[&str], keys| {
+        let mut terminal = Terminal::start(world.command(args));
+        terminal.until("[y/N]");
+        terminal.keys(keys);
+        terminal.wait()
+    };
+    let run = ["run", "--detach", "--from=1", &world.program("shop.pl", PROGRAM)];
+    assert_eq!(answer(&run, "\n"), 2);
+    assert!(node.agent_if_any("shop").is_null());
+    assert_eq!(answer(&run, "y\n"), 0);
+    node.wait_query("shop", "done(1)");
+    let other = world.program("shop.pl", &PROGRAM.replace("done(N)", "done(-N)"));
+    assert_eq!(answer(&["deploy", "--compare=1h", &other], "y\n"), 0);
+}
