@@ -10,6 +10,7 @@ Each engine adds a file of the same name, which defines:
 - `definition(+Module, +Goal, -Home, -Kind)`: Goal is the program's, and `static`, `(dynamic)`, `tabled` or `opaque`;
 - `source_clause(+Home, +Head, -Body, -File, -Line)` and `meta_arguments(+Home, +Goal, -Kinds)`;
 - `shown_as(+Goal, -Written)` and `generated(+Module, +Goal, -Body)`, which hide what a library has expanded goals to;
+- `is_stub(+Module, +Goal)`: Goal is imported from another agent;
 - `table_call(+Generation, +Home, +Goal)`: calls derive/2 with tabling;
 - `grammar_goal(+Body, ?S0, ?S, -Goal)`, `text(+Term, -Text)` and `without_constraints(+Term, -Copy)`;
 - `run_query(+Module, +Goal)` and call_with_inference_limit/3.
@@ -125,6 +126,7 @@ solve(Goal, M, P0, P) :-
         (   How == native -> native(Call, M, Goal) ; \+ inner(Call, M, A) ),
         host(step(none(Call)), P)
     ;   functor(Goal, Name, Arity), is_replicated(Name, Arity) -> leaf(fact, Goal, M, P0, P)
+    ;   is_remote(M, Goal) -> remote(Goal, M, P0, P)
     ;   definition(M, Goal, Home, Kind) -> qualified(Goal, M, Home, Head), defined(Kind, Head, Home, P0, P)
     ;   Goal =.. [Name|Arguments], unfolded(Name, Arguments, A) -> opaque(A, M, P0, P)
     ;   wrapped(Goal, M, Call, Kind, Wrapped) ->
@@ -176,6 +178,25 @@ leaf(Kind, Goal, M, P0, P) :-
     begin(P0, Kind, Goal, [], Call, _),
     native(Call, M, Goal),
     (   Kind == fact -> exit(Call, 0, Goal, Goal, P) ; exit(Call, 0, Goal, [], P) ).
+
+% Only proofs follow a call into other agents.
+is_remote(M, Goal) :-
+    \+ task(handler(_)),
+    \+ task(thrown(_)),
+    functor(Goal, Name, _),
+    (   member(Name, ['::', remote, remote_all, first_answer, remote_maplist]) -> \+ definition(M, Goal, _, _)
+    ;   is_stub(M, Goal)
+    ).
+
+% The host counts the answers, to know which one is to be proved. So constraints must reject none before it is counted.
+remote(Goal, M, P0, P) :-
+    begin(P0, remote, Goal, [], Call, _),
+    without_constraints(Goal, Copy),
+    noting_redo(Call),
+    native(Call, M, Copy),
+    host(step(taken(Call)), _),
+    noting_errors(Call, Goal = Copy),
+    exit(Call, 0, Goal, [], P).
 
 native(Call, M, Goal) :-
     (   task(handler(overrun(Inferences))) -> limited(Inferences, M:Goal), noting_redo(Call)

@@ -29,7 +29,7 @@ error rolls it back. In a helper predicate, use `transaction/1` for that. All ot
 invariants before the next event or `given/1`, and at the end of the test. Only the facts of `given/1` are exempt.
 
 `use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
-for the predicates of `use_module(remote(Agent), PIs)`.
+for the predicates that the program imports from them.
 */
 
 :- module(synod_test, [called_by/1, called_by/2, effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).

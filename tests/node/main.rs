@@ -117,6 +117,8 @@ mod rebuild_unsent;
 mod rebuild_writers;
 mod recover;
 mod rejoin;
+mod remote_context;
+mod remote_imports;
 #[cfg(feature = "web")]
 mod replicas;
 mod settings;

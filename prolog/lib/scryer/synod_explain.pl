@@ -80,6 +80,11 @@ home(M, Goal, _, _, user) :-
     M \== user,
     '$no_such_predicate'(M, Goal).
 
+is_stub(M, Goal) :-
+    functor(Goal, Name, Arity),
+    synod_program:stub(Name, Arity, _, _, _),
+    \+ definition(M, Goal, _, _).
+
 is_among(PIs, Name, Arity) :-
     ( member(Name/Arity, PIs) ; Shorter is Arity-2, member(Name//Shorter, PIs) ).
 

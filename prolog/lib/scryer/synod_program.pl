@@ -15,6 +15,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 :- dynamic(used_handler/2).     % File, From: the first clause of on/1 in a file that the program uses
 :- dynamic(replicates/1).       % PI
 :- dynamic(own/3).              % Name, Arity, Module: in the place of an export of Synod's libraries
+:- dynamic(stub/5).             % Name, Arity, Agent, its name there, File-From: imported by that directive
 :- dynamic(exports/3).          % File, From, PI: declared by exported/1
 :- dynamic(has/2).              % File, Library: the file has clauses or directives that need it
 :- dynamic(scattered/2).        % File, PI: its clauses do not stand together

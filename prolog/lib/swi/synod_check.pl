@@ -157,10 +157,10 @@ check(exported(Given), Module, Place) :-
         problem(warning, Place, '~q is exported, but has no clauses'-[PI])
     ;   true
     ).
-check(remote(Agent, PIs), _, Place) :-
+check(remote(Agent, Stubs), _, Place) :-
     forall(
-        ( catch(host(exports_of(Agent), Known), _, fail), Known \== [], member(PI, PIs), \+ memberchk(PI, Known) ),
-        problem(warning, Place, '~q does not export ~q: it exports ~q'-[Agent, PI, Known])
+        ( catch(host(exports_of(Agent), Known), _, fail), Known \== [], member(stub(_, Arity, Name), Stubs), \+ memberchk(Name/Arity, Known) ),
+        problem(warning, Place, '~q does not export ~q: it exports ~q'-[Agent, Name/Arity, Known])
     ).
 check(invariant(Name, Goal), Module, Place) :-
     needed_clauses(Module, Goal, Clauses, Opaque),

@@ -16,6 +16,11 @@ definition(M, Goal, Home, Kind) :-
     ),
     !.
 
+is_stub(M, Goal) :-
+    definition(M, Goal, Home, static),
+    predicate_property(Home:Goal, number_of_clauses(1)),
+    \+ \+ ( clause(Home:Goal, Body), strip_module(Body, synod, Call), subsumes_term(remote(_, _, []), Call) ).
+
 is_opaque(M, Goal) :- predicate_property(M:Goal, foreign).
 is_opaque(M, Goal) :- predicate_property(M:Goal, det).
 is_opaque(M, Goal) :- predicate_property(M:Goal, transparent), \+ meta_arguments(M, Goal, _).

@@ -8,6 +8,7 @@
 :- use_module(library(synod_host)).
 :- use_module(library(synod_problems)).
 :- use_module(library(synod_program)).
+:- use_module(library(synod_remote)).
 
 :- dynamic(declared/3).         % Module, Declaration, Place: to be looked at when all is loaded
 :- dynamic(is_check/0).         % a module is to be published
@@ -37,6 +38,9 @@ load(net(Name0), Module, Options) :-
     must_be(atom, Name),
     host(module(Name), File),
     load_files(Module:File, Options).
+load(remote(Agent), Module, Options) :-
+    \+ ( memberchk(imports(List), Options), List \== all ),
+    import_now(Agent, Module).
 load(library(synod), Module, _) :-
     is_own_module(Module),
     \+ synod_program:uses_synod,
@@ -68,6 +72,10 @@ directive(Declaration, _, _) :-
     ( var(Name) -> prolog_load_context(file, File), file_base_name(File, Base), file_name_extension(Module, _, Base) ; Module = Name ),
     note(Module, module),
     fail.
+directive(Import, Module, []) :-
+    ground(Import),
+    memberchk(Import, [use_module(remote(Agent)), consult(remote(Agent)), ensure_loaded(remote(Agent)), [remote(Agent)]]),
+    import_later(Agent, Module).
 % The host has decoded the file.
 directive(encoding(_), _, []).
 directive(set_prolog_flag(double_quotes, Value), Module, _) :-
@@ -105,10 +113,9 @@ declaration(schedule(When, Event), Module, []) :-
 declaration(use_module(What, PIs), Module, Clauses) :-
     nonvar(What),
     What = remote(Agent),
-    must_be(atom, Agent),
-    must_be(list, PIs),
-    note(Module, remote(Agent, PIs)),
-    synod:stubs(PIs, Agent, Clauses).
+    host(remote_imports(Agent, PIs), Stubs),
+    note(Module, remote(Agent, Stubs)),
+    synod:stub_clauses(Agent, Stubs, Clauses).
 declaration((First, Rest), Module, [(:- synod_loader:run(First)), (:- synod_loader:run(Rest))]) :-
     once((
         synod:item((First, Rest), (:-)/1, Goal),
@@ -172,6 +179,8 @@ system:term_expansion((:- Directive), Clauses) :-
     nonvar(Directive),
     in_program(Module),
     directive(Directive, Module, Clauses).
+system:term_expansion(end_of_file, Clauses) :-
+    imported_clauses(Clauses).
 system:term_expansion(Clause, []) :-
     is_check,
     refuse_foreign(Clause).

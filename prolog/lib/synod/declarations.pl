@@ -33,12 +33,14 @@
 % | `autoload(false)` | Requires explicit imports. |
 % | `sources(true)` | Lets pengines clients send clauses (`src_text`), which run in a temporary engine. |
 
-% The clauses for use_module(remote(Agent), PIs).
-stubs([], _, []).
-stubs([PI|PIs], Agent, [(Head :- synod:remote(Agent, Head, []))|Clauses]) :-
-    must_be_pi(PI, Name, Arity),
+% The clause for a predicate of use_module(remote(Agent), _).
+stub_clause(Agent, stub(Name, Arity, Remote), (Head :- synod:remote(Agent, Goal, []))) :-
     functor(Head, Name, Arity),
-    stubs(PIs, Agent, Clauses).
+    Head =.. [_|Arguments],
+    Goal =.. [Remote|Arguments].
+
+stub_clauses(Agent, Stubs, Clauses) :-
+    findall(Clause, ( member(Stub, Stubs), stub_clause(Agent, Stub, Clause) ), Clauses).
 
 declare_agent(Options) :-
     (   is_list(Options), Options \== [] -> maplist(agent_option, Options)

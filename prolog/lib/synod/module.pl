@@ -109,6 +109,9 @@ compare, or [rebuild](../guides/history.md) the agent.
 `use_module(net(Name))` loads a module stored with `synod module publish`. A new version applies to the events that
 follow it in the log. Relative file names are resolved against the program's directory.
 
+`use_module(remote(Agent))` and `consult(remote(Agent))` [import all exports](../guides/calls.md#imports) of another
+agent. `use_module(remote(Agent), [seat/2, greeting//1, price/2 as cost])` imports some of them.
+
 Loading warns about undefined predicates, `on/1` clauses that match no trigger, and assertions to predicates that are
 not replicated.
 

@@ -4,7 +4,7 @@ use crate::frame::Reading;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::kb::Range;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct EarlierReads {
     /// The keys by predicate; `None` if all of it was read.
     keys: BTreeMap<(String, u32), Option<BTreeSet<u64>>>,

@@ -534,6 +534,11 @@ impl Facts {
         self.past.is_some()
     }
 
+    /// The index of its facts.
+    pub(super) fn past_index(&self) -> Option<u64> {
+        self.past.as_deref().map(|(_, view)| view.version())
+    }
+
     /// The facts that calls read: those of the past, or the present ones.
     fn seen(&mut self) -> (&mut Kb, &mut View) {
         match self.past.as_deref_mut() {

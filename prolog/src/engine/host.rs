@@ -18,6 +18,7 @@ mod group;
 mod handlers;
 mod http;
 mod ids;
+mod imports;
 mod invariants;
 mod loading;
 mod member;

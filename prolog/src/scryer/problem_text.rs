@@ -102,6 +102,10 @@ pub(super) fn message(what: &Term) -> String {
             let known = known.collect::<Vec<_>>().join(", ");
             format!("{} does not export {}: it exports {known}", arg(0), arg(1))
         }
+        Some(("no_exports", 1)) => unquoted(what),
+        Some(("exported_twice", 3)) => {
+            format!("{} is imported from {}, and not from {}: choose with an import list", arg(0), arg(1), arg(2))
+        }
         Some(("missing_export", 1)) => format!("{} is exported, but has no clauses", arg(0)),
         Some(("foreign", 2)) if arg(1) == "halt/0" => {
             "a published module must not call halt, which would stop every agent that loads it".into()

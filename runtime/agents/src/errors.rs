@@ -13,6 +13,12 @@ pub(crate) fn existence_error(kind: &str, culprit: Term) -> Term {
     error_term(Term::structure("existence_error", [Term::atom(kind), culprit]))
 }
 
+/// Returns `error(permission_error(call, Kind, Agent), synod(Why))`.
+pub(crate) fn refused_call(kind: &str, agent: &str, why: &str) -> Term {
+    let formal = Term::structure("permission_error", ["call", kind, agent].map(Term::atom));
+    Term::structure("error", [formal, Term::structure("synod", [Term::string(why)])])
+}
+
 pub(crate) fn limit_error(resource: &str) -> Term {
     error_term(Term::structure("resource_error", [Term::atom(resource)]))
 }

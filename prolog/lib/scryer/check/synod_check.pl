@@ -25,6 +25,7 @@ restores the operators for the loader. It changes nothing else, except that it l
 :- use_module(library(synod_imports)).
 :- use_module(library(synod_operators)).
 :- use_module(library(synod_own)).
+:- use_module(library(synod_remote)).
 :- use_module(library(synod_source)).
 
 :- dynamic(checking/1).         % File: it has not been read to its end
@@ -41,6 +42,7 @@ check_program(File, Module) :-
     operators(Before),
     declare_directives,
     check_file(File, program),
+    plan_remote,
     report_lost,
     report_missing,
     plan_own,
@@ -73,6 +75,7 @@ report_missing :-
         \+ synod_program:seen(_, Name/Arity),
         \+ synod_program:replicates(Name/Arity),
         \+ synod_calls:known(Name, Arity),
+        \+ synod_program:stub(Name, Arity, _, _, _),
         host_do(problem(warning, File, From, From, missing_export(Name/Arity))),
         fail
     ;   true
@@ -302,6 +305,12 @@ check_directive(op(P, T, Os), _, File, _, From) :-
     (   catch(declare_ops(Os, P, T), _, fail) -> true
     ;   host_do(problem(error, File, From, From, bad_operator))
     ).
+check_directive(Directive, _, File, _, From) :-
+    ( Directive = use_module(What), Which = all ; Directive = use_module(What, List), Which = only(List) ),
+    nonvar(What),
+    What = remote(Agent),
+    !,
+    note_remote(Which, Agent, File, From).
 check_directive(use_module(What), _, File, _, From) :-
     !,
     note_use(What),
@@ -315,7 +324,6 @@ check_directive(use_module(What, PIs), _, File, _, From) :-
     operators(Before),
     check_use(What, File, From, Used),
     note_used(File, What, PIs, Used),
-    check_remote(What, PIs, File, From),
     operators(Operators),
     new_operators(Operators, Before, New),
     assertz(brought(File, What, New)).
@@ -383,7 +391,6 @@ check_use(What, File, From, Used) :-
         (   var(Error) -> true
         ;   host_do(problem(error, File, From, From, no_library(What)))
         )
-    ;   What = remote(_) -> true
     ;   What = net(Name) ->
         % The loader reports an invalid name.
         (   atom(Name), catch(synod_host:host(module(Name), Used), _, fail) -> check_used(Used, File, From)
@@ -396,19 +403,6 @@ check_use(What, File, From, Used) :-
         ;   atom_chars(Used, Used0),
             check_used(Used, File, From)
         )
-    ;   true
-    ).
-
-% Reports what is imported from another agent, which can be asked and does not export it.
-check_remote(What, PIs, File, From) :-
-    (   nonvar(What),
-        What = remote(Agent),
-        atom(Agent),
-        catch(synod_host:host(exports_of(Agent), [Known|Others]), _, fail),
-        synod_program:pi_of(PIs, PI),
-        \+ ( member(PI0, [Known|Others]), PI0 == PI ),
-        host_do(problem(warning, File, From, From, not_exported(Agent, PI, [Known|Others]))),
-        fail
     ;   true
     ).
 

@@ -88,10 +88,12 @@ obstacle(Why) :-
 
 % The clauses that the loader has made for the predicates of other agents.
 send_stubs :-
-    (   program_import(remote(Agent), PIs),
-        member(Name/Arity, PIs),
+    (   once(synod_program:checked(Program)),
+        synod_program:stub(Name, Arity, Agent, Remote, Program-_),
         functor(Head, Name, Arity),
-        send_clause((Head :- '::'(Agent, Head)), program),
+        Head =.. [_|Arguments],
+        Goal =.. [Remote|Arguments],
+        send_clause((Head :- '::'(Agent, Goal)), program),
         fail
     ;   true
     ).

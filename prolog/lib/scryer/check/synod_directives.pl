@@ -46,6 +46,9 @@ forget_directives :-
 %
 % Standard does here what Directive does in other systems.
 same_directive(ensure_loaded(What), use_module(What)).
+same_directive(consult(What), use_module(What)) :-
+    nonvar(What),
+    What = remote(_).
 same_directive(include(What), use_module(What)).
 same_directive(load_files(What, _), use_module(What)).
 same_directive(use_module(library(Name)), use_module(library(Other))) :-

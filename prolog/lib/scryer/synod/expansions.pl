@@ -9,15 +9,28 @@ use_expansion(library(synod), [(:- use_module(library(synod))) | Terms]) :-
     preparation(Terms).
 use_expansion(net(Name), (:- use_module(File))) :-
     module_file(Name, File).
+use_expansion(remote(Agent), Terms) :-
+    (   synod_check:loading_place(File, From), synod_program:directive(File, From, _, use_module(remote(Agent), _)) ->
+        findall(stub(Name, Arity, Remote), synod_program:stub(Name, Arity, Agent, Remote, File-From), Stubs)
+    ;   loader:load_context(Module), undefined_stubs(Module, Agent, Stubs)
+    ),
+    stub_terms(Agent, Stubs, Terms).
 
 use_expansion(library(synod), Exports, [(:- use_module(library(synod), Exports)) | Terms]) :-
     preparation(Terms).
 use_expansion(net(Name), Exports, (:- use_module(File, Exports))) :-
     module_file(Name, File).
-use_expansion(remote(Agent), PIs, Clauses) :-
-    must_be(atom, Agent),
-    must_be(list, PIs),
-    stubs(PIs, Agent, Clauses).
+use_expansion(remote(Agent), List, Terms) :-
+    host(remote_imports(Agent, List), Stubs),
+    stub_terms(Agent, Stubs, Terms).
+
+stub_terms(Agent, Stubs, Terms) :-
+    ( Stubs == [] -> nothing(Terms) ; stub_clauses(Agent, Stubs, Terms) ).
+
+% For an import of all exports that the check pass has not seen.
+undefined_stubs(Module, Agent, Stubs) :-
+    host(remote_imports(Agent), All),
+    findall(Stub, ( member(Stub, All), Stub = stub(Name, Arity, _), \+ synod_program:defines(Module, Name, Arity) ), Stubs).
 
 % Fails if the module has used the library before.
 preparation([(:- discontiguous(on/1))|Expansions]) :-
@@ -37,6 +50,7 @@ expansions(M, [
     (goal_expansion(clause(H, B), synod:clause(M, H, B)) :- true),
     (goal_expansion(predicate_property(H, P), synod:property(H, P)) :- true),
     (goal_expansion(consult(File), synod:consult(M, File)) :- true),
+    (goal_expansion(use_module(What), synod:consult(M, What)) :- nonvar(What), What = remote(_)),
     (goal_expansion(set_prolog_flag(Flag, Value), synod:set_flag(Flag, Value)) :- true)
 ]).
 

@@ -183,7 +183,13 @@ set_flag(Flag, Value) :-
     ;   host_do(table(changed))
     ).
 
-% consult(+Module, +File): consult/1, which also accepts net(Name).
+% consult(+Module, +File): consult/1, which also accepts net(Name) and remote(Agent).
+consult(Module, What) :-
+    nonvar(What),
+    What = remote(Agent),
+    !,
+    undefined_stubs(Module, Agent, Stubs),
+    forall(( member(Stub, Stubs), stub_clause(Agent, Stub, Clause) ), add(z, Module, Clause)).
 consult(Module, File0) :-
     (   nonvar(File0), File0 = net(Name) -> module_file(Name, File)
     ;   File = File0

@@ -62,4 +62,5 @@ user:goal_expansion(retract(_), _) :- fail.
 user:goal_expansion(retractall(_), _) :- fail.
 user:goal_expansion(abolish(_), _) :- fail.
 user:goal_expansion(consult(_), _) :- fail.
+user:goal_expansion(use_module(_), _) :- fail.
 user:goal_expansion(set_prolog_flag(_, _), _) :- fail.

@@ -2,6 +2,7 @@
 //! places of failures of it. All this happens in a [`copy`] of the engine.
 
 pub(super) mod copy;
+pub(super) mod parts;
 pub(super) mod place;
 pub(super) mod proof;
 pub(super) mod tables;

@@ -1,5 +1,6 @@
 //! Why a goal holds, fails or throws. The proof grows level by level, so that a limit cuts its details.
 
+use super::parts::{Claim, Parts, trees};
 use super::tables::{Need, Tables};
 use super::tree::{Call, Exit, Kind, Tree};
 use crate::frame::{Port, Step, StepKind};
@@ -22,6 +23,8 @@ pub(crate) struct Proof {
     pub(crate) steps: Vec<Step>,
     pub(crate) incomplete: Option<String>,
     pub(crate) needs: Vec<Need>,
+    /// What other agents have yet to explain.
+    pub(crate) claims: Vec<Claim>,
 }
 
 #[derive(Clone, Copy)]
@@ -31,11 +34,14 @@ enum Item<'a> {
     Ended(usize),
     /// The clause in which this call has.
     Clause(usize),
+    /// A step of another agent, followed by the steps below it.
+    Foreign(&'a [Step]),
 }
 
 struct Builder<'a> {
     tree: &'a Tree,
     tables: &'a Tables,
+    parts: &'a Parts,
     lowest: BTreeMap<usize, usize>,
     /// The calls that the exception has ended, each with the next inner one.
     throwing: BTreeMap<usize, Option<usize>>,
@@ -43,9 +49,16 @@ struct Builder<'a> {
     proof: Proof,
 }
 
-pub(crate) fn proof(tree: &Tree, tables: &Tables, root: Root, max_steps: usize) -> Proof {
+pub(crate) fn proof(
+    tree: &Tree,
+    tables: &Tables,
+    parts: &Parts,
+    root: Root,
+    max_steps: usize,
+) -> Proof {
     let (throwing, shown, proof) = Default::default();
-    let mut builder = Builder { tree, tables, lowest: tables.lowest(tree), throwing, shown, proof };
+    let mut builder =
+        Builder { tree, tables, parts, lowest: tables.lowest(tree), throwing, shown, proof };
     let roots = match root {
         Root::Held(point) => builder.held(point),
         Root::Failed => tree.attempts[0].furthest.map(|it| builder.up_to(it)).unwrap_or_default(),
@@ -149,10 +162,45 @@ impl<'a> Builder<'a> {
         found
     }
 
+    /// Returns the step of a call to other agents, with their parts. `answer` is none if the call has failed or thrown.
+    fn of_others(
+        &mut self,
+        call: usize,
+        answer: Option<usize>,
+        mut step: Step,
+    ) -> (Step, Vec<Item<'a>>) {
+        let mut below = Vec::new();
+        for claim in self.parts.claims(call, answer) {
+            let part = self.parts.proof_of(&claim);
+            step.is_cut |= part.is_none_or(|it| it.steps.is_empty());
+            let Some(part) = part else {
+                self.proof.claims.push(claim);
+                continue;
+            };
+            self.proof.incomplete =
+                self.proof.incomplete.take().or_else(|| part.incomplete.clone());
+            below.extend(trees(&part.steps).map(Item::Foreign));
+        }
+        match below[..] {
+            // Both lines would have the same goal.
+            [only] if self.parts.is_single(call) => self.unfold(only),
+            _ => (step, below),
+        }
+    }
+
     fn unfold(&mut self, item: Item<'a>) -> (Step, Vec<Item<'a>>) {
         let tree = self.tree;
         let port = |id| if self.throwing.contains_key(&id) { Port::Throw } else { Port::Fail };
         match item {
+            Item::Foreign(steps) => {
+                (steps[0].clone(), trees(&steps[1..]).map(Item::Foreign).collect())
+            }
+            Item::Held(exit) if tree.calls[exit.call].kind == Kind::Remote => {
+                self.of_others(exit.call, Some(exit.answer), tree.exit_step(exit))
+            }
+            Item::Ended(id) if tree.calls[id].kind == Kind::Remote => {
+                self.of_others(id, None, tree.step(id, port(id)))
+            }
             Item::Clause(last) => {
                 let attempt = tree.attempt_at(tree.calls[last].at);
                 (

@@ -12,6 +12,8 @@ pub(crate) enum Kind {
     Opaque,
     Fact,
     Builtin,
+    /// In a proof: a goal that other agents solve.
+    Remote,
     Tabled,
     /// The clauses of a tabled goal, run for the derivations of its answers, or for why it has none.
     Derived,
@@ -29,6 +31,7 @@ impl Kind {
         match name {
             "rule" => Self::Rule,
             "opaque" => Self::Opaque,
+            "remote" => Self::Remote,
             "fact" => Self::Fact,
             "tabled" => Self::Tabled,
             "derived" => Self::Derived,
@@ -93,6 +96,8 @@ pub(crate) struct Exit {
     /// The end of the attempt that has succeeded. A negation has none.
     pub(crate) body: Option<usize>,
     pub(crate) fact: Option<StoredFact>,
+    /// Which answer of another agent it is, counted from 0.
+    pub(crate) answer: usize,
     pub(crate) tabled: Option<usize>,
 }
 
@@ -222,7 +227,7 @@ impl Tree {
             }
             Kind::Fact => StepKind::Fact,
             Kind::Not | Kind::If => StepKind::Negation,
-            Kind::Builtin | Kind::Or | Kind::All | Kind::Last => StepKind::Builtin,
+            Kind::Builtin | Kind::Remote | Kind::Or | Kind::All | Kind::Last => StepKind::Builtin,
         };
         let predicate = call.predicate.to_string();
         Step { predicate, is_cut: call.is_native, ..Step::new(kind, port, readable(&call.goal)) }

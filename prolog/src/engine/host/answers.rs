@@ -260,7 +260,13 @@ impl Host {
         // The watchdog sends what waits, and a child has none.
         let may_wait = matches!(end, End::Running) && !self.goals.is_child;
         let is_last = !matches!(end, End::Running | End::More);
-        if let Some(earlier) = self.facts.earlier_reads.take_if(|_| is_last) {
+        // A caller may cut off the other answers. To tell all reads again with each later chunk would take quadratic time.
+        let earlier = match end == End::More && std::mem::take(&mut self.goals.is_first_call_chunk)
+        {
+            true => self.facts.earlier_reads.clone(),
+            false => self.facts.earlier_reads.take_if(|_| is_last),
+        };
+        if let Some(earlier) = earlier {
             let reads;
             (reads, at) = earlier.finish(at, self.facts.readings());
             self.link.send_soon(&FromEngine::Reads { id, reads });

@@ -90,7 +90,9 @@ impl Host {
                 self.next_call += 1;
                 let call = self.next_call;
                 self.goals.note_action(&self.link);
-                self.link.send(&FromEngine::Call { call, agent, goal, chunk, timeout_ms });
+                self.explaining.parts.open(call, &agent, &goal);
+                let as_of = self.facts.past_index();
+                self.link.send(&FromEngine::Call { call, agent, goal, chunk, timeout_ms, as_of });
                 call
             }
             Question::More(call) => {
@@ -99,7 +101,9 @@ impl Host {
                 call
             }
         };
-        self.receive_answers(call)
+        let found = self.receive_answers(call);
+        self.explaining.parts.add_answers(call, &found.answers);
+        found
     }
 
     /// Ends a call whose other answers nobody wants.
@@ -163,6 +167,21 @@ impl Host {
         Ok(Reply::Term(Term::structure("call", [call, Term::List(terms), more])))
     }
 
+    /// Has the node make several calls at once.
+    pub(super) fn ask_agents(
+        &mut self,
+        calls: Vec<Called>,
+        wanted: Wanted,
+        timeout_ms: u64,
+    ) -> Vec<CallResult> {
+        let as_of = self.facts.past_index();
+        self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms, as_of });
+        match self.link.receive() {
+            ToEngine::AllAnswers { results } => results,
+            other => unexpected("answers of calls", &other),
+        }
+    }
+
     /// Calls several agents at once: `calls` is a list of `c(Agent, Goal)`. Replies a list of `r(Answers, End)`, where End
     /// is `end`, `threw(Ball)` or `lost(Error)`.
     pub(super) fn call_all(
@@ -186,11 +205,9 @@ impl Host {
         let timeout_ms = number(timeout)?;
         self.batch.has_called = true;
         self.goals.note_action(&self.link);
-        self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms });
-        let results = match self.link.receive() {
-            ToEngine::AllAnswers { results } => results,
-            other => unexpected("answers of calls", &other),
-        };
+        let noted = self.explaining.parts.is_calling().then(|| calls.clone());
+        let results = self.ask_agents(calls, wanted, timeout_ms);
+        self.explaining.parts.add_results(noted.unwrap_or_default(), &results);
         let mut variables = 0;
         let mut terms = Vec::with_capacity(results.len());
         for CallResult { answers, thrown, lost, output } in results {

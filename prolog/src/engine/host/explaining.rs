@@ -3,14 +3,16 @@
 use super::trial::{Purpose, Trial};
 use super::{Host, Reply};
 use crate::engine::explain::copy::{self, Forked};
+use crate::engine::explain::parts::Parts;
 use crate::engine::{conversions, exit};
 use crate::frame::{
-    Answer, Explanation, Finding, FromEngine, GoalKind, Place, Port, Step, StepKind, Trigger,
-    Verdict,
+    Answer, Explanation, Finding, FromEngine, GoalKind, Place, Port, ProofReader, Step, StepKind,
+    Trigger, Verdict,
 };
 use crate::terms::errors::{self, Ball};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 use synod_term::Term;
@@ -33,6 +35,8 @@ pub(super) struct Explaining {
     rested_at: Option<Instant>,
     /// Where the last handler of a test has failed.
     tested: Option<Place>,
+    /// In the copy that makes a proof: its calls to other agents.
+    pub(super) parts: Parts,
 }
 
 /// What the last copy has found.
@@ -228,7 +232,15 @@ impl Host {
         let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
         let explained = match (self.goals.to_explain.take(), self.goals.refusal.take()) {
             (_, Some(ball)) => Continue(Err(ball)),
-            (Some(GoalKind::Why { max_steps }), _) => self.prove(most(max_steps)),
+            (Some(GoalKind::Why { max_steps }), _) => {
+                let has_caller = self.goals.caller.is_some();
+                let reader = if has_caller { ProofReader::Visitor } else { ProofReader::Owner };
+                self.prove(most(max_steps), reader)
+            }
+            (Some(GoalKind::Part { max_steps, reader }), _) => {
+                let proved = self.prove(most(max_steps), reader.clone());
+                proved.map_continue(|it| it.map(|proof| self.part_for(&reader, proof)))
+            }
             (Some(GoalKind::Trace { triggers, time, max_steps }), _) => {
                 self.batch.time = time;
                 self.trace(triggers, most(max_steps)).map_continue(Ok)
@@ -252,8 +264,32 @@ impl Host {
         }
     }
 
+    /// Returns what the caller gets of a proof.
+    fn part_for(&self, reader: &ProofReader, mut proof: Explanation) -> Explanation {
+        // The step that stands for a whole goal says no more than the caller knows.
+        proof.steps.retain(|it| !it.predicate.is_empty());
+        let is_hidden = match reader {
+            ProofReader::Owner => false,
+            ProofReader::Member => self.loading.access.hides_rules(),
+            ProofReader::Visitor => true,
+        };
+        if is_hidden && proof.steps.iter().any(|it| it.depth > 0 || it.line > 0) {
+            Step::hide_rules(&mut proof.steps);
+            let node = &self.start.node;
+            proof.incomplete =
+                Some(format!("only the administrator of node {node} sees its rules"));
+        }
+        let (program, modules) = (Path::new(&self.start.program), Path::new(&self.start.modules));
+        proof.steps.iter_mut().for_each(|it| it.file = it.short_file(program, modules));
+        proof
+    }
+
     /// The verdict is the machine's. The interpreter's steps count only if it comes to the same end.
-    fn prove(&mut self, max_steps: usize) -> InEngine<Result<Explanation, Ball>> {
+    fn prove(
+        &mut self,
+        max_steps: usize,
+        reader: ProofReader,
+    ) -> InEngine<Result<Explanation, Ball>> {
         let time = self.time_limit().unwrap_or(Duration::from_secs(u32::MAX.into()));
         let began = Instant::now();
         let real = self.try_out(&Purpose::Verdict { time }, time + MAX_TIME)?;
@@ -266,11 +302,11 @@ impl Host {
             }
             (None, _) => return refused(real.why_stopped()),
         };
-        let why = if self.goals.caller.is_some() && self.loading.access.hides_rules() {
+        let why = if reader == ProofReader::Visitor && self.loading.access.hides_rules() {
             "the program exports its answers, and not its rules".to_owned()
         } else {
             let left = time.min(4 * MAX_TIME + 2 * began.elapsed()).saturating_sub(began.elapsed());
-            let found = self.try_out(&Purpose::Proof { max_steps }, left.max(MAX_TIME))?;
+            let found = self.try_out(&Purpose::Proof { max_steps, reader }, left.max(MAX_TIME))?;
             match &found.ending {
                 Some((_, _, same)) if *same == essence && !found.steps.is_empty() => {
                     let Found { steps, incomplete, .. } = found;

@@ -31,6 +31,8 @@ pub(super) struct Goals {
     pub(super) gathers: bool,
     /// Whether another agent has called it.
     is_call: bool,
+    /// Whether such a call has not waited for a request of more answers yet.
+    pub(super) is_first_call_chunk: bool,
     is_transaction: bool,
     /// Set if the goal is the work of an activity.
     pub(super) attempt: Option<Attempt>,
@@ -118,13 +120,17 @@ impl Host {
                 is_running: true,
                 chunk: chunk.max(1),
                 is_call: matches!(kind, GoalKind::Call),
+                is_first_call_chunk: matches!(kind, GoalKind::Call),
                 // An export that writes may be run again to locate its error.
                 is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
                 caller: context.caller,
                 to_explain: matches!(
                     kind,
-                    GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. }
+                    GoalKind::Why { .. }
+                        | GoalKind::Part { .. }
+                        | GoalKind::Trace { .. }
+                        | GoalKind::Locate { .. }
                 )
                 .then(|| kind.clone()),
                 descriptors: std::mem::take(&mut self.goals.descriptors),
@@ -132,7 +138,7 @@ impl Host {
             };
             let term = match goal {
                 GoalText::Text { text } => Ok(typed(self, &text, &kind)?),
-                GoalText::Term { term } => self.called(&term),
+                GoalText::Term { term } => self.called(&term, &kind),
                 GoalText::Typed { name, body } => self
                     .typed_goal(&name, &body)
                     .map(|(goal, values)| self.single_call(goal, values, &kind)),
@@ -158,10 +164,13 @@ impl Host {
     }
 
     /// Returns what the machine is to solve for another agent. `None` if it was answered here.
-    fn called(&mut self, goal: &[u8]) -> Result<Option<Term>, Ball> {
+    fn called(&mut self, goal: &[u8], kind: &GoalKind) -> Result<Option<Term>, Ball> {
         let goal =
             Term::decode_spelled(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
         let goal = self.native(goal);
+        if matches!(kind, GoalKind::Part { .. }) {
+            return Ok(self.single_call(goal, Term::EMPTY, kind));
+        }
         // Whoever imports something asks whether it is there.
         if matches!(&goal, Term::Compound(name, args) if &**name == "$exports" && args.len() == 1) {
             let exports = Term::structure("$exports", [self.loading.access.indicators()]);
@@ -353,7 +362,10 @@ fn word(kind: &GoalKind) -> Term {
         GoalKind::Transact => "transact",
         GoalKind::Call => "call",
         GoalKind::Terms => "terms",
-        GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. } => "explain",
+        GoalKind::Why { .. }
+        | GoalKind::Part { .. }
+        | GoalKind::Trace { .. }
+        | GoalKind::Locate { .. } => "explain",
     })
 }
 

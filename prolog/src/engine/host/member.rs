@@ -17,7 +17,8 @@ impl Host {
         self.run.phase = Phase::Goal;
         self.taking = Default::default();
         if !self.group.is_transactional {
-            self.facts.earlier_reads = matches!(member.kind, GoalKind::Live).then(Default::default);
+            let is_live = matches!(member.kind, GoalKind::Live) || member.context.tells_reads;
+            self.facts.earlier_reads = is_live.then(Default::default);
             self.facts.begin();
         }
         self.facts.begin_run();
@@ -143,7 +144,7 @@ impl Host {
         let has_to_stop = match name {
             "call" | "call_more" | "call_all" | "udp_request" | "http" | "addresses"
             | "outside" | "other_outside" | "failed_outside" | "capability" | "exports_of"
-            | "module" | "test" | "commit" => true,
+            | "remote_imports" | "module" | "test" | "commit" => true,
             // Inside a transaction these are a savepoint, or an error.
             "begin" | "linearizable" | "as_of" => self.run.phase == Phase::Goal,
             // Not `more`, which the machine also requests in the middle of making a copy.

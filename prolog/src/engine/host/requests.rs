@@ -78,6 +78,7 @@ impl Host {
             ("capability", [goal, file]) => self.ask_capability(goal, Some(file)),
             ("about", [it]) => self.ask(Ask::About { what: encoded(it)?.into() }).map(Reply::Term),
             ("exports_of", [of]) => self.ask(Ask::Exports { agent: chars(of) }).map(Reply::Term),
+            ("remote_imports", [agent, list @ ..]) => self.remote_imports(agent, list.first()),
             ("fate", [id]) => self.ask(Ask::Fate { id: chars(id) }).map(Reply::Term),
 
             ("caller", []) => Ok(Reply::Term(self.caller())),

@@ -1,18 +1,19 @@
 //! The host in a copy of the engine that runs a goal or a handler for an explanation. Nothing is committed, and nobody is called twice.
 
+mod proving;
 mod steps;
 
 use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::explain::copy;
 use crate::engine::explain::place::{failed_call, place};
-use crate::engine::explain::proof::{Root, proof};
+use crate::engine::explain::proof::Root;
 use crate::engine::explain::tables::Tables;
 use crate::engine::explain::text::{readable, shortened};
 use crate::engine::explain::trace::{ROLLBACK, Trace};
 use crate::engine::explain::tree::Tree;
 use crate::engine::run::{Mark, Phase};
-use crate::frame::{Effect, Finding, Frame, Place, Port, Role, Step, StepKind, Trigger, Verdict};
+use crate::frame::{Effect, Finding, Frame, Place, ProofReader, Role, StepKind, Trigger, Verdict};
 use crate::terms::arguments::{arguments, chars, index};
 use crate::terms::errors::Ball;
 use std::collections::{BTreeMap, VecDeque};
@@ -31,6 +32,7 @@ pub(super) enum Purpose {
     },
     Proof {
         max_steps: usize,
+        reader: ProofReader,
     },
     Trace {
         triggers: Vec<Trigger>,
@@ -271,18 +273,9 @@ impl Host {
         self.output.drain();
         let handler = |purpose| Term::structure("handler", [purpose]);
         match (&trial.purpose, trial.root) {
-            (&Purpose::Proof { max_steps }, Some(root)) => {
-                trial.tables.task().unwrap_or_else(|| {
-                    // Told after each round, since the next may be too much.
-                    let mut found = proof(&trial.tree, &trial.tables, root, max_steps);
-                    if trial.tree.calls.is_empty() {
-                        found.steps.push(Step::new(StepKind::Builtin, Port::Exit, "true".into()));
-                    }
-                    trial
-                        .tell(&Finding::Proof { steps: found.steps, incomplete: found.incomplete });
-                    trial.tables.ask(found.needs);
-                    trial.tables.task().unwrap_or_else(|| exit::success())
-                })
+            (Purpose::Proof { max_steps, reader }, Some(root)) => {
+                let (max_steps, reader) = (*max_steps, reader.clone());
+                self.complete_proof(trial, root, max_steps, &reader)
             }
             (_, Some(_)) => exit::success(),
             (Purpose::Proof { .. }, _) => Term::atom("proof"),

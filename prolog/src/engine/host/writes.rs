@@ -64,6 +64,9 @@ impl Host {
             Phase::Loading if !is_log => {
                 return Err(errors::permission("perform", "effect", Term::atom("load")));
             }
+            _ if !is_log && self.facts.is_past() => {
+                return Err(errors::permission("modify", "past", Term::atom("as_of")));
+            }
             // The agent's engine performs it.
             _ if self.is_preparing() => {}
             Phase::Engine if !is_log && self.is_partition() => {}

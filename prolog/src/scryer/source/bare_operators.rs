@@ -58,7 +58,7 @@ fn is_between(name: &str) -> bool {
 }
 
 /// Returns the places of the tokens.
-fn tokens(text: &str) -> Vec<Range<usize>> {
+pub(super) fn tokens(text: &str) -> Vec<Range<usize>> {
     let (mut tokens, mut at, mut is_after_symbol) = (Vec::<Range<usize>>::new(), 0, false);
     for (kind, piece) in Pieces::new(text) {
         let is_symbol = kind == PieceKind::Other && SYMBOLS.contains(piece);

@@ -4,6 +4,7 @@ mod bare_operators;
 pub(super) mod char_lists;
 pub(super) mod clauses;
 mod grammar_text;
+mod import_lists;
 pub(super) mod includes;
 pub(super) mod source_text;
 pub(super) mod syntax;

@@ -6,6 +6,7 @@
 use super::bare_operators::in_parentheses;
 use super::clauses::ends_clause;
 use super::grammar_text::{Change, GrammarText};
+use super::import_lists::replace_as;
 use std::ops::Range;
 use synod_term::Term;
 use synod_term::text::{self, Dialect, PieceKind, Pieces, escape_len};
@@ -24,6 +25,7 @@ pub(crate) fn converted_file(text: &str) -> String {
 /// - a first line that begins with `#!` becomes a comment;
 /// - in grammar rules `\+` becomes `-`, and `->` gets an alternative; see [`GrammarText`];
 /// - `net(name@3)` becomes `net('name@3')`;
+/// - `as` becomes `is` in the list of `use_module(remote(Agent), List)`;
 /// - an operator that is an operand gets parentheses;
 /// - no-break spaces become spaces, and single carriage returns line breaks.
 pub(crate) fn converted(text: &str) -> Option<String> {
@@ -73,6 +75,7 @@ pub(crate) fn converted(text: &str) -> Option<String> {
         }
         before = piece.chars().next_back().unwrap_or(' ');
     }
+    replace_as(&mut out);
     in_parentheses(&out).or((out != text).then_some(out))
 }
 

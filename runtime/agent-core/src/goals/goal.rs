@@ -37,6 +37,10 @@ pub struct GoalContext<R> {
     pub rights: R,
     /// Whether the goal may change nothing: neither facts nor anything outside.
     pub is_read_only: bool,
+    /// The index of the past facts that the goal is solved on. Such a goal may change nothing either.
+    pub as_of: Option<u64>,
+    /// Whether the goal is live, or called for a live one, and so tells what it reads.
+    pub tells_reads: bool,
     /// The index that the facts must have reached.
     pub at_least: u64,
     /// When the caller stops waiting. A goal that has no engine by then is not run.
@@ -45,14 +49,31 @@ pub struct GoalContext<R> {
     pub depth: u32,
 }
 
+impl<R> GoalContext<R> {
+    /// Whether the goal may neither write nor send.
+    pub fn only_reads(&self) -> bool {
+        self.is_read_only || self.as_of.is_some()
+    }
+}
+
 impl<R: Clone> GoalContext<R> {
     /// Returns the context of a client's goal.
     pub fn of(caller: Option<Caller>, rights: R) -> Self {
         let share = caller.as_ref().map(Share::of).unwrap_or_default();
-        Self { caller, share, rights, is_read_only: false, at_least: 0, deadline: None, depth: 0 }
+        Self {
+            caller,
+            share,
+            rights,
+            is_read_only: false,
+            as_of: None,
+            tells_reads: false,
+            at_least: 0,
+            deadline: None,
+            depth: 0,
+        }
     }
 
-    /// Returns the context of a goal that this one calls. The callee may be in another space, where the index means nothing.
+    /// Returns the context of a goal that this one calls. The callee may be in another space, where `at_least` means nothing.
     #[must_use]
     pub fn for_call(&self, caller: Caller, deadline: Time) -> Self {
         // What handlers call must not use up the owner's share.
@@ -62,6 +83,8 @@ impl<R: Clone> GoalContext<R> {
             share,
             rights: self.rights.clone(),
             is_read_only: self.is_read_only,
+            as_of: self.as_of,
+            tells_reads: self.tells_reads,
             at_least: 0,
             deadline: Some(deadline),
             depth: self.depth + 1,
@@ -80,8 +103,6 @@ pub struct Goal<R> {
     pub chunk: u32,
     /// The most answers.
     pub limit: Option<u64>,
-    /// The index of the past facts that it is solved on.
-    pub as_of: Option<u64>,
     /// The client's number of a transaction, which makes it happen once.
     pub once: Option<Once>,
     /// The label of that number's session. A command has one author, so only equal labels share a commit.
@@ -112,9 +133,12 @@ impl<R> Goal<R> {
             GoalKind::Query | GoalKind::Terms | GoalKind::Call => {
                 !acts_itself && (!self.is_stepped || self.chunk == 0)
             }
-            GoalKind::Why { .. } | GoalKind::Trace { .. } | GoalKind::Locate { .. } => false,
+            GoalKind::Why { .. }
+            | GoalKind::Part { .. }
+            | GoalKind::Trace { .. }
+            | GoalKind::Locate { .. } => false,
         };
-        is_fit && !self.needs_own_engine && self.as_of.is_none() && self.limit != Some(0)
+        is_fit && !self.needs_own_engine && self.context.as_of.is_none() && self.limit != Some(0)
     }
 
     /// Whether both are the same transaction, sent twice.

@@ -285,7 +285,7 @@ impl<R: PartialEq> Goals<R> {
             return;
         };
         // Another idle engine may be as far behind as the one that was lost.
-        let needs_new = members.iter().any(|it| it.losses > 0 || it.goal.as_of.is_some());
+        let needs_new = members.iter().any(|it| it.losses > 0 || it.goal.context.as_of.is_some());
         let may_take = lane != Lane::Own || agent.has_spare_engine(&self.settings);
         let warm = if may_take && !needs_new { agent.idle.pop() } else { None };
         self.number += 1;

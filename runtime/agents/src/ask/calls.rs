@@ -1,20 +1,20 @@
 //! Goals that an engine has other agents solve, and their answers.
 
 use crate::agent::status::State;
-use crate::context::Context;
+use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
-use crate::errors::{error_term, existence_error, limit_error, system_error};
+use crate::errors::{existence_error, limit_error, refused_call, system_error};
 use crate::goal::clock::now;
 use crate::goal::open_call::{OpenCall, TimedOut, no_answers, thrown};
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::goal::{Goal, MAX_CALL_DEPTH, SideEvent};
-use crate::remote::{self, RemoteGoal, locate};
+use crate::remote::{self, RemoteGoal, callees, locate};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::apply::MemberRole;
 use synod_net::{Place, Record, Rights};
-use synod_prolog::frame::{Caller, ToEngine};
+use synod_prolog::frame::{Caller, GoalKind, ToEngine};
 use synod_space::Space;
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
@@ -27,15 +27,25 @@ const TAKEOVER_INTERVAL: Duration = Duration::from_millis(50);
 /// Calls to other agents that one engine may have open, at most.
 pub(crate) const MAX_CALLS: usize = 64;
 
-/// Has an agent solve a goal for another one.
+/// What an engine asks of another agent.
+pub(crate) struct Request {
+    pub(crate) callee: String,
+    pub(crate) kind: GoalKind,
+    pub(crate) goal: Vec<u8>,
+    pub(crate) chunk: u32,
+    pub(crate) timeout_ms: u64,
+    /// The index of `as_of/2`, if the call is made within that.
+    pub(crate) as_of: Option<u64>,
+}
+
+/// Has an agent solve a goal for another one, in the context of the goal that calls.
 pub(crate) async fn open_call(
     context: &Arc<Context>,
     engine: &Engine,
     agent: &str,
-    callee: String,
-    (goal, chunk): (Vec<u8>, u32),
-    timeout_ms: u64,
+    request: Request,
 ) -> Result<OpenCall, Term> {
+    let Request { mut callee, kind, goal, chunk, timeout_ms, as_of } = request;
     if engine.calls.len() >= MAX_CALLS {
         return Err(limit_error("open_calls"));
     }
@@ -55,44 +65,94 @@ pub(crate) async fn open_call(
         claims: String::new(),
     };
     let mut goal = Goal::call(goal, chunk, engine.context.for_call(caller(""), now() + timeout));
-    let rebuild = calling_rebuild(context, engine).filter(|_| !goal.asks_for_exports());
-    let callee = match &rebuild {
-        Some(rebuild) => rebuild.callee(callee, &context.node),
-        None => callee,
-    };
-    goal.context.is_read_only |= rebuild.is_some();
-    let (rights, is_read_only) = (&engine.context.rights, goal.context.is_read_only);
-    // Else the program has said how many answers it wants at a time.
-    let may_run_ahead = goal.chunk == 0;
-    let (name, step) = (callee.clone(), Some(Arc::default()));
-    (goal.step, goal.for_rebuild) = (step.clone(), rebuild.clone());
+    (goal.kind, goal.step) = (kind, Some(Arc::default()));
+    if goal.asks_for_exports() {
+        // That runs nothing of the program, and reads no facts.
+        (goal.context.as_of, goal.context.is_read_only) = (None, false);
+    } else {
+        goal.context.as_of = as_of.or(goal.context.as_of);
+        if let Some(rebuild) = calling_rebuild(context, engine) {
+            callee = rebuild.callee(callee, &context.node);
+            goal.report_refusals(rebuild);
+        }
+    }
+    let (rights, step) = (&engine.context.rights, goal.step.clone());
     wait_for_takeover(context, &callee, rights, timeout.min(TAKEOVER_TIMEOUT)).await;
-    // A standby has the same facts, and unlike another node keeps the goal from writing.
-    let standby = || {
-        context.agent(&callee).filter(|it| {
-            let is_in_reach = rights.cover(&it.space) && rights.cover_agent(&callee);
-            is_read_only && rebuild.is_none() && it.status.state() == State::Standby && is_in_reach
-        })
+    callees::note(context, &engine.space, &callee, &engine.reports).await;
+    let events = if let Some(here) = solver_here(context, &callee, &goal).await {
+        fit_to_space(&mut goal, engine, &callee, here.space.is(&engine.space))?;
+        goal.context.caller = Some(caller(own_role(&here.space, &context.node)));
+        here.solve(context, goal).map_err(|why| system_error(why.message))?
+    } else {
+        let Some((net, mut locations)) = locate(context, &callee, None, rights).await else {
+            return Err(match goal.reports.rebuild {
+                Some(rebuild) => rebuild.refuse(&callee),
+                None => existence_error("agent", Term::atom(callee)),
+            });
+        };
+        let own = Some(engine.space.id());
+        let is_same = locations.first().is_some_and(|it| it.space == own);
+        let mut space = None;
+        if fit_to_space(&mut goal, engine, &callee, is_same)? {
+            // An agent of the same name in another space must not step in.
+            locations.retain(|it| it.space == own);
+            space = Some(engine.space.name().to_owned());
+        }
+        remote::solve(context, (net, locations), RemoteGoal { agent: callee.clone(), space, goal })
     };
-    if let Some(callee) = context.running_agent_for(&callee, rights).or_else(standby) {
-        let role = own_role(&callee.space, &context.node);
-        goal.context.caller = Some(caller(role));
-        let events = callee.solve(context, goal).map_err(|why| system_error(why.message))?;
-        return Ok(OpenCall::new(events, timeout, step, name, may_run_ahead));
+    // With a chunk, the program has said how many answers it wants at a time.
+    Ok(OpenCall::new(events, timeout, step, callee, chunk == 0))
+}
+
+/// Returns the agent of this node that is to solve a call. For one that only reads, a standby saves the way to another node.
+async fn solver_here(context: &Context, callee: &str, goal: &Goal) -> Option<AgentHandle> {
+    let rights = &goal.context.rights;
+    let running = context.running_agent_for(callee, rights);
+    if running.is_some() || !goal.context.only_reads() || goal.reports.rebuild.is_some() {
+        return running;
     }
-    let Some(found) = locate(context, &callee, None, rights).await else {
-        return Err(match rebuild {
-            Some(rebuild) => rebuild.refuse(&callee),
-            None => existence_error("agent", Term::atom(callee)),
-        });
-    };
-    if is_read_only && rebuild.is_none() {
-        // Its node would let the goal write.
-        let formal = [Term::atom("call"), Term::atom("agent_of_other_node"), Term::atom(callee)];
-        return Err(error_term(Term::structure("permission_error", formal)));
+    let standby = context.agent(callee).filter(|it| {
+        it.status.state() == State::Standby && rights.cover(&it.space) && rights.cover_agent(callee)
+    })?;
+    let name = callee.to_owned();
+    let claimed = standby.space.read_state(move |state| Some(state.agents().get(&name)?.program));
+    (claimed.await.flatten() == standby.side_engines.program()).then_some(standby)
+}
+
+/// Settles the part of a call's context that has a meaning only in the caller's space: indexes, keys, and places in the log.
+/// Returns whether the call has such a part.
+fn fit_to_space(
+    goal: &mut Goal,
+    engine: &Engine,
+    callee: &str,
+    is_same: bool,
+) -> Result<bool, Term> {
+    let (as_of, is_proof) = (goal.context.as_of, matches!(goal.kind, GoalKind::Part { .. }));
+    if !is_same {
+        let refused = |what: &str| {
+            let why = format!("{callee} is in another space, {what}");
+            Err(refused_call("agent_of_other_space", callee, &why))
+        };
+        if as_of.is_some() {
+            return refused(
+                "where the index of these past facts means nothing: call it outside of as_of/2, \
+                 or ask it by itself with --as-of TIME",
+            );
+        }
+        if is_proof {
+            return refused("so ask it by itself with `synod why --agent`");
+        }
+        engine.note_untracked();
+        goal.context.tells_reads = false;
+        return Ok(false);
     }
-    let events = remote::solve(context, found, RemoteGoal { agent: callee, space: None, goal });
-    Ok(OpenCall::new(events, timeout, step, name, may_run_ahead))
+    if let Some(reads) = &engine.reports.reads {
+        goal.report_reads(reads.for_call());
+        // The callee's node may not have the change yet for which the live goal is solved again.
+        goal.context.at_least = engine.space.feed().applied();
+    }
+    goal.context.at_least = as_of.unwrap_or(goal.context.at_least);
+    Ok(as_of.is_some() || is_proof || goal.context.tells_reads)
 }
 
 /// Waits while no connected node runs an agent, and one stands by for it. The caller's event would become a letter, and so would
@@ -118,7 +178,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
 
 /// Returns the rebuild that an engine belongs to, or solves a goal for.
 pub(super) fn calling_rebuild(context: &Context, engine: &Engine) -> Option<CallingRebuild> {
-    engine.for_rebuild.clone().or_else(|| {
+    engine.reports.rebuild.clone().or_else(|| {
         let of = engine.rebuilds.clone()?;
         let rebuild = context.agent(&format!("{of}{REBUILD_SUFFIX}"));
         let doubts = rebuild.map(|it| Arc::clone(&it.status.doubts)).unwrap_or_default();
@@ -165,7 +225,10 @@ pub(crate) async fn begin_call(
             engine.calls.insert(call, open);
             send_answers(engine, call).await
         }
-        Err(error) => engine.send(&no_answers(call, error.encode().ok())).await,
+        Err(error) => {
+            engine.note_untracked();
+            engine.send(&no_answers(call, error.encode().ok())).await
+        }
     }
 }
 
@@ -181,6 +244,10 @@ pub(crate) async fn send_answers(engine: &mut Engine, call: u64) -> Result<(), E
             true => open.next(|| engine.has_ended()).await,
             false => open.next_at_once().await.map_or(Ok(Some(SideEvent::More)), Ok),
         };
+        if matches!(event, Err(TimedOut) | Ok(None | Some(SideEvent::Failed(_)))) {
+            // The program may catch the error, and nothing tells when the call would succeed.
+            engine.note_untracked();
+        }
         let (more, error) = match event {
             Err(TimedOut) => (false, limit_error("call_time").encode().ok()),
             Ok(Some(SideEvent::Answers(more))) => {

@@ -1,6 +1,6 @@
 //! Goals that a program has several agents solve at the same time.
 
-use super::calls::{CALL_TIMEOUT, MAX_CALLS, open_call};
+use super::calls::{CALL_TIMEOUT, MAX_CALLS, Request, open_call};
 use crate::context::Context;
 use crate::engine::Engine;
 use crate::errors::limit_error;
@@ -12,7 +12,7 @@ use futures_util::stream::{self, StreamExt};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_net::Rights;
-use synod_prolog::frame::{CallResult, Called, Wanted};
+use synod_prolog::frame::{CallResult, Called, GoalKind, Wanted};
 use synod_space::Space;
 use synod_term::Term;
 
@@ -30,18 +30,25 @@ pub(crate) async fn all(
     calls: Vec<Called>,
     wanted: &Wanted,
     timeout_ms: u64,
+    as_of: Option<u64>,
 ) -> Vec<CallResult> {
     let time = match timeout_ms {
         0 => CALL_TIMEOUT,
         ms => Duration::from_millis(ms),
     };
     let deadline = Instant::now() + time;
-    let mut results: Vec<CallResult> =
-        calls.iter().map(|_| result(Vec::new(), None, None)).collect();
+    // What stays so was stopped for the answer of another call, and has not failed.
+    let stopped = result(Vec::new(), None, limit_error("call_time").encode().ok());
+    let mut results = vec![stopped; calls.len()];
     let most = MAX_BYTES / calls.len().max(1);
     let solve = |(n, Called { agent: callee, goal }): (usize, Called)| async move {
-        let goal = (goal, u32::from(!matches!(wanted, Wanted::All)));
-        let opened = open_call(context, engine, agent, callee, goal, timeout_ms).await;
+        let kind = match wanted.clone() {
+            Wanted::Proof { max_steps, reader } => GoalKind::Part { max_steps, reader },
+            Wanted::All | Wanted::One | Wanted::First => GoalKind::Call,
+        };
+        let chunk = u32::from(!matches!(wanted, Wanted::All));
+        let request = Request { callee, kind, goal, chunk, timeout_ms, as_of };
+        let opened = open_call(context, engine, agent, request).await;
         let result = match opened {
             Ok(open) => one(open, engine, deadline, wanted, most).await,
             Err(error) => result(Vec::new(), None, error.encode().ok()),
@@ -52,6 +59,9 @@ pub(crate) async fn all(
     let mut solved = std::pin::pin!(calls.map(solve).buffer_unordered(MAX_CALLS));
     while let Some((n, result)) = solved.next().await {
         let is_enough = matches!(wanted, Wanted::First) && !result.answers.is_empty();
+        if result.lost.is_some() {
+            engine.note_untracked();
+        }
         results[n] = result;
         if is_enough {
             break;
@@ -78,7 +88,13 @@ async fn one(
                 return taken;
             }
             Ok(Some(SideEvent::Answers(answers))) => (answers, false),
-            Ok(Some(SideEvent::End { answers, .. })) => (answers, true),
+            Ok(Some(SideEvent::End { answers, index, .. })) => {
+                if matches!(wanted, Wanted::Proof { .. }) {
+                    // Who has written the facts of a proof is looked up in this node's log.
+                    engine.space.wait_for_index(index).await;
+                }
+                (answers, true)
+            }
             Ok(None) => (Vec::new(), true),
             Ok(Some(SideEvent::More)) => {
                 open.resume();
@@ -128,7 +144,7 @@ pub(crate) async fn exports(
 ) -> Term {
     let calls = vec![Called { agent: of, goal: Goal::exports_term() }];
     let time = u64::try_from(EXPORTS_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
-    let found = all(context, engine, agent, calls, &Wanted::One, time).await;
+    let found = all(context, engine, agent, calls, &Wanted::One, time, None).await;
     let answer = found.first().and_then(|result| result.answers.first());
     // answer('$exports'(PIs), [])
     let answer = answer.and_then(|answer| Term::decode(answer).ok());

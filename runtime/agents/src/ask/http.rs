@@ -35,7 +35,7 @@ pub(super) fn request(
             "a rebuild cannot call external systems: use an activity or once_outside/2",
         ));
     }
-    if engine.context.is_read_only || engine.fixed_version.is_some() {
+    if engine.context.only_reads() {
         return Err(read_only_error());
     }
     if !engine.context.rights.cover(space) {

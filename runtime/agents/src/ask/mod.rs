@@ -5,6 +5,7 @@ pub(crate) mod capability;
 mod gather;
 mod http;
 mod ids;
+mod imports;
 pub(crate) mod outside;
 
 use crate::context::Context;
@@ -12,15 +13,16 @@ use crate::engine::{Engine, EngineError};
 use crate::errors::{error_term, existence_error, not_newest, system_error};
 use crate::goal::frames::{read_only_error, reply};
 use crate::program::modules::{module_text, write_version};
-use calls::{begin_call, open_call, open_udp_request, send_answers};
+use crate::remote::callees;
+use calls::{Request, begin_call, open_call, open_udp_request, send_answers};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_core::apply::{MemberRole, Outcome};
 use synod_core::subject::KeyId;
-use synod_prolog::frame::{Ask, FromEngine, ToEngine};
+use synod_prolog::frame::{Ask, FromEngine, GoalKind, ToEngine};
 use synod_space::Space;
 use synod_store::past::PastError;
-use synod_term::Term;
+use synod_term::{Term, shape};
 
 /// Answers a frame with a request. Frames that have no meaning here are ignored.
 pub(crate) async fn answer(
@@ -47,12 +49,14 @@ pub(crate) async fn answer(
             let result = resolve(context, space, agent, engine, ask).await;
             engine.send(&reply(result)).await
         }
-        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms } => {
-            let opened = open_call(context, engine, agent, callee, (goal, chunk), timeout_ms).await;
+        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms, as_of } => {
+            let request = Request { callee, kind: GoalKind::Call, goal, chunk, timeout_ms, as_of };
+            let opened = open_call(context, engine, agent, request).await;
             begin_call(engine, call, opened).await
         }
-        FromEngine::CallAll { calls, wanted, timeout_ms } => {
-            let results = gather::all(context, engine, agent, calls, &wanted, timeout_ms).await;
+        FromEngine::CallAll { calls, wanted, timeout_ms, as_of } => {
+            let results =
+                gather::all(context, engine, agent, calls, &wanted, timeout_ms, as_of).await;
             engine.send(&ToEngine::AllAnswers { results }).await
         }
         FromEngine::UdpRequest { call, scope, term, timeout_ms } => {
@@ -81,13 +85,13 @@ pub(crate) async fn answer(
     }
 }
 
-/// Returns whether the answer to a frame can change while the facts that the engine has read stay the same.
-pub(crate) fn is_for_others(frame: &FromEngine) -> bool {
+/// Returns whether the answer to a frame can change without a live goal being told.
+pub(crate) fn is_untracked(frame: &FromEngine) -> bool {
     match frame {
-        FromEngine::Call { .. } | FromEngine::CallAll { .. } => true,
-        FromEngine::Ask { ask } => {
-            matches!(ask, Ask::About { .. } | Ask::Capability { .. })
+        FromEngine::Ask { ask: Ask::About { what } } => {
+            shape::predicate(what) != Some(("instances", 1))
         }
+        FromEngine::Ask { ask: Ask::Capability { .. } } => true,
         _ => false,
     }
 }
@@ -107,6 +111,7 @@ async fn about(
         ("members", []) => Ok(members_of(space, context)),
         ("addresses", [Term::Atom(host)]) if engine.has_sockets => Ok(addresses_of(host).await),
         ("instances", [Term::Atom(agent)]) => {
+            callees::note(context, space, agent, &engine.reports).await;
             Ok(gather::instances(space, context, agent.to_string(), &engine.context.rights).await)
         }
         _ => Err(existence_error("host_call", Term::atom(name))),
@@ -153,16 +158,17 @@ async fn resolve(
             module_file(engine.modules_folder.clone(), &name, text).await
         }
         Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
+        Ask::Imports { agent: of } => imports::all_of(context, engine, agent, of).await,
         Ask::About { what } => about(context, space, engine, &what).await,
         Ask::Outside { key } => {
             let known = outside::known(context, space, agent, &key).await;
             if known.is_err() {
                 outside::note_unanswered(context, agent);
             }
-            match (known, &engine.for_rebuild) {
+            match (known, &engine.reports.rebuild) {
                 // Without an answer from before, the other system would be called next.
                 (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
-                (Ok(Term::Atom(_)), None) if engine.context.is_read_only => Err(read_only_error()),
+                (Ok(Term::Atom(_)), None) if engine.context.only_reads() => Err(read_only_error()),
                 (Ok(Term::Atom(_)), None) => {
                     outside::begin(context, space, agent, &key, engine).await
                 }

@@ -123,6 +123,7 @@ impl Goals {
         let chunk = u32::from(step.is_some());
         let mut context = context_of(request.visitor);
         context.at_least = request.min_index;
+        context.as_of = request.as_of.filter(|_| kind == SolveKind::Query);
         context.is_read_only |= request.read_only;
         Ok(Goal {
             kind: match kind {
@@ -131,7 +132,6 @@ impl Goals {
             },
             text: GoalText::Text { text: request.goal },
             limit: request.limit,
-            as_of: request.as_of.filter(|_| kind == SolveKind::Query),
             once: request.once,
             step: step.map(Arc::new),
             ..Goal::call(Vec::new(), chunk, context)
@@ -200,18 +200,13 @@ impl Goals {
     }
 }
 
-/// Refuses a goal of a client that may only read, if its agent runs on another node, which would let the goal write.
+/// Refuses a goal of a visitor that may only read, if its agent runs on another node.
 pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
     match (&request.visitor, &request.agent) {
         (Some(visitor), Some(agent)) if !visitor.may_write => {
             let text =
                 format!("{agent} does not run on this node, where this client may only read");
             Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)))
-        }
-        (_, Some(agent)) if request.read_only => {
-            let text =
-                format!("{agent} does not run on this node: ask a read-only goal where it does");
-            Err(error(Code::NotFound, text))
         }
         _ => Ok(()),
     }

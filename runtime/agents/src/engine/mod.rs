@@ -7,8 +7,7 @@ pub(crate) mod side_engines;
 use crate::agent::outside_calls::{CallUnderWay, Caller, OutsideCalls};
 use crate::file_names::as_original;
 use crate::goal::open_call::OpenCall;
-use crate::goal::rebuild_calls::CallingRebuild;
-use crate::goal::{Goal, GoalContext};
+use crate::goal::{Goal, GoalContext, Reports};
 use crate::log::AgentLog;
 use crate::program::versions::versions;
 use bytes::Bytes;
@@ -38,7 +37,7 @@ pub(crate) const MAX_CHANGES_BYTES: usize = 1 << 20;
 
 /// A running engine. Dropping it kills the process.
 pub(crate) struct Engine {
-    space: Space,
+    pub(crate) space: Space,
     child: Arc<Mutex<Process>>,
     pub(crate) pid: u32,
     frames: mpsc::Receiver<FromEngine>,
@@ -57,8 +56,12 @@ pub(crate) struct Engine {
     pub(crate) has_sockets: bool,
     /// The agent that its program rebuilds.
     pub(crate) rebuilds: Option<String>,
-    /// See [`Goal::for_rebuild`].
-    pub(crate) for_rebuild: Option<CallingRebuild>,
+    /// Those of the goal which it runs.
+    pub(crate) reports: Reports,
+    /// Whether it solves goals, and handles no triggers.
+    pub(crate) is_for_goals: bool,
+    /// The agents of which its program imports all exports, each with these as `name/arity`.
+    pub(crate) imports: BTreeMap<String, Vec<String>>,
     socket: OwnedWriteHalf,
     /// What works on the reply that it waits for, and the part of that reply which is not written yet.
     later: JoinSet<ToEngine>,
@@ -149,7 +152,9 @@ impl Engine {
             context: GoalContext::default(),
             has_sockets: start.sandbox.net,
             rebuilds: start.alias.as_ref().map(|alias| alias.agent.clone()),
-            for_rebuild: None,
+            reports: Reports::default(),
+            is_for_goals: matches!(start.role, frame::Role::Side { .. }),
+            imports: BTreeMap::new(),
             socket: writing,
             later: JoinSet::new(),
             unsent: Bytes::new(),
@@ -188,6 +193,8 @@ impl Engine {
     /// Fixes the replica at a version: the engine receives no later changes.
     pub(crate) fn fix_version(&mut self, version: u64) {
         self.fixed_version = Some(version);
+        // Also what the program calls while it loads is about the past.
+        self.context.as_of = Some(version);
     }
 
     /// Returns the next frame. Cancel safe.
@@ -247,7 +254,12 @@ impl Engine {
         self.calls.clear();
         self.context.clone_from(&goal.context);
         self.is_nested = goal.context.depth > 0 || goal.activity.is_some();
-        self.for_rebuild.clone_from(&goal.for_rebuild);
+        self.reports.clone_from(&goal.reports);
+    }
+
+    /// Notes that its goal has got an answer of whose changes nothing tells, in case that goal is live.
+    pub(crate) fn note_untracked(&self) {
+        self.reports.reads.iter().for_each(|it| it.poll());
     }
 
     /// Answers a `Propose`.

@@ -4,11 +4,20 @@ use super::Engine;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Instant;
 use synod_agent_core::goals::{AgentId, EngineId};
 use synod_prolog::frame::SourceFile;
 
 /// The files of a program, and its hash.
 type Accepted = (Arc<[SourceFile]>, [u8; 32]);
+
+/// An engine on past facts that waits for another call.
+pub(crate) struct PastEngine {
+    pub(crate) engine: Engine,
+    /// How many keys of subjects were destroyed before it read its facts.
+    pub(crate) destroyed: u64,
+    pub(crate) since: Instant,
+}
 
 /// An agent's side engines.
 pub(crate) struct SideEngines {
@@ -16,6 +25,7 @@ pub(crate) struct SideEngines {
     pub(crate) id: AgentId,
     /// Loaded engines that wait for a goal.
     warm: Mutex<BTreeMap<EngineId, Engine>>,
+    pub(crate) past: Mutex<Vec<PastEngine>>,
     /// How often the program was replaced, or may have been. An engine that worked at such a time is not kept.
     pub(crate) replacements: AtomicU64,
     /// The program that the agent runs, or stands by with.
@@ -41,6 +51,7 @@ impl Default for SideEngines {
         Self {
             id: LAST_ID.fetch_add(1, Ordering::Relaxed) + 1,
             warm: Mutex::default(),
+            past: Mutex::default(),
             replacements: AtomicU64::new(0),
             accepted: Mutex::default(),
             modules_folder: OnceLock::new(),

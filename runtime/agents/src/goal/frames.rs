@@ -4,6 +4,8 @@ use crate::errors::error_term;
 use crate::file_names::as_original;
 use std::collections::BTreeMap;
 use synod_api::{Problem, Reason, json};
+use synod_core::kb::Indicator;
+use synod_core::transaction::Reading;
 use synod_prolog::frame::{self, Severity, ToEngine};
 use synod_term::Term;
 
@@ -38,6 +40,12 @@ pub(crate) fn answer_of(answer: frame::Answer) -> synod_api::Answer {
 pub(crate) fn terms_of(answer: &frame::Answer) -> BTreeMap<String, String> {
     let text = |it: &frame::Binding| Some((it.name.clone(), json::text_of(it.term.as_ref()?)));
     answer.bindings.iter().filter_map(text).collect()
+}
+
+/// Converts what an engine has read.
+pub(crate) fn reading(read: frame::Reading) -> Reading {
+    let ranges = read.ranges.into_iter().map(Into::into).collect();
+    Reading { predicate: Indicator::new(&read.name, read.arity), keys: read.keys, ranges }
 }
 
 /// Returns the error for writes to past facts.

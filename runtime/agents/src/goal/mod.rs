@@ -4,19 +4,21 @@ pub(crate) mod activity;
 pub(crate) mod clock;
 pub(crate) mod frames;
 pub(crate) mod open_call;
+pub(crate) mod reads;
 pub(crate) mod rebuild_calls;
 pub(crate) mod step;
 
+use reads::Reads;
 use rebuild_calls::CallingRebuild;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
 use step::Step;
 use synod_agent_core::agenda::Activity;
 pub(crate) use synod_agent_core::goals::SideEvent;
 use synod_api::{Credential, Once, Scope, Visitor};
 use synod_core::receipt::Receipt;
 use synod_net::Rights;
-use synod_prolog::frame::{self, Caller, GoalKind, GoalText};
+use synod_prolog::frame::{Caller, GoalKind, GoalText};
 use synod_term::Term;
 
 /// On whose behalf, and within which bounds, a goal runs.
@@ -31,30 +33,26 @@ pub(crate) struct Goal {
     pub(crate) chunk: u32,
     pub(crate) limit: Option<u64>,
     pub(crate) context: GoalContext,
-    /// Solves the goal on the facts of this index.
-    pub(crate) as_of: Option<u64>,
     pub(crate) once: Option<Once>,
     /// What its commit leaves for a request with an idempotency key, still without the answer.
     pub(crate) receipt: Option<Receipt>,
-    pub(crate) for_rebuild: Option<CallingRebuild>,
+    pub(crate) reports: Reports,
     /// Receives whether the agent had events up to `at_least` left to handle.
     pub(crate) agent_behind: Arc<AtomicBool>,
     /// Receives whether it has committed something.
     pub(crate) has_written: Arc<AtomicBool>,
     pub(crate) step: Option<Arc<Step>>,
-    /// Receives what a goal of [`GoalKind::Live`] has read.
-    pub(crate) reads: Option<Arc<Reads>>,
     /// The activity whose work it is.
     pub(crate) activity: Option<Arc<Activity>>,
 }
 
-/// What the answers of a goal depend on.
-#[derive(Debug, Default)]
-pub(crate) struct Reads {
-    /// The facts of its agent. They are told once, before the last answers.
-    pub(crate) facts: OnceLock<Vec<frame::Reading>>,
-    /// Whether it has asked other agents or the node, which tell of no changes.
-    pub(crate) has_asked_others: AtomicBool,
+/// What goes back along a chain of calls beside the answers, as the [`GoalContext`] goes down it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reports {
+    /// The rebuild that has called, which learns what was refused.
+    pub(crate) rebuild: Option<CallingRebuild>,
+    /// Receives what the goal has read, if its context asks for that.
+    pub(crate) reads: Option<Arc<Reads>>,
 }
 
 impl Goal {
@@ -66,16 +64,26 @@ impl Goal {
             chunk,
             limit: None,
             context,
-            as_of: None,
             once: None,
             receipt: None,
-            for_rebuild: None,
+            reports: Reports::default(),
             agent_behind: Arc::default(),
             has_written: Arc::default(),
             step: None,
-            reads: None,
             activity: None,
         }
+    }
+
+    /// Has the goal tell what it reads, for a live goal. It may then change nothing.
+    pub(crate) fn report_reads(&mut self, to: Arc<Reads>) {
+        (self.context.is_read_only, self.context.tells_reads) = (true, true);
+        self.reports.reads = Some(to);
+    }
+
+    /// Has the goal solved for a rebuild. It may then change nothing.
+    pub(crate) fn report_refusals(&mut self, to: CallingRebuild) {
+        self.context.is_read_only = true;
+        self.reports.rebuild = Some(to);
     }
 
     /// Returns the encoded goal that asks an agent what it exports.

@@ -1,6 +1,7 @@
 //! The calls of a rebuild may only read: the agent has made them before. A write is refused and not discarded, since the
 //! answers of later calls would lack it. The rebuild's status notes that, since a program may catch the error.
 
+use crate::errors::refused_call;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::REBUILD_SUFFIX;
@@ -82,8 +83,7 @@ impl CallingRebuild {
     /// Notes that a call is refused, and returns the error.
     pub(crate) fn refuse(&self, callee: &str) -> Term {
         self.note_refusal(callee);
-        let formal = Term::structure("permission_error", ["call", "agent", callee].map(Term::atom));
-        Term::structure("error", [formal, Term::structure("synod", [Term::string(WHY)])])
+        refused_call("agent", callee, WHY)
     }
 
     pub(crate) fn note_refusal(&self, callee: &str) {

@@ -1,8 +1,10 @@
 //! Solves one live goal again whenever it has to be.
 
+use super::callees::Callees;
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::answer_of;
-use crate::goal::{Goal, GoalContext, Reads, SideEvent, context_of, scope_of};
+use crate::goal::reads::{MAX_KEYS, Reads};
+use crate::goal::{Goal, SideEvent, context_of, scope_of};
 use crate::subscriptions::answers::{Answers, Found, Subscription, difference};
 use crate::subscriptions::goal::{Asked, LiveGoal, Name};
 use crate::subscriptions::readers::SpaceGoals;
@@ -12,8 +14,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, Visitor, error};
-use synod_core::kb::Indicator;
-use synod_core::transaction::Reading;
 use synod_net::Rights;
 use synod_prolog::frame::{self, GoalKind, GoalText};
 use tokio::time::{Instant, sleep_until};
@@ -24,15 +24,14 @@ const MAX_ANSWERS: usize = 10_000;
 const MAX_BYTES: usize = 4 << 20;
 /// The answers that an engine finds without being asked for more.
 const MAX_CHUNK: u32 = 1024;
-/// How often a goal is solved of whose changes nothing tells: one that has failed, or has asked other agents.
+/// How often a goal is solved of whose changes nothing tells: one that has failed, or has asked the node or another space.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after a goal was solved.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// The answers, and what was read for them. `index` is that of the facts, as far as it is known.
+/// The answers. `index` is that of the facts, as far as it is known.
 struct Solution {
     answers: Result<Vec<Found>, ErrorBody>,
-    readings: Option<Vec<Reading>>,
     index: u64,
 }
 
@@ -56,14 +55,14 @@ pub(super) fn subscribe(
 impl LiveGoal {
     /// Keeps the answers up to date as long as somebody is told of them.
     pub(super) async fn keep(self: Arc<Self>, context: Arc<Context>, goals: Arc<SpaceGoals>) {
-        let mut logged = None;
+        let (mut logged, mut callees) = (None, Callees::default());
         loop {
             let started = Instant::now();
             // What has changed until now is read.
             let _ = self.changed.notified().now_or_never();
             let applied = goals.space.feed().applied();
             let reads = Arc::new(Reads::default());
-            let Solution { answers, readings, index } = tokio::select! {
+            let Solution { answers, index } = tokio::select! {
                 solution = self.solve(&context, &goals, &reads, &mut logged) => solution,
                 () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
             };
@@ -71,17 +70,24 @@ impl LiveGoal {
             logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
             self.seen.send_replace(applied);
-            if readings.is_some_and(|readings| goals.note(&self, readings, index)) {
+            let sources = reads.sources(MAX_KEYS);
+            // Of a callee it is only known that its facts were no older than this node's.
+            let oldest = if sources.callees.is_empty() { index } else { index.min(applied) };
+            if goals.note(&self, sources.readings(), oldest) {
                 self.changed.notify_one();
             }
+            callees.set(&context, &goals, sources.callees);
             // A goal whose facts change all the time leaves half of the time to others.
             let next = Instant::now() + started.elapsed().min(MAX_PAUSE);
             let changed = async {
-                self.changed.notified().await;
+                tokio::select! {
+                    () = self.changed.notified() => {}
+                    () = callees.changed() => {}
+                }
                 sleep_until(next).await;
             };
             let polled = async {
-                match has_failed || reads.has_asked_others.load(Ordering::Relaxed) {
+                match has_failed || sources.needs_polling {
                     true => sleep_until(next + POLL_INTERVAL).await,
                     false => std::future::pending().await,
                 }
@@ -131,7 +137,7 @@ impl LiveGoal {
         logged: &mut Logged,
     ) -> Solution {
         let index = goals.space.feed().applied();
-        let failed = |why| Solution { answers: Err(why), readings: None, index };
+        let failed = |why| Solution { answers: Err(why), index };
         let Some(agent) = self.agent(context) else {
             return failed(error(
                 Code::Stopped,
@@ -143,14 +149,10 @@ impl LiveGoal {
             Asked::Typed(name, body) => GoalText::Typed { name: name.clone(), body: body.clone() },
             Asked::Term(term) => GoalText::Term { term: term.clone() },
         };
-        let asked = GoalContext { is_read_only: true, ..context_of(self.name.visitor.clone()) };
-        let goal = Goal {
-            kind: GoalKind::Live,
-            text,
-            reads: Some(Arc::clone(reads)),
-            ..Goal::call(Vec::new(), MAX_CHUNK, asked)
-        };
-        let readings = || Some(reads.facts.get()?.iter().map(reading).collect());
+        let asked = context_of(self.name.visitor.clone());
+        let mut goal =
+            Goal { kind: GoalKind::Live, text, ..Goal::call(Vec::new(), MAX_CHUNK, asked) };
+        goal.report_reads(Arc::clone(reads));
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
         let mut events = match agent.solve(context, goal.clone()) {
             Ok(events) => events,
@@ -169,10 +171,10 @@ impl LiveGoal {
                         }
                         _ => error(Code::Threw, text),
                     };
-                    return Solution { answers: Err(why), readings: readings(), index };
+                    return failed(why);
                 }
                 Some(SideEvent::Failed(why)) => {
-                    return Solution { answers: Err(why), readings: readings(), index };
+                    return failed(why);
                 }
                 None => return failed(crate::stopping()),
             };
@@ -189,7 +191,7 @@ impl LiveGoal {
                 return failed(error(Code::TooLarge, text));
             }
             if let Some(index) = end {
-                return Solution { answers: Ok(answers), readings: readings(), index };
+                return Solution { answers: Ok(answers), index };
             }
         }
     }
@@ -215,9 +217,4 @@ async fn report_once(
 fn found(mut answer: frame::Answer) -> Found {
     let term = answer.term.take().unwrap_or_default();
     Found { answer: answer_of(answer), term }
-}
-
-fn reading(read: &frame::Reading) -> Reading {
-    let ranges = read.ranges.iter().cloned().map(Into::into).collect();
-    Reading { predicate: Indicator::new(&read.name, read.arity), keys: read.keys.clone(), ranges }
 }

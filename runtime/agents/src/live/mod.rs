@@ -2,8 +2,10 @@
 //! what has gone.
 //!
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
-//! costs none. Clients with the same goal and credential share its answers.
+//! costs none. Clients with the same goal and credential share its answers. The agents that a goal calls tell what they
+//! have read for it.
 
+mod callees;
 mod cut_off;
 mod goal;
 mod watches;

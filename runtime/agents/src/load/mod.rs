@@ -403,6 +403,7 @@ async fn load_once(
                         files: files.into(),
                         has_spellings,
                         reading: Reading::new(native(kind, has_chars), patterns),
+                        imports: engine.imports.clone(),
                         modules: engine.modules().clone(),
                         warnings,
                     }));

@@ -36,7 +36,9 @@ pub(crate) fn answer(
                 Ask::AsOf { index } => Err(existence_error("index", Term::integer(index))),
                 Ask::Fate { .. } => Ok(Term::atom("unknown")),
                 Ask::SubjectKeys { .. } => Ok(Term::string(KeyRing::missing().to_text())),
-                Ask::Exports { .. } | Ask::About { .. } => Ok(Term::list(Vec::new())),
+                Ask::Exports { .. } | Ask::Imports { .. } | Ask::About { .. } => {
+                    Ok(Term::list(Vec::new()))
+                }
                 Ask::Capability { file: Some(file), .. } => {
                     Err(existence_error("source_sink", Term::string(file)))
                 }

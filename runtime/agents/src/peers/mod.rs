@@ -3,5 +3,6 @@
 pub(crate) mod lookup;
 pub(crate) mod messages;
 pub(crate) mod outbox;
+pub(crate) mod sources;
 pub(crate) mod stream;
 pub(crate) mod wire;

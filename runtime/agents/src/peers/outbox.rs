@@ -128,7 +128,7 @@ async fn send_queued(
 /// Returns a stream, and whether its peer knows spellings.
 async fn open_stream(net: &Net, location: &Location) -> Result<(Stream, bool), String> {
     let Location { place, space } = location;
-    let (mut stream, protocol) = open_newest(net, place, SEND).await?;
+    let (mut stream, protocol) = open_newest(net, place, &SEND[..1], SEND[1]).await?;
     // Only the token of the agents' space, so that the messages reach no other.
     let mut tokens = net.tokens_for(place.peer, |known| Some(known.id()) == *space);
     tokens.truncate(MAX_TOKENS);

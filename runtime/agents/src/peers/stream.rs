@@ -1,7 +1,8 @@
 //! The stream of a call, and idle ones for the next calls of the same peer.
 //!
 //! By the second version of the protocol a stream carries one goal after the other, so that a call costs no
-//! negotiation. By the first it carries one, and its end is that of the goal. The third adds spellings.
+//! negotiation. By the first it carries one, and its end is that of the goal. The third adds spellings, and the
+//! fourth the whole context of a goal.
 
 use super::wire::MAX_BYTES;
 use bytes::{Buf, BytesMut};
@@ -15,7 +16,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 /// The protocols of calls, the newest first.
-pub(crate) const CALLS: [&str; 3] = ["synod/call/3", "synod/call/2", "synod/call/1"];
+pub(crate) const CALLS: [&str; 4] =
+    ["synod/call/4", "synod/call/3", "synod/call/2", "synod/call/1"];
 /// How long a peer may take to send its request, or to receive one.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle stream is kept. A server waits for twice as long.
@@ -43,6 +45,8 @@ pub(crate) struct CallStream {
     pub(crate) is_lasting: bool,
     /// Whether its terms may have spellings.
     pub(crate) has_spellings: bool,
+    /// Whether the peer keeps to the context of a goal, also in the calls that the goal makes.
+    pub(crate) has_context: bool,
 }
 
 impl CallStream {
@@ -50,8 +54,9 @@ impl CallStream {
         Self {
             stream,
             received: BytesMut::new(),
-            is_lasting: protocol != CALLS[2],
-            has_spellings: protocol == CALLS[0],
+            is_lasting: protocol != CALLS[3],
+            has_spellings: CALLS[..2].contains(&protocol),
+            has_context: protocol == CALLS[0],
         }
     }
 
@@ -120,18 +125,20 @@ impl CallStream {
     }
 }
 
-/// Opens a stream by the newer of two protocols if the peer [confirms](confirm) that. The bridge opens a stream of any name,
-/// and a node that does not know the name closes it.
+/// Opens a stream by the first of the newer protocols that the peer [confirms](confirm). The bridge opens a stream of any
+/// name, and a node that does not know the name closes it.
 pub(crate) async fn open_newest(
     net: &Net,
     place: &Place,
-    [newer, older]: [&'static str; 2],
+    newer: &[&'static str],
+    older: &'static str,
 ) -> Result<(Stream, &'static str), String> {
-    let mut stream = net.open_to(place, newer).await?;
-    if stream.read_u8().await.is_ok() {
-        return Ok((stream, newer));
+    for protocol in newer {
+        let mut stream = net.open_to(place, protocol).await?;
+        if stream.read_u8().await.is_ok() {
+            return Ok((stream, protocol));
+        }
     }
-    drop(stream);
     Ok((net.open_to(place, older).await?, older))
 }
 
@@ -170,7 +177,7 @@ impl IdleStreams {
                 return Ok(stream);
             }
         }
-        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, [CALLS[0], CALLS[1]])).await;
+        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, &CALLS[..2], CALLS[2])).await;
         let (stream, protocol) = opened.map_err(|_| "it does not answer".to_owned())??;
         Ok(CallStream::new(stream, protocol))
     }

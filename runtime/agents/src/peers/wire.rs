@@ -3,9 +3,11 @@
 //! ```text
 //! request  = [1, [* token: bstr .size 16], agent, space: bstr .size 32 / null, kind, goal, chunk, limit / null,
 //!             at_least, as_of / null, once / null, depth, ? caller, ? limits]
-//!   kind   = 0 query / 1 transact / 2 call / 3 terms        goal = tstr (Prolog text) / bstr (a term)
+//!   kind   = 0 query / 1 transact / 2 call / 3 terms / [max_steps, is_for_member] a part of a proof
+//!   goal   = tstr (Prolog text) / bstr (a term)
 //!   once   = [session, seq, acked]
-//!   limits = [is_visitor, is_for_agent, ? is_for_rebuild]    only if one is true; a node that does not know them refuses the goal
+//!   limits = [is_visitor, is_for_agent, ? is_for_rebuild, ? (is_read_only, tells_reads)]
+//!            only if one is true; a node that does not know them refuses the goal
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -15,6 +17,7 @@
 //!          / [6, [* answer]]                       answers, as in the first event without its 0
 //! remark   = [7, 0]                                 the agent had events up to at_least left to handle
 //!          / [7, 1]                                 something was refused because a rebuild calls
+//!          / sources                                what the answers so far depend on: see `sources.rs`
 //! control  = h'01' more answers / h'02' no more   from the client, while its goal is solved
 //! ```
 //!
@@ -22,10 +25,13 @@
 //! there is no event 6 and no remark, and the control is the byte alone. Before each other message is its length: four bytes,
 //! big-endian. The tokens prove which spaces the sender is a member of. The agent is in one of these, and so are those that
 //! the goal calls and sends to.
+//!
+//! Parts of proofs, the last two limits and the sources are of the fourth version. The only answer for a part has an encoded
+//! [`Explanation`](synod_prolog::frame::Explanation) as its term.
 
 use crate::goal::SideEvent;
 use synod_api::{Code, ErrorBody, Once, error};
-use synod_prolog::frame::{Answer, Binding, GoalKind, GoalText};
+use synod_prolog::frame::{Answer, Binding, GoalKind, GoalText, ProofReader};
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 
 const VERSION: u64 = 1;
@@ -61,13 +67,24 @@ pub(crate) struct CallRequest {
     pub(crate) is_for_agent: bool,
     /// Whether a rebuild has called the goal, so that it may change nothing.
     pub(crate) is_for_rebuild: bool,
+    /// Whether it may change nothing for another reason.
+    pub(crate) is_read_only: bool,
+    /// Whether a live goal has called it, which needs its sources.
+    pub(crate) tells_reads: bool,
 }
 
 impl CallRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         let tokens = &self.tokens[..self.tokens.len().min(MAX_TOKENS)];
-        let has_limits = self.is_visitor || self.is_for_agent || self.is_for_rebuild;
+        let limits = [
+            self.is_visitor,
+            self.is_for_agent,
+            self.is_for_rebuild,
+            self.is_read_only,
+            self.tells_reads,
+        ];
+        let has_limits = limits.contains(&true);
         let has_caller = has_limits || !self.caller.is_empty();
         w.array(12 + usize::from(has_caller) + usize::from(has_limits))
             .uint(VERSION)
@@ -80,17 +97,21 @@ impl CallRequest {
             Some(space) => w.bytes(space),
             None => w.null(),
         };
-        w.uint(match self.kind {
+        match &self.kind {
             // Live goals and explanations are solved where they are asked.
             GoalKind::Query
             | GoalKind::Live
             | GoalKind::Why { .. }
             | GoalKind::Trace { .. }
-            | GoalKind::Locate { .. } => 0,
-            GoalKind::Transact => 1,
-            GoalKind::Call => 2,
-            GoalKind::Terms => 3,
-        });
+            | GoalKind::Locate { .. } => w.uint(0),
+            GoalKind::Transact => w.uint(1),
+            GoalKind::Call => w.uint(2),
+            GoalKind::Terms => w.uint(3),
+            // The owner of this node is only a member to the other one.
+            GoalKind::Part { max_steps, reader } => {
+                w.array(2).uint((*max_steps).into()).bool(*reader != ProofReader::Visitor)
+            }
+        };
         match &self.goal {
             GoalText::Text { text } => w.text(text),
             GoalText::Term { term } => w.bytes(term),
@@ -112,12 +133,15 @@ impl CallRequest {
             w.text(&self.caller);
         }
         if has_limits {
-            w.array(2 + usize::from(self.is_for_rebuild))
-                .bool(self.is_visitor)
-                .bool(self.is_for_agent);
-        }
-        if self.is_for_rebuild {
-            w.bool(true);
+            let len = match limits {
+                [.., false, false, false] => 2,
+                [.., false, false] => 3,
+                _ => 5,
+            };
+            w.array(len);
+            for limit in &limits[..len] {
+                w.bool(*limit);
+            }
         }
         w.into_vec()
     }
@@ -132,13 +156,7 @@ impl CallRequest {
         let tokens = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;
         let agent = r.text()?.to_owned();
         let space = if r.null() { None } else { Some(r.fixed()?) };
-        let kind = match r.uint()? {
-            0 => GoalKind::Query,
-            1 => GoalKind::Transact,
-            2 => GoalKind::Call,
-            3 => GoalKind::Terms,
-            _ => return Err(r.invalid("no such kind of goal")),
-        };
+        let kind = read_kind(&mut r)?;
         // The major type tells a text from bytes.
         let goal = match r.rest().first().map(|head| head >> 5) {
             Some(3) => GoalText::Text { text: r.text()?.to_owned() },
@@ -155,14 +173,16 @@ impl CallRequest {
         };
         let depth = r.uint32()?;
         let caller = if len >= 13 { r.text()?.to_owned() } else { String::new() };
-        let (is_visitor, is_for_agent, is_for_rebuild) = match len {
-            14 => match r.array()? {
-                2 => (r.bool()?, r.bool()?, false),
-                3 => (r.bool()?, r.bool()?, r.bool()?),
-                _ => return Err(r.invalid("limits that this node does not know")),
-            },
-            _ => (false, false, false),
-        };
+        let mut limits = [false; 5];
+        if len == 14 {
+            let len @ (2 | 3 | 5) = r.array()? else {
+                return Err(r.invalid("limits that this node does not know"));
+            };
+            for limit in &mut limits[..len] {
+                *limit = r.bool()?;
+            }
+        }
+        let [is_visitor, is_for_agent, is_for_rebuild, is_read_only, tells_reads] = limits;
         r.end()?;
         Ok(Self {
             tokens,
@@ -180,7 +200,25 @@ impl CallRequest {
             is_visitor,
             is_for_agent,
             is_for_rebuild,
+            is_read_only,
+            tells_reads,
         })
+    }
+}
+
+fn read_kind(r: &mut Reader<'_>) -> Result<GoalKind, Error> {
+    if r.clone().array().is_ok() {
+        r.array_of(2)?;
+        let max_steps = r.uint32()?;
+        let reader = if r.bool()? { ProofReader::Member } else { ProofReader::Visitor };
+        return Ok(GoalKind::Part { max_steps, reader });
+    }
+    match r.uint()? {
+        0 => Ok(GoalKind::Query),
+        1 => Ok(GoalKind::Transact),
+        2 => Ok(GoalKind::Call),
+        3 => Ok(GoalKind::Terms),
+        _ => Err(r.invalid("no such kind of goal")),
     }
 }
 
@@ -364,7 +402,7 @@ fn read_optional_bytes(r: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Error> {
     if r.null() { Ok(None) } else { r.bytes().map(|bytes| Some(bytes.to_vec())) }
 }
 
-fn array(r: &mut Reader<'_>, bound: usize, of: &'static str) -> Result<usize, Error> {
+pub(super) fn array(r: &mut Reader<'_>, bound: usize, of: &'static str) -> Result<usize, Error> {
     let len = r.array()?;
     if len > bound { Err(r.error(ErrorKind::TooMany { bound, of })) } else { Ok(len) }
 }
@@ -392,6 +430,8 @@ mod tests {
             is_visitor: false,
             is_for_agent: false,
             is_for_rebuild: false,
+            is_read_only: false,
+            tells_reads: false,
         }
     }
 
@@ -433,6 +473,15 @@ mod tests {
     );
 
     #[test]
+    fn a_part_of_a_proof_has_these_bytes() {
+        use synod_prolog::frame::{Explanation, Port, Step, StepKind, StoredFact, Verdict};
+        let fact = Some(StoredFact { index: 7, n: 1, is_as_stored: true });
+        let steps = vec![Step { fact, ..Step::new(StepKind::Fact, Port::Exit, "p".into()) }];
+        let part = Explanation { verdict: Verdict::True, steps, incomplete: None };
+        assert_eq!(hex(&part.encode()), "838100818900810281016170606000830701f5f4f6");
+    }
+
+    #[test]
     fn what_was_written_is_read() {
         for goal in [GoalText::Text { text: "p".into() }, GoalText::Term { term: vec![1, 2] }] {
             let asked = request(goal);
@@ -441,6 +490,12 @@ mod tests {
                 CallRequest { is_visitor: true, ..asked.clone() },
                 CallRequest { is_for_agent: true, ..asked.clone() },
                 CallRequest { is_for_rebuild: true, ..asked.clone() },
+                CallRequest { is_read_only: true, ..asked.clone() },
+                CallRequest { tells_reads: true, ..asked.clone() },
+                CallRequest {
+                    kind: GoalKind::Part { max_steps: 9, reader: ProofReader::Member },
+                    ..asked.clone()
+                },
                 asked,
             ] {
                 let read = CallRequest::decode(&asked.encode()).unwrap();

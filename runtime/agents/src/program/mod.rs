@@ -73,6 +73,8 @@ pub(crate) struct Loaded {
     /// The predicates that it calls to act outside of its space, or to watch changes.
     pub(crate) outward: Vec<String>,
     pub(crate) exports: Vec<frame::Export>,
+    /// The agents of which it imports all exports, each with these as `name/arity`.
+    pub(crate) imports: BTreeMap<String, Vec<String>>,
     /// The files that its engine has read.
     pub(crate) files: Arc<[frame::SourceFile]>,
     /// See [`choice::identity`].
@@ -87,6 +89,7 @@ impl Loaded {
         let (files, mut declared) = (Arc::clone(&self.files), self.declared.clone());
         declared.extend(marks::of(&self.reading, self.modules.keys(), &self.needs.all));
         declared.extend(marks::of_work(&self.handlers, &self.schedules));
+        declared.extend(marks::of_links(&self.exports, &self.imports));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         // The core only compares these. With one more, the first load after the space has got dialects counts as a change,
         // and so claims the agent anew, which stores its invariants with their dialect.

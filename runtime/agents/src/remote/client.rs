@@ -2,10 +2,11 @@
 
 use super::with_timeout;
 use crate::context::Context;
+use crate::errors::refused_call;
 use crate::goal::{Goal, GoalContext, SideEvent};
 use crate::peers::lookup::{self, Location};
 use crate::peers::stream::{CallStream, Control, IdleStreams};
-use crate::peers::wire;
+use crate::peers::{sources, wire};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,8 +29,29 @@ pub(crate) struct RemoteGoal {
 }
 
 impl RemoteGoal {
+    /// Whether a node up to 0.3.0 would let the goal write, or let its calls leave the past. Such a node keeps a rebuild's
+    /// calls from writing, and solves a client's own goal about the past as it always has.
+    fn needs_context(&self) -> bool {
+        let Goal { context, reports, kind, .. } = &self.goal;
+        context.is_read_only && reports.rebuild.is_none()
+            || context.as_of.is_some() && context.depth > 0
+            || matches!(kind, GoalKind::Part { .. })
+    }
+
+    /// Returns the last event of such a goal for such a node.
+    fn too_old(&self, node: &str) -> SideEvent {
+        self.goal.reports.reads.iter().for_each(|it| it.poll());
+        let agent = &self.agent;
+        let why = format!(
+            "{agent} runs on node {node}, whose release cannot keep a call read-only or in the past: upgrade that \
+             node, or run a standby of {agent} beside the caller"
+        );
+        let error = refused_call("agent_of_other_node", agent, &why);
+        SideEvent::Threw { text: error.to_string(), term: error.encode().ok() }
+    }
+
     fn note(&self, remark: Remark) {
-        match (remark, &self.goal.for_rebuild) {
+        match (remark, &self.goal.reports.rebuild) {
             (Remark::AgentBehind, _) => self.goal.agent_behind.store(true, Ordering::Relaxed),
             (Remark::RebuildRefused, Some(rebuild)) => rebuild.note_refusal(&self.agent),
             _ => {}
@@ -50,7 +72,7 @@ pub(crate) fn solve(
     tokio::spawn(async move {
         let call = Call { net: &net, streams: &streams, remote: &remote, events: &events };
         let mut solved = call.solve_at_first(&locations).await;
-        if let Err(Failed::NotBegun(_)) = solved {
+        if let Err(Failed::NotBegun(_) | Failed::TooOld(_)) = solved {
             // It may have moved since it was found.
             known.forget(&remote.agent);
             let (agent, space) = (&remote.agent, remote.space.as_deref());
@@ -59,14 +81,15 @@ pub(crate) fn solve(
                 solved = call.solve_at_first(&now).await;
             }
         }
-        let why = match solved {
+        let last = match solved {
             Ok(()) => return,
+            Err(Failed::TooOld(node)) => remote.too_old(&node),
             Err(Failed::NotBegun(why) | Failed::Interrupted { why, .. } | Failed::Ended(why)) => {
-                why
+                SideEvent::Failed(why)
             }
         };
         remote.note(Remark::RebuildRefused);
-        drop(events.send(SideEvent::Failed(why)).await);
+        drop(events.send(last).await);
     });
     receiver
 }
@@ -75,6 +98,8 @@ pub(crate) fn solve(
 enum Failed {
     /// It has not begun, so another node may be tried.
     NotBegun(ErrorBody),
+    /// The node of this name could not keep to the goal's context, and has not got the goal.
+    TooOld(String),
     /// The connection broke when it had the goal.
     Interrupted { why: ErrorBody, has_answered: bool },
     /// It has ended the goal with an error that no other node would spare it.
@@ -105,7 +130,7 @@ impl Call<'_> {
 
     fn can_go_on_after(&self, why: &Failed) -> bool {
         match why {
-            Failed::NotBegun(_) => true,
+            Failed::NotBegun(_) | Failed::TooOld(_) => true,
             Failed::Ended(_) => false,
             Failed::Interrupted { has_answered, .. } => {
                 !has_answered && !matches!(self.remote.goal.kind, GoalKind::Transact)
@@ -135,6 +160,13 @@ impl Call<'_> {
                 format!("node {}, which has the agent, cannot be reached: {why}", place.node);
             Failed::NotBegun(error(Code::Unreachable, text))
         })?;
+        if !stream.has_context {
+            if self.remote.needs_context() {
+                self.streams.keep(place.peer, stream);
+                return Err(Failed::TooOld(place.node.clone()));
+            }
+            self.remote.goal.reports.reads.iter().for_each(|it| it.poll());
+        }
         let request = self.request(place, *space, &stream)?;
         let broken = |e: io::Error| self.interrupted(place, &e, false);
         with_timeout(stream.send(&[request])).await.map_err(broken)?;
@@ -146,6 +178,12 @@ impl Call<'_> {
             };
             if let Some(remark) = Remark::decode(&bytes) {
                 self.remote.note(remark);
+                continue;
+            }
+            if let Some(reads) =
+                self.remote.goal.reports.reads.as_ref().filter(|_| sources::is_one(&bytes))
+            {
+                reads.report(sources::decode(&bytes).map_err(|e| broken(io::Error::other(e)))?);
                 continue;
             }
             let event = wire::decode(&bytes);
@@ -208,8 +246,8 @@ impl Call<'_> {
         space: Option<[u8; 32]>,
         stream: &CallStream,
     ) -> Result<Vec<u8>, Failed> {
-        let Goal { kind, text, chunk, limit, as_of, once, context, .. } = &self.remote.goal;
-        let GoalContext { at_least, depth, rights, caller, .. } = context;
+        let Goal { kind, text, chunk, limit, once, context, reports, .. } = &self.remote.goal;
+        let GoalContext { at_least, as_of, depth, rights, caller, .. } = context;
         let is_visitor = caller.as_ref().is_some_and(Caller::is_visitor);
         let caller = caller.as_ref().filter(|_| stream.is_lasting);
         let mut goal = text.clone();
@@ -232,7 +270,9 @@ impl Call<'_> {
             depth: *depth,
             caller: caller.map(|caller| caller.agent.clone()).unwrap_or_default(),
             is_visitor,
-            is_for_rebuild: self.remote.goal.for_rebuild.is_some(),
+            is_for_rebuild: reports.rebuild.is_some(),
+            is_read_only: context.is_read_only && stream.has_context,
+            tells_reads: context.tells_reads && stream.has_context,
             is_for_agent: rights.scope().is_some_and(|scope| scope.agent.is_some()),
         };
         let request = request.encode();

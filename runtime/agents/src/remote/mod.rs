@@ -6,6 +6,7 @@
 //! There is no timeout for answers, since a goal may take long. A stream ends with its connection, and the
 //! connection when the peer is gone.
 
+pub(crate) mod callees;
 mod client;
 
 use crate::context::Context;

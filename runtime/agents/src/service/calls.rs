@@ -1,11 +1,13 @@
 //! The side that is asked: it solves goals for peers that are members of the agent's space.
 
 use crate::context::{AgentHandle, Context};
+use crate::goal::reads::{MAX_KEYS, Sources};
 use crate::goal::rebuild_calls::CallingRebuild;
 use crate::goal::{Goal, GoalContext, SideEvent};
+use crate::peers::sources::{self, WATCH, Watch};
 use crate::peers::stream::{CallStream, Control, IDLE_TIMEOUT};
 use crate::peers::wire::{self, CallRequest, MAX_BYTES, Remark};
-use crate::remote::with_timeout;
+use crate::remote::{callees, with_timeout};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,6 +19,29 @@ use synod_prolog::frame::{Caller, GoalKind};
 use synod_space::Space;
 use synod_term::spelling;
 use tokio::time::timeout;
+
+/// The most keys of a predicate in the sources of a call that goes on, since these are sent again and again.
+const MAX_INTERIM_KEYS: usize = 256;
+
+/// Tells a member when an agent that its live goals have called changes on this node.
+pub(crate) async fn serve_watch(
+    context: &Context,
+    net: &Net,
+    peer: PeerId,
+    stream: Stream,
+) -> io::Result<()> {
+    let mut stream = CallStream::new(stream, WATCH);
+    let watch = Watch::decode(&with_timeout(stream.receive()).await?).map_err(io::Error::other)?;
+    let Some(rights) = net.rights_of(peer, &watch.tokens) else { return Ok(()) };
+    let space = net.spaces().into_iter().find(|it| it.id() == watch.space && rights.cover(it));
+    let Some(space) = space else { return Ok(()) };
+    tokio::select! {
+        () = callees::changed_here(context, &space, &watch.agent, watch.stamp) => {}
+        // The peer has no such goal any more.
+        _ = stream.receive() => return Ok(()),
+    }
+    with_timeout(stream.send(&[Vec::new()])).await
+}
 
 /// Solves the goals that a peer sends on a stream.
 pub(crate) async fn serve_calls(
@@ -106,7 +131,8 @@ async fn serve_call(
     let is_query = matches!(goal.kind, GoalKind::Query);
     let read = if is_query { Some(agent.space.begin_local_read().await) } else { None };
     let step = goal.step.clone();
-    let new_remarks = remarks_of(&goal);
+    callees::note(context, &agent.space, &agent.definition.name, &goal.reports).await;
+    let mut new_remarks = remarks_of(&goal);
     let mut events = match agent.solve(context, goal) {
         Ok(events) => events,
         Err(body) => return stream.send(&refusal(body)).await,
@@ -146,7 +172,7 @@ async fn serve_call(
             messages.append(&mut refusal(error(Code::TooLarge, text)));
         }
         if stream.is_lasting {
-            messages.splice(..0, new_remarks().into_iter().map(|it| it.encode().to_vec()));
+            messages.splice(..0, new_remarks(&event));
         }
         // Without a timeout: the peer may take its time.
         stream.send(&messages).await?;
@@ -169,37 +195,53 @@ fn goal_of(
         let text = "the agent is of another space than the request: say which with --space";
         return Err(error(Code::BadRequest, text));
     }
+    // Keys and proofs tell of facts that the program does not export.
+    let is_member = is_local && matches!(&*caller.role, "voter" | "learner");
+    if !is_member && (request.tells_reads || matches!(kind, GoalKind::Part { .. })) {
+        return Err(error(Code::Refused, "only members of its space learn what an agent has read"));
+    }
     if depth > crate::goal::MAX_CALL_DEPTH {
         return Err(error(Code::Refused, "too many nested calls between agents"));
     }
     let context = GoalContext {
         at_least: if is_local { at_least } else { 0 },
-        is_read_only: request.is_for_rebuild,
+        is_read_only: request.is_read_only || matches!(kind, GoalKind::Part { .. }),
+        as_of,
         depth,
         ..GoalContext::of(Some(caller), rights)
     };
-    Ok(Goal {
-        kind,
-        text: goal,
-        limit,
-        as_of,
-        once,
-        step: Some(Arc::default()),
-        for_rebuild: request.is_for_rebuild.then(CallingRebuild::default),
-        ..Goal::call(Vec::new(), chunk, context)
-    })
+    let step = Some(Arc::default());
+    let mut goal =
+        Goal { kind, text: goal, limit, once, step, ..Goal::call(Vec::new(), chunk, context) };
+    if request.is_for_rebuild {
+        goal.report_refusals(CallingRebuild::default());
+    }
+    if request.tells_reads {
+        goal.report_reads(Arc::default());
+    }
+    Ok(goal)
 }
 
-/// Returns a function that returns the remarks on a goal since its last call.
-fn remarks_of(goal: &Goal) -> impl Fn() -> Vec<Remark> + use<> {
-    let (behind, rebuild) = (Arc::clone(&goal.agent_behind), goal.for_rebuild.clone());
-    move || {
+/// Returns a function that returns the encoded remarks which are to precede the next event of a goal.
+fn remarks_of(goal: &Goal) -> impl FnMut(&SideEvent) -> Vec<Vec<u8>> + use<> {
+    let (behind, reports) = (Arc::clone(&goal.agent_behind), goal.reports.clone());
+    let mut told = Sources::default();
+    move |event| {
         let mut remarks = Vec::new();
         if behind.swap(false, Ordering::Relaxed) {
-            remarks.push(Remark::AgentBehind);
+            remarks.push(Remark::AgentBehind.encode().to_vec());
         }
-        if rebuild.as_ref().is_some_and(CallingRebuild::take_refusals) {
-            remarks.push(Remark::RebuildRefused);
+        if reports.rebuild.as_ref().is_some_and(CallingRebuild::take_refusals) {
+            remarks.push(Remark::RebuildRefused.encode().to_vec());
+        }
+        if let Some(reads) = &reports.reads {
+            let is_last = matches!(event, SideEvent::End { .. });
+            let now = reads.sources(if is_last { MAX_KEYS } else { MAX_INTERIM_KEYS });
+            if now != told {
+                let exact = Some(sources::encode(&now)).filter(|it| it.len() <= MAX_BYTES);
+                remarks.push(exact.unwrap_or_else(|| sources::encode(&reads.sources(0))));
+                told = now;
+            }
         }
         remarks
     }

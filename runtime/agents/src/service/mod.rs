@@ -10,6 +10,7 @@ use crate::context::{AgentHandle, Context};
 use crate::effects::topics;
 use crate::peers::messages::{self, Message};
 use crate::peers::outbox::SEND;
+use crate::peers::sources::WATCH;
 use crate::peers::stream::{CALLS, confirm};
 use place::PLACE;
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ impl Service for Agents {
     }
 
     fn protocols(&self) -> &'static [&'static str] {
-        &[CALLS[0], CALLS[1], CALLS[2], PLACE, SEND[0], SEND[1]]
+        &[CALLS[0], CALLS[1], CALLS[2], CALLS[3], WATCH, PLACE, SEND[0], SEND[1]]
     }
 
     fn serve(
@@ -36,13 +37,14 @@ impl Service for Agents {
         mut stream: Stream,
     ) -> Serving {
         Box::pin(async move {
-            if [CALLS[0], SEND[0]].contains(&protocol) {
+            if [CALLS[0], CALLS[1], SEND[0]].contains(&protocol) {
                 confirm(&mut stream).await?;
             }
             match protocol {
                 _ if SEND.contains(&protocol) => {
                     inbox::receive_messages(&self.context, &net, peer, stream).await
                 }
+                WATCH => calls::serve_watch(&self.context, &net, peer, stream).await,
                 PLACE => place::serve_place(&self, &net, peer, stream).await,
                 _ => calls::serve_calls(&self.context, &net, peer, stream, protocol).await,
             }

@@ -20,6 +20,7 @@ impl AgentHandle {
         let mut warm = self.side_engines.warm();
         self.side_engines.replacements.fetch_add(1, Ordering::SeqCst);
         warm.clear();
+        synod_api::lock(&self.side_engines.past).clear();
     }
 }
 
@@ -39,7 +40,7 @@ pub(super) async fn is_current(agent: &AgentHandle, engine: &Engine) -> bool {
     let program = agent.side_engines.program().filter(|_| !is_toplevel);
     !engine.has_ended()
         && !engine.has_old_subjects()
-        && !engine.is_behind()
+        && (engine.fixed_version.is_some() || !engine.is_behind())
         && program.is_none_or(|it| it == engine.program)
         && (is_toplevel || engine.newer_module().await.is_none())
 }

@@ -9,6 +9,7 @@ mod driver;
 mod engines;
 pub(crate) mod kept;
 mod outcome;
+mod past;
 mod runner;
 pub(crate) mod swapped;
 pub(crate) mod switch;
@@ -23,7 +24,6 @@ use std::sync::atomic::Ordering;
 use synod_agent_core::goals::{self, Input};
 use synod_api::{Code, ErrorBody, error};
 use synod_net::{CLIENTS_SINCE, Rights};
-use synod_prolog::frame::GoalKind;
 use synod_space::{Reading, Space};
 use tokio::sync::{mpsc, oneshot};
 
@@ -95,7 +95,7 @@ async fn reach_index(
     if let Some(earlier) = earlier {
         return Err(Box::new(earlier));
     }
-    if goal.as_of.is_none() && !matches!(goal.kind, GoalKind::Live) {
+    if goal.context.as_of.is_none() && !goal.context.tells_reads {
         let (present, is_behind) = catch_up::wait(agent, context, wanted).await;
         goal.agent_behind.store(is_behind, Ordering::Relaxed);
         *agent = present;
@@ -131,12 +131,13 @@ fn described(
         text: goal.text.clone(),
         chunk: goal.chunk,
         limit: goal.limit,
-        as_of: goal.as_of,
         once,
         label,
         key: goal.receipt.as_ref().map(|it| it.key.clone()),
         is_stepped: goal.step.is_some(),
-        needs_own_engine: commits_alone || goal.activity.is_some() || goal.for_rebuild.is_some(),
+        needs_own_engine: commits_alone
+            || goal.activity.is_some()
+            || goal.reports.rebuild.is_some(),
         context: goal.context.clone(),
     }
 }

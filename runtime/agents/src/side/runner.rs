@@ -1,21 +1,23 @@
 //! Carries out the steps of one run: with its engine, its space and its clients.
 
 use super::commit::{Making, commit};
-use super::{engines, outcome, swapped, switch, unavailable};
+use super::{engines, outcome, past, swapped, switch, unavailable};
 use crate::context::goals::{Client, EngineProcess};
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
-use crate::goal::frames::{past_error, problems, read_only_error};
+use crate::goal::frames::{past_error, problems, read_only_error, reading};
+use crate::goal::reads::Sources;
 use crate::goal::{Goal, SideEvent};
 use crate::{ask, effects};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
 use synod_agent_core::goals::{
     EngineId, GoalId, Input, Interruption, Progress, Proposal, Reply, Response, Run, RunId, Step,
 };
 use synod_api::{Code, ErrorBody, error};
+use synod_core::transaction::Reading;
 use synod_net::Rights;
 use synod_prolog::Death;
 use synod_prolog::frame::{Outcome, ToEngine};
@@ -115,10 +117,10 @@ impl Runner {
                 return engine_in(&mut self.engine)?.receive().await.map(Response::Frame);
             }
             Step::Serve(frame) => {
-                if let Some(reads) = goal.reads.as_ref().filter(|_| self.clients.len() == 1) {
-                    reads.has_asked_others.fetch_or(ask::is_for_others(&frame), Relaxed);
-                }
                 let engine = engine_in(&mut self.engine)?;
+                if self.clients.len() == 1 && ask::is_untracked(&frame) {
+                    engine.note_untracked();
+                }
                 Box::pin(ask::answer(context, space, &agent.definition.name, engine, *frame))
                     .await?;
                 return Ok(Response::Served { is_outside: !engine.outside.is_empty() });
@@ -173,9 +175,13 @@ impl Runner {
                 tell(context, self.clients.get(&id), SideEvent::Failed(why)).await;
             }
             Step::TellReads(id, facts, has_asked) => {
-                if let Some(reads) = self.clients.get(&id).and_then(|it| it.goal.reads.as_ref()) {
-                    drop(reads.facts.set(facts));
-                    reads.has_asked_others.fetch_or(has_asked, Relaxed);
+                if let Some(reads) =
+                    self.clients.get(&id).and_then(|it| it.goal.reports.reads.as_ref())
+                {
+                    reads.report(Sources::of(facts.into_iter().map(reading)));
+                    if has_asked {
+                        reads.poll();
+                    }
                 }
             }
             // The caller's node may ask for a chunk ahead, but ends the pause after an empty one only when its program needs
@@ -183,6 +189,9 @@ impl Runner {
             Step::Pause { until_used } => {
                 let is_wanted =
                     pause(&self.first).await && (!until_used || pause(&self.first).await);
+                if let Some(engine) = self.engine.as_ref().filter(|_| is_wanted) {
+                    presume_reads(engine);
+                }
                 return Ok(Response::Resumed(is_wanted));
             }
             Step::Report(progress) => self.note(progress),
@@ -196,8 +205,9 @@ impl Runner {
         let successor = swapped::successor(&self.context, agent).await;
         let present = successor.as_ref().unwrap_or(agent);
         self.making.destroyed = agent.space.subjects().destroyed();
-        if goal.as_of.is_none() {
-            switch::wait_for_program(present).await?;
+        match goal.context.as_of {
+            None => switch::wait_for_program(present).await?,
+            Some(index) => self.engine = past::take(agent, index, self.making.destroyed),
         }
         let replacements = agent.side_engines.replacements.load(SeqCst);
         let is_warm = match &self.engine {
@@ -210,21 +220,22 @@ impl Runner {
             Some(engine) => engine,
             None => {
                 self.replacements = replacements;
-                let engine = match goal.as_of {
-                    Some(index) => {
-                        Box::pin(engines::start_in_past(agent, &self.context, index)).await?
-                    }
+                match goal.context.as_of {
+                    Some(index) => Box::pin(engines::start_in_past(agent, &self.context, index))
+                        .await
+                        .map_err(|why| without_past(&self.context, goal, why))?,
                     None => Box::pin(engines::start(present, &self.context)).await?,
-                };
-                let owner = Arc::downgrade(&agent.side_engines);
-                let process =
-                    EngineProcess { agent: agent.side_engines.id, pid: engine.pid, owner };
-                self.context.goals.lock().engines.insert(self.engine_id, process);
-                engine
+                }
             }
         };
+        if !is_warm || engine.fixed_version.is_some() {
+            let owner = Arc::downgrade(&agent.side_engines);
+            let process = EngineProcess { agent: agent.side_engines.id, pid: engine.pid, owner };
+            self.context.goals.lock().engines.insert(self.engine_id, process);
+        }
         let engine = self.engine.insert(engine);
         engine.serve(goal);
+        presume_reads(engine);
         self.making.program = engine.program;
         self.making.is_replaced = engine.is_replaced;
         Ok(Response::Ready {
@@ -240,12 +251,32 @@ impl Runner {
         if let Progress::Released { is_kept, .. } = &mut progress {
             let mut warm = engines.warm();
             let is_current = self.replacements == engines.replacements.load(SeqCst);
-            let engine = self.engine.take();
-            let engine = engine.filter(|it| *is_kept && is_current && it.fixed_version.is_none());
+            let mut engine = self.engine.take().filter(|_| *is_kept && is_current);
+            let of_past = engine.take_if(|it| it.fixed_version.is_some());
+            if let Some(engine) = of_past.filter(|it| it.context.depth > 0) {
+                past::keep(&self.first.agent, engine, self.making.destroyed);
+            }
             *is_kept = engine.is_some();
             warm.extend(engine.map(|engine| (self.engine_id, engine)));
         }
         (self.report)(&self.context, Input::Progress(engines.id, self.run, progress));
+    }
+}
+
+/// Until its engine tells better, a call for a live goal counts as having read all facts of the program: an answer may reach
+/// the caller at any moment.
+fn presume_reads(engine: &Engine) {
+    if let Some(reads) = engine.reports.reads.as_ref().filter(|_| engine.context.depth > 0) {
+        let whole = |predicate| Reading { predicate, keys: Vec::new(), ranges: Vec::new() };
+        reads.report(Sources::of(engine.predicates().cloned().map(whole)));
+    }
+}
+
+/// A calling agent would take an index that is not found for a missing callee.
+fn without_past(context: &Context, goal: &Goal, why: ErrorBody) -> ErrorBody {
+    match goal.context.depth > 0 && why.code == Code::NotFound {
+        true => error(Code::Refused, format!("on node {}, {}", context.node, why.message)),
+        false => why,
     }
 }
 
@@ -255,7 +286,7 @@ fn outcome_of(reply: Reply, version: u64, agent: &AgentHandle, goal: &Goal) -> O
         Reply::Outcome(outcome) => outcome,
         Reply::Held => Outcome::Committed { index: version },
         Reply::Past => refused(past_error()),
-        Reply::ReadOnly => refused(match &goal.for_rebuild {
+        Reply::ReadOnly => refused(match &goal.reports.rebuild {
             Some(rebuild) => rebuild.refuse(&agent.definition.name),
             None => read_only_error(),
         }),

@@ -24,7 +24,7 @@ pub(super) fn unread(context: &Context, space: &Space) -> ErrorBody {
 pub(super) fn explained(context: &Context, client: &Client, event: SideEvent) -> SideEvent {
     let (space, goal) = (&client.agent.space, &client.goal);
     let is_transaction = matches!(goal.kind, GoalKind::Transact);
-    let better = match (&event, &goal.for_rebuild) {
+    let better = match (&event, &goal.reports.rebuild) {
         (SideEvent::Threw { term: Some(ball), .. }, _) if is_transaction => {
             thrown(context, space, ball)
         }

@@ -2,6 +2,7 @@
 
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
+use crate::goal::reads::Callee;
 use crate::program::versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -9,6 +10,7 @@ use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::{MAX_KEYS_READ, Reading};
 use synod_space::Space;
+use tokio::sync::watch;
 
 /// The maximum number of different live goals of a space.
 const MAX_GOALS: usize = 4096;
@@ -26,6 +28,8 @@ pub(crate) struct Live(Mutex<BTreeMap<[u8; 32], Weak<SpaceGoals>>>);
 pub(crate) struct SpaceGoals {
     pub(crate) space: Space,
     goals: Mutex<Goals>,
+    /// The agents that the goals have called. A channel closes when its agent has changed.
+    pub(crate) callees: Mutex<BTreeMap<Callee, watch::Sender<()>>>,
 }
 
 #[derive(Default)]
@@ -99,7 +103,11 @@ impl Live {
             return known;
         }
         let goals = Goals { at: space.feed().applied(), ..Goals::default() };
-        let goals = Arc::new(SpaceGoals { space: space.clone(), goals: Mutex::new(goals) });
+        let goals = Arc::new(SpaceGoals {
+            space: space.clone(),
+            goals: Mutex::new(goals),
+            callees: Mutex::default(),
+        });
         all.retain(|_, goals| goals.strong_count() > 0);
         all.insert(space.id(), Arc::downgrade(&goals));
         tokio::spawn(follow(Arc::downgrade(&goals)));

@@ -65,7 +65,7 @@ impl Agents {
             told.ok_or_else(|| error(Code::Engine, "the engine has given no explanation"))?;
         let (mut steps, mut notes) = (told.steps, Vec::from_iter(told.incomplete));
         if is_visitor {
-            steps::hide_rules(&mut steps);
+            frame::Step::hide_rules(&mut steps);
             notes.push("rules are left out: they take a token of the role admin".to_owned());
         }
         let (result, reason) = match told.verdict {

@@ -1,6 +1,9 @@
-//! Proofs of goals and traces of handlers.
+//! Proofs of goals and traces of handlers. An [`Explanation`] also goes from node to node, so a change of its bytes needs
+//! another version of their calls.
 
 use super::wire::{Wire, wire_enum, wire_struct};
+use std::collections::BTreeSet;
+use std::path::Path;
 use synod_term::cbor::{Error, Reader, Writer};
 
 wire_struct! {
@@ -12,6 +15,18 @@ wire_struct! {
         pub steps: Vec<Step>,
         /// Why steps are missing, if some are.
         pub incomplete: Option<String>,
+    }
+}
+
+wire_enum! {
+    /// Who has asked for a proof, which decides how much a called agent shows of its part.
+    pub enum ProofReader {
+        /// The administrator of this node, who can read its programs.
+        0 => Owner,
+        /// The administrator of another member, who can read all facts of the space.
+        1 => Member,
+        /// Anybody else.
+        2 => Visitor,
     }
 }
 
@@ -53,7 +68,7 @@ wire_struct! {
         pub goal: String,
         /// `name/arity`.
         pub predicate: String,
-        /// The absolute path of the clause's file, or empty.
+        /// The absolute path of the clause's file, its short one in the part of another agent, or empty.
         pub file: String,
         /// The line at which the clause begins, or 0.
         pub line: u32,
@@ -187,6 +202,27 @@ impl Step {
     pub fn new(kind: StepKind, port: Port, goal: String) -> Self {
         let (predicate, file) = Default::default();
         Self { depth: 0, kind, port, goal, predicate, file, line: 0, fact: None, is_cut: false }
+    }
+
+    /// Leaves the goals that were asked, and below each the facts that it has found. That is for one who can read all facts,
+    /// but no clause: any other step may show a constant of one, as `Pin == 1234` does.
+    pub fn hide_rules(steps: &mut Vec<Self>) {
+        let mut seen = BTreeSet::new();
+        steps.retain_mut(|step| {
+            (step.file, step.line, step.depth) = (String::new(), 0, step.depth.min(1));
+            if step.depth == 0 {
+                seen.clear();
+            }
+            let is_new = |it: &StoredFact| it.is_as_stored && seen.insert((it.index, it.n));
+            step.depth == 0 || step.fact.as_ref().is_some_and(is_new)
+        });
+    }
+
+    /// Returns its file as people know it, in a program whose published modules are in the folder `modules`.
+    pub fn short_file(&self, program: &Path, modules: &Path) -> String {
+        let path = Path::new(&self.file);
+        let folder = if path.starts_with(modules) { path.parent() } else { program.parent() };
+        folder.and_then(|it| path.strip_prefix(it).ok()).unwrap_or(path).display().to_string()
     }
 }
 

@@ -116,6 +116,8 @@ wire_enum! {
             chunk: u32,
             /// Milliseconds to wait for a reply; 0 for the node's default.
             timeout_ms: u64,
+            /// The index of the past facts, within `as_of/2`.
+            as_of: Option<u64>,
         },
         /// Requests further answers of a call.
         8 => CallMore {
@@ -183,8 +185,11 @@ wire_enum! {
             wanted: Wanted,
             /// Milliseconds for all of them; 0 for the node's default.
             timeout_ms: u64,
+            /// The index of the past facts, within `as_of/2`.
+            as_of: Option<u64>,
         },
-        /// What a goal of [`super::GoalKind::Live`] has read, before its last `Answers`. There is no reply.
+        /// All that a live goal, or a call for one, has read: before its last `Answers`, and before those that end the first
+        /// chunk of a call. There is no reply.
         16 => Reads {
             /// The goal.
             id: u64,
@@ -292,6 +297,13 @@ wire_enum! {
         1 => One,
         /// The first answer of any.
         2 => First,
+        /// The proof of each, as its only answer: see [`super::GoalKind::Part`].
+        3 => Proof {
+            /// The most steps of each.
+            max_steps: u32,
+            /// Who asks.
+            reader: super::ProofReader,
+        },
     }
 }
 
@@ -496,6 +508,11 @@ wire_enum! {
         /// What an agent exports, as far as it can be asked: a list of `Name/Arity`; an empty one if it exports nothing, or
         /// is not known.
         6 => Exports {
+            /// The agent.
+            agent: String,
+        },
+        /// What an import of all exports of an agent brings, also while that agent is down: a list of `Name/Arity`.
+        20 => Imports {
             /// The agent.
             agent: String,
         },

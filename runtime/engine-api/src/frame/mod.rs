@@ -44,7 +44,9 @@ mod trigger;
 mod wire;
 
 pub use effect::Effect;
-pub use explanation::{Explanation, Finding, Place, Port, Step, StepKind, StoredFact, Verdict};
+pub use explanation::{
+    Explanation, Finding, Place, Port, ProofReader, Step, StepKind, StoredFact, Verdict,
+};
 pub use forked::{ForkedMember, ForkedWrite};
 pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, MemberResult, Mode,

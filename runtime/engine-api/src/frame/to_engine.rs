@@ -129,13 +129,15 @@ wire_struct! {
         pub at_least: u64,
         /// Whether the goal may change nothing. If it would, it is left out of a shared commit, so that the node can refuse it.
         pub is_read_only: bool,
+        /// Whether a live goal has called it, so that it tells what it reads as a live goal does.
+        pub tells_reads: bool,
     }
 }
 
 impl GoalContext {
     /// Returns the context of a goal of this node, on facts that are at least as new as `at_least`.
     pub const fn at(at_least: u64) -> Self {
-        Self { caller: None, at_least, is_read_only: false }
+        Self { caller: None, at_least, is_read_only: false, tells_reads: false }
     }
 }
 
@@ -388,6 +390,13 @@ wire_enum! {
         7 => Locate {
             /// The encoded error that it has thrown before.
             thrown: Vec<u8>,
+        },
+        /// As `Why`, for an agent in whose own proof the goal is a call. It has no steps if the reader may see none.
+        8 => Part {
+            /// The most steps of the proof.
+            max_steps: u32,
+            /// Who has asked for the whole proof.
+            reader: super::ProofReader,
         },
     }
 }

@@ -84,7 +84,6 @@ impl World {
             text: job.text(id),
             chunk: 0,
             limit: None,
-            as_of: None,
             once: job.is_numbered.then_some(once),
             label: job.is_numbered.then(String::new),
             key: None,

@@ -29,7 +29,8 @@ impl Host {
         term: Option<&mut Term>,
     ) -> Result<Term, Ball> {
         let (term, is_tracing) = (term.map(take), trial.is_tracing());
-        let start = &self.start;
+        let (start, parts) = (&self.start, &mut self.explaining.parts);
+        parts.set_calling(None);
         let number = |n: usize| Term::integer(n as u64);
         let (call, reply) = match (step.functor().map_or("", |it| it.0), arguments(step)) {
             ("call", [at, kind, goal, name, arity]) => {
@@ -38,6 +39,7 @@ impl Host {
                 let call = trial.tree.call(index(at)?, kind, goal, predicate.into());
                 let how = if trial.begin_call(call, term) { "native" } else { "interpreted" };
                 trial.note_place(call, start);
+                parts.set_calling((kind == Kind::Remote).then_some(call));
                 (call, Term::structure("-", [number(call), Term::atom(how)]))
             }
             ("enter", [call, file, line]) => {
@@ -63,6 +65,7 @@ impl Host {
                         exit.fact = term
                             .and_then(|it| self.facts.origin(it, has_bound, &mut call.last_fact));
                     }
+                    Kind::Remote => exit.answer = parts.last_taken(call),
                     kind => {
                         exit.tabled = term.and_then(|it| trial.tables.number(it));
                         trial
@@ -84,6 +87,7 @@ impl Host {
             }
             (name, [of]) => {
                 match (name, index(of)?) {
+                    ("taken", call) => parts.take(call),
                     ("answer", point) => trial.answer(point),
                     ("redo", call) if is_tracing => trial.trace.redo(&trial.tree, call),
                     ("redo", call) => trial.note_place(call, start),

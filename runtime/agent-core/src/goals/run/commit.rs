@@ -38,7 +38,7 @@ impl<R> Run<R> {
         self.fate.failure.take_if(|_| self.fate.unknown.is_none() && self.fate.earlier.is_none());
         let Some(goal) = self.first() else { return };
         match Draft::read(&Bytes::from(draft)) {
-            _ if goal.as_of.is_some() => self.reply(Reply::Past),
+            _ if goal.context.as_of.is_some() => self.reply(Reply::Past),
             _ if goal.context.is_read_only => self.reply(Reply::ReadOnly),
             Err(_) => self.reply(Reply::Refused("a draft cannot be read".to_owned())),
             Ok(draft) if self.hold != Hold::No => {

@@ -59,8 +59,11 @@ impl<R> Run<R> {
         let Some(goal) = self.first() else { return };
         let (is_call, is_transaction) =
             (matches!(goal.kind, GoalKind::Call), goal.is_transaction());
-        if !self.is_sliced && goal.context.is_read_only && reaches_outside(&frame) {
-            let text = "the goal may only read, and would send something";
+        if !self.is_sliced && goal.context.only_reads() && reaches_outside(&frame) {
+            let text = match goal.context.as_of {
+                Some(_) => "a goal on past facts may only read, and would send something",
+                None => "the goal may only read, and would send something",
+            };
             self.is_reusable = false;
             return self.fail_all(&error(Code::Refused, text).because(Some(Reason::WouldWrite)));
         }
@@ -195,7 +198,7 @@ impl<R> Run<R> {
                 MemberResult::Later => Some(Setback::Later),
                 MemberResult::Ended { answers, end, output, reads, has_asked_node } => {
                     let seat = &mut self.seats[n];
-                    if matches!(seat.member.goal.kind, GoalKind::Live) {
+                    if seat.member.goal.context.tells_reads {
                         seat.told.push(Step::TellReads(seat.member.id, reads, has_asked_node));
                     }
                     // With more answers than a group carries, it begins again by itself.

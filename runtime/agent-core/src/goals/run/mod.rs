@@ -304,8 +304,9 @@ impl<R> Run<R> {
             let known = context.at_least.max(applied);
             let context = frame::GoalContext {
                 caller: context.caller.clone(),
-                at_least: goal.as_of.unwrap_or(known),
+                at_least: goal.context.as_of.unwrap_or(known),
                 is_read_only: context.is_read_only,
+                tells_reads: context.tells_reads,
             };
             let (kind, chunk) = (goal.kind.clone(), within_limit(goal, chunk, 0));
             frame::Member { id: ID, goal: goal.text.clone(), kind, chunk, context }

@@ -8,6 +8,7 @@ use crate::offline::process::{EngineFailure, Process, plain_start};
 use crate::offline::{self, Answer};
 use crate::program::choice::{engine_of, installation};
 use crate::program::definition::COPY_AFTER;
+use crate::program::marks::indicator_list;
 use crate::program::modules::write_files;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,6 +87,8 @@ pub(super) struct Engine {
     is_idle: bool,
     /// The space's modules that it has loaded, each with the index at which it was published.
     modules: BTreeMap<String, u64>,
+    /// The agents of which it has imported all exports, each with these if they were known.
+    imports: BTreeMap<String, Option<Vec<String>>>,
 }
 
 impl Engine {
@@ -126,6 +129,7 @@ impl Engine {
             batches: 0,
             is_idle: false,
             modules: BTreeMap::new(),
+            imports: BTreeMap::new(),
         };
         engine.load(program, modules, kb, version)?;
         // Every fresh engine handles this first.
@@ -139,10 +143,11 @@ impl Engine {
         self.records
     }
 
-    /// Whether one of the engine's modules has another text now.
+    /// Whether one of the engine's modules has another text now, or an agent that it imports has other exports.
     pub(super) fn has_other_modules(&self, modules: &Modules) -> bool {
         let published = |name: &str| modules.get(name).map_or(0, |(index, _)| index);
         self.modules.iter().any(|(name, loaded)| published(name) != *loaded)
+            || self.imports.iter().any(|(of, loaded)| modules.remote.get(of) != loaded.as_ref())
     }
 
     /// Adds a change to those that are sent with the next triggers.
@@ -263,6 +268,13 @@ impl Engine {
         if let FromEngine::Ask { ask: Ask::Module { name } } = &frame {
             let published = modules.get(name).map_or(0, |(index, _)| index);
             self.modules.insert(name.clone(), published);
+        }
+        if let FromEngine::Ask { ask: Ask::Imports { agent } } = &frame {
+            let known =
+                self.imports.entry(agent.clone()).or_insert(modules.remote.get(agent).cloned());
+            return self
+                .process
+                .send(&reply(Ok(indicator_list(known.as_deref().unwrap_or_default()))));
         }
         let module = |name: &str| module(modules, program, name);
         match offline::answer(frame, version, module) {

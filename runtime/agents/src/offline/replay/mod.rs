@@ -10,6 +10,7 @@ mod run;
 pub use super::process::EngineFailure;
 use crate::ask::outside::known_in;
 use crate::program::choice::engine_in;
+use crate::program::marks::importable;
 use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;
@@ -91,6 +92,7 @@ impl Replay {
     /// Returns a replay that begins after a state. Runs with earlier events are left out.
     pub fn at(program: Program, agent: &str, state: State) -> Self {
         let mut modules = Modules::default();
+        modules.remote = importable(&state, agent);
         for (name, it) in state.modules() {
             modules.publish(name.clone(), it.text.clone(), it.index, 0);
         }
@@ -167,6 +169,9 @@ impl Replay {
         let (index, agent) = (commit.index, self.history.agent());
         if commit.is_overfull {
             return Err(ReplayError::Behind { index });
+        }
+        if matches!(commit.command, Some(Command::Claim(_) | Command::Exchange(_))) {
+            self.modules.remote = importable(&self.history.state, agent);
         }
         let mut compared = None;
         match commit.command.take() {

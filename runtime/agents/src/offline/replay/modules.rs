@@ -15,6 +15,8 @@ pub(super) struct Modules {
     facts: usize,
     /// The index of the event to be handled.
     at: u64,
+    /// What `use_module(remote(Agent))` brings, by the agent's name.
+    pub(super) remote: BTreeMap<String, Vec<String>>,
 }
 
 impl Modules {
