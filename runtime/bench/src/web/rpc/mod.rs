@@ -1,5 +1,6 @@
 //! `synod bench rpc`: typed calls over HTTP for wallets, on each engine and on Restate.
 
+mod recording;
 mod restate;
 
 use super::node::{Subject, WebNode};
@@ -61,6 +62,9 @@ pub(crate) struct Rpc {
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "6s",
           value_parser = units::milliseconds, hide_env = true)]
     time: u64,
+    /// Measure what `:- agent(record(all)).` costs the calls that write, in place of the other figures
+    #[arg(long, env = "SYNOD_RECORDING", hide_env = true)]
+    recording: bool,
     #[command(flatten)]
     subject: Subject,
 }
@@ -77,21 +81,29 @@ struct Service {
     pids: Vec<u32>,
 }
 
+impl Service {
+    fn of(web: &WebNode) -> Result<Self, Failure> {
+        Ok(Self {
+            client: web.client()?,
+            path: |export, _| format!("/v1/rpc/{AGENT}/{export}"),
+            outputs: "/answers/0",
+            pids: vec![web.node.pid()],
+        })
+    }
+}
+
 impl Rpc {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
+        if self.recording {
+            return self.compare_recording(folder, report).await;
+        }
         let mut rival = Vec::new();
         if let Some(restate) = Restate::start(folder, report).await? {
             rival = self.measure("Restate", &restate.service, &[], report).await?;
         }
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
             let web = WebNode::start_of(&self.subject, engine, folder, n, PROGRAM, &[]).await?;
-            let service = Service {
-                client: web.client()?,
-                path: |export, _| format!("/v1/rpc/{AGENT}/{export}"),
-                outputs: "/answers/0",
-                pids: vec![web.node.pid()],
-            };
-            self.measure(engine.name(), &service, &rival, report).await?;
+            self.measure(engine.name(), &Service::of(&web)?, &rival, report).await?;
             web.node.stop().await?;
         }
         Ok(())
