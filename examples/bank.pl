@@ -31,6 +31,7 @@ more of them gives them strings, `open("alice")`, which the program takes as wel
 :- use_module(library(lists)).
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(account/2).       % Name, Balance
 
 %% on(+Trigger).

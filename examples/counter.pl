@@ -25,6 +25,7 @@ program itself is made of.
 :- use_module(library(format)).
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(count/2).     % Name, Number
 
 %% on(+Trigger).

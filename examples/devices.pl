@@ -20,6 +20,7 @@ docs/guides/facts.md explains ordered keys.
 :- use_module(library(lists)).
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(reading/3+ordered(2)).    % Device, Time, Value
 :- replicated(latest/3+ordered(3)).     % Device, Time, Value: its newest reading
 :- replicated(heard/2+ordered(2)).      % Device, when it last reported; none while it is silent

@@ -21,6 +21,7 @@ same file on further members of the space, and they take their share of the part
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- agent(partitions(4)).
 
 :- replicated(meter/2).     % Meter, what it has last shown

@@ -16,6 +16,7 @@ see docs/guides/tunnels.md.
 :- use_module(library(swi)).
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(device/2).    % Name, Number
 
 on(datagram(Group, From, bytes(Bytes))) :- heard(Group, From, Bytes).       % with --multicast

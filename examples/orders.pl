@@ -21,6 +21,7 @@ docs/operating/deploy.md how to run the shop on three nodes.
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- agent(needs([http("127.0.0.1")])).
 :- schedule(cron("0 2 * * *", "Europe/Berlin"), report).
 

@@ -22,6 +22,7 @@ each fact; see docs/guides/why.md. The program runs on both engines.
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(member_of/2).     % User or group, Group
 :- replicated(grant/3).         % User or group, Action, Document
 :- replicated(suspended/1).     % User

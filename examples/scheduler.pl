@@ -18,6 +18,7 @@ and book from another. A meeting moves if that makes room for a new one:
 
 :- use_module(library(synod)).
 :- use_module(library(clpfd)).
+:- agent(record(all)).
 :- agent(engine(swi)).
 
 :- replicated(meeting/2).       % Name, meeting{people, hours, from, until}

@@ -12,6 +12,7 @@ To keep the agent running, save this text over its file, and `synod agent reload
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(account/3).       % Name, Currency, Cents
 
 % Applied once in a space, before this program handles its first event.

@@ -10,6 +10,7 @@ With `synod up` in another terminal:
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(account/2).       % Name, Euros
 
 on(event(_, _, deposit(Name, Euros))) :-

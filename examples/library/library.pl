@@ -27,6 +27,7 @@ What is not exported, such as `shelf/2`, is a permission_error for others.
 :- use_module(library(synod)).
 
 :- exported([book/3, lend/2]).
+:- agent(record(all)).
 :- replicated(lent/2).          % Title, Agent
 
 % The books, with author and year.

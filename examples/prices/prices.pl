@@ -27,6 +27,7 @@ Multicast is best effort, and a datagram that is lost is lost. Once it is an agr
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).
 :- replicated(price/2).         % Currency, Price in cents
 
 %% on(+Trigger).

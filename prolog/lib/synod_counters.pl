@@ -178,5 +178,5 @@ is_stored(Fact, Position) :-
 
 repeated_id(Kind, Id) :-
     member(Kind-Counter, [gensym-'gensym/2', flag-'flag/3', global-'a global variable']),
-    atom_concat(Counter, ' restarts its count, and a fact has this id already: keep the counter in a replicated fact', Advice),
+    atom_concat(Counter, ' restarts its count, and a fact has this id already: use new_id/1', Advice),
     throw(error(permission_error(store, repeated_id, Id), Advice)).

@@ -33,7 +33,7 @@ pub(crate) fn unshared(name: &str, arity: u32) -> String {
 pub(crate) fn repeats_names(indicator: &str) -> String {
     format!(
         "{indicator} restarts its count in each engine, and after each restart: for a name that is \
-         stored in facts, use the event's position, or a counter in a replicated fact"
+         stored in facts, use new_id/1"
     )
 }
 

@@ -61,6 +61,29 @@ impl Setting {
 }
 
 #[test]
+fn a_replay_gets_the_recorded_responses_and_the_log_has_no_header() {
+    let Some(it) = Setting::new(true, false) else { return };
+    let program = r#":- agent(record(all)).
+        :- replicated(got/1).
+        on(event(_, _, go)) :- fetch.
+        fetch :-
+            atom_concat(hun, ter2, Key),
+            http_request("URL", response(Status, _, _), [header('X-Key', Key), bearer(secret(pay))]),
+            catch(http_request("URL", _, [header('X-Key', f(Key))]), _, true),
+            assertz(got(Status))."#;
+    let program = it.run(program, &["--allow-http", "localhost"]);
+    it.world.run_ok(["broadcast", "--wait", "go"]);
+    it.world.run_ok(["transact", "fetch"]);
+    assert_eq!(it.node.query("shop", "got(S)"), ["S = 200", "S = 200"]);
+    let replayed = it.world.run_ok(["replay", "--agent", &program]);
+    assert!(replayed.contains("; 0 of ") && !replayed.contains("no record"), "{replayed}");
+    let export = it.world.path().join("export");
+    it.world.run_ok(["log", "export", export.to_str().unwrap()]);
+    let log = String::from_utf8_lossy(&std::fs::read(export).unwrap()).into_owned();
+    assert!(log.contains("response") && !log.contains("hunter2") && !log.contains(SECRET));
+}
+
+#[test]
 fn a_goal_calls_granted_hosts_over_https_and_by_a_proxy() {
     for is_proxied in [false, true] {
         let Some(mut it) = Setting::new(true, is_proxied) else { return };

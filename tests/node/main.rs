@@ -63,6 +63,7 @@ mod hostile_tunnel;
 #[cfg(feature = "tunnels")]
 mod hosts;
 mod http;
+mod ids;
 mod import;
 mod invariants;
 #[cfg(feature = "tunnels")]

@@ -70,8 +70,8 @@ test('the application behind nginx', { timeout: 240_000 }, async (t) => {
       await live.next();
       const next = live.next();
       await until('the token is renewed', () => made > 1);
-      await client.rpc('todo', 'add', { title: '', tags: [] });
-      assert.deepEqual((await next).value?.added, [{ id: 1, title: '', tags: [], done: false }]);
+      const [{ id }] = await client.rpc('todo', 'add', { title: '', tags: [] });
+      assert.deepEqual((await next).value?.added, [{ id, title: '', tags: [], done: false }]);
     }));
   });
 
@@ -96,9 +96,9 @@ test('the application behind nginx', { timeout: 240_000 }, async (t) => {
       // @ts-expect-error A title is text.
       const { error } = await client.POST('/v1/rpc/todo/add', { body: { title: 1, tags: [] } });
       const items = await client.POST('/v1/rpc/todo/items', { body: {} });
-      console.log([id, error!.code, items.data!.answers[0].tags[0]].join());`);
+      console.log([id === items.data!.answers[0].id, error!.code, items.data!.answers[0].tags[0]].join());`);
     await app.run('node_modules/.bin/tsc', ['--strict', '--skipLibCheck', '--module', 'nodenext', '--typeRoots', 'none', 'typed.mts']);
-    assert.equal(await app.run('node', ['typed.mjs']), '1,bad_request,s');
+    assert.equal(await app.run('node', ['typed.mjs']), 'true,bad_request,s');
   });
 
   await t.test('serves the next release when its link is swapped', async () => {

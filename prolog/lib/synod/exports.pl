@@ -4,6 +4,7 @@
 %
 % Declares which predicates other agents and nodes may call. PIs is a predicate indicator, or a list or comma sequence
 % of them. A signature such as `add(+title:string, -id:integer)` also creates an [HTTP route](../guides/rpc.md).
+% With an input such as `+password:secret(string)`, the log [does not record](../concepts/recording.md#secrets) its calls.
 % `synod agent exports` lists the exports with their comments.
 %
 % **Without this declaration, every member of the space can call every predicate.** `exported([])` allows only `true/0`.
@@ -99,7 +100,8 @@ caller(Who) :- host(caller, found(Who)).
 
 %% caller_claim(+Path, ?Value) is semidet.
 %
-% Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. Fails without a JWT.
+% Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. Fails without a JWT. With
+% `record(all)`, the log keeps the claims that a call has read.
 caller_claim(Path, Value) :-
     host(caller_claim(Path), found(Value)).
 

@@ -13,7 +13,8 @@
 % ```
 %
 % The request blocks the agent, and a retried handler repeats it. Prefer `start_activity/3` or `once_outside/2` in
-% services. In replays, rebuilds, `synod test` and read-only goals, it throws an error.
+% services. In `synod test` and read-only goals, it throws an error. So it does in replays and rebuilds, unless
+% `record(all)` has stored the response.
 %
 % | option | meaning |
 % |---|---|

@@ -27,7 +27,7 @@ regardless of module. Declare them in each module that uses them.
 3. **Side effects follow the commit.** Output, `publish/2`, `send/2` and timers take effect once, for the committed run.
    They are lost if the node crashes in between.
 4. **Keep durable state in facts.** Dynamic predicates and global variables are lost when the node replaces the engine
-   process, which it does from time to time. So take ids from a counter in a replicated fact. `gensym/2`, `flag/3` and
+   process, which it does from time to time. So take ids from `new_id/1`. `gensym/2`, `flag/3` and
    global variables repeat theirs: the program gets a warning, and a goal that would store such an id again throws
    `permission_error(store, repeated_id, Id)`. Handlers are not checked.
 5. **Goals run in separate engines.** These are queries, client transactions, calls from other agents and tests. They

@@ -5,19 +5,16 @@
 and from another terminal:
 
     $ synod broadcast 'said("Ada", "hello")'
-    $ synod query 'message(N, Who, Text)' --agent @NAME@
+    $ synod query 'message(Id, Who, Text)' --agent @NAME@
 */
 
 :- use_module(library(synod)).
 
-:- replicated(message/3).       % Number, Who, Text
+:- agent(record(all)).          % replays and rebuilds repeat everything exactly
+:- replicated(message/3).       % Id, Who, Text
 
 % Somebody has broadcast said(Who, Text). Each event is handled once, and all nodes see the same messages.
 on(event(_Position, _From, said(Who, Text))) :-
-    next(N),
-    assertz(message(N, Who, Text)),
-    portray_clause(message(N, Who, Text)).
-
-next(N) :-
-    findall(M, message(M, _, _), Ms),
-    length(Ms, N).
+    new_id(Id),
+    assertz(message(Id, Who, Text)),
+    portray_clause(message(Id, Who, Text)).

@@ -1,7 +1,8 @@
 % Run these with: synod test @NAME@.pl
 
-test(what_is_said_is_numbered) :-
+test(what_is_said_is_remembered) :-
     event(said("Ada", "hello")),
     event(said("Bob", "good evening")),
-    expect(message(0, "Ada", "hello")),
-    expect(message(1, "Bob", _)).
+    expect(message(First, "Ada", "hello")),
+    expect(message(Second, "Bob", _)),
+    expect(First \== Second).

@@ -2,8 +2,8 @@
 
 :- use_module(library(synod)).
 
+:- agent(record(all)).              % the log keeps each call, so a rebuild can run it again
 :- replicated(item/5).              % User, Id, Title, Tags, Done
-:- replicated(last_id/2).           % User, Id
 
 :- exported(items(-id:integer, -title:string, -tags:list(string), -done:boolean), [to(users)]).
 :- exported(add(+title:string, +tags:list(string), -id:integer), [to(users), writes]).
@@ -18,10 +18,7 @@ items(Id, Title, Tags, Done) :-
 % Adds an item.
 add(Title, Tags, Id) :-
     caller(user(User)),
-    (   retract(last_id(User, Last)) -> Id is Last + 1
-    ;   Id = 1
-    ),
-    assertz(last_id(User, Id)),
+    new_id(Id),
     assertz(item(User, Id, Title, Tags, false)).
 
 % Marks an item as done, or as not done.

@@ -1,0 +1,45 @@
+//! `new_id/1` on several nodes.
+
+use crate::group::Group;
+use crate::world::Node;
+use serde_json::json;
+
+/// Because of `own/1`, its goals run in forks.
+const PROGRAM: &str = "
+:- use_module(library(synod)).
+:- agent(partitions(3)).
+:- replicated(got/1).
+:- dynamic(own/1).
+partition_key(take(N), N).
+on(event(_, _, take(N))) :- take(N).
+take(N) :- forall(between(1, N, _), ( new_id(Id), assertz(got(Id)) )).
+in_fork(N) :- assertz(own(N)), take(N).
+distinct(Count) :- findall(Id, ( got(Id), Id > 0, Id < 2^53 ), All), sort(All, Ids), length(Ids, Count).
+";
+
+/// Takes 1,111 ids, which are more than one block has.
+fn take_ids(node: &Node) {
+    node.broadcast("take(1100)");
+    node.broadcast("take(3)");
+    std::thread::scope(|scope| {
+        for goal in ["take(2)", "in_fork(2)", "take(2)", "in_fork(2)"] {
+            scope.spawn(move || node.post("/v1/transact", &json!({"goal": goal, "agent": "a"})));
+        }
+    });
+}
+
+#[test]
+fn no_id_comes_twice_from_any_node_partition_or_fork_or_after_a_crash() {
+    let mut group = Group::of_three_with("a", PROGRAM);
+    group.running().for_each(|place| take_ids(place.node()));
+    group.places[0].kill();
+    group.places[0].start();
+    let node = group.places[0].node();
+    group.places[1].node().wait_query("a", "distinct(3333)");
+    node.wait_query("a", "distinct(3333)");
+    take_ids(node);
+    node.wait_query("a", "distinct(4444), count_facts(got(_), 4444)");
+
+    let refused = group.places[0].world.run(["query", "--read-only", "new_id(X)"]);
+    assert!(refused.code != 0 && refused.stderr.contains("new_id/1"), "{refused:?}");
+}
