@@ -57,7 +57,7 @@ perform(holds(Generation, M:Goal), _, _) :-
 perform(fails(M:Goal), _, _) :-
     begin(1, failing, Goal, M:Goal, Call, _),
     \+ clauses(Call, M, Goal, _).
-perform(earlier, _, M) :-
+perform(unseen, _, M) :-
     host(trigger, [Trigger]),
     work(Trigger, Goal),
     ending(run_query(M, Goal), true, 0).

@@ -56,6 +56,7 @@ fn check_guide(flags: &[&str]) {
     let (_, traced) = told(&world, &["agent", "trace", "permissions", &at[0]]);
     assert_eq!(fields(&traced, "write", "/goal"), ["assertz(grant(staff,read,doc7))"]);
     assert!(!traced.to_string().contains("has changed"), "{traced}");
+    assert!(!traced.to_string().contains("differ"), "{traced}");
 }
 
 #[test]
@@ -157,6 +158,51 @@ fn a_trace_sees_what_its_handler_saw_and_changes_nothing() {
     let (_, traced) = trace(format!("{at}-0"));
     assert_eq!(fields(&traced, "write", "/goal")[1], "assertz(sum(-1))");
     assert!(traced["notes"].to_string().contains("the program has changed"), "{traced}");
+    assert!(traced["notes"].to_string().contains("differ from the log"), "{traced}");
+}
+
+#[test]
+fn a_trace_takes_what_is_recorded_and_says_what_differs() {
+    const DICE: &str = ":- use_module(library(synod)).
+        :- agent(record(all)).
+        :- replicated(roll/4).
+        :- exported(login(+password:secret(string)), [writes]).
+        on(event(_, _, roll)) :- roll.
+        roll :- new_id(Id), random(X), event_time(T), cup::face(F), assertz(roll(Id, X, T, F)).
+        login(_) :- assertz(roll(0, 0, 0, 0)).";
+    let world = World::on_loopback();
+    let node = world.up_with("cup", "face(X) :- between(1, 6, X).");
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || installed("swipl")) {
+        let file = format!("{engine}.pl");
+        let program = format!("{}\n:- agent(engine({engine})).", DICE.replace("roll", engine));
+        node.run_agent(&world.program(&file, &program), engine, json!({}));
+        let event = node.broadcast(engine).to_string();
+        node.wait_query(engine, &format!("{engine}(_, _, _, _)"));
+        let call = |goal: &str| {
+            node.post("/v1/transact", &json!({"goal": goal, "agent": engine}))["index"].to_string()
+        };
+        let (called, secret) = (call(engine), call("login(\"hunter2\")"));
+        let trace = |at: &str| world.run_ok(["agent", "trace", engine, at]);
+        let facts = world.run_ok(["facts", &format!("{engine}/4")]);
+        for (at, fact) in [&event, &called].into_iter().zip(facts.lines()) {
+            let (traced, with_id) = (trace(at), fact.split(',').next().unwrap());
+            assert!(traced.contains(&format!("assertz({with_id},")), "{fact} {traced}");
+            assert!(!traced.contains("differ") && !traced.contains("anew"), "{traced}");
+        }
+        let refused = world.run(["agent", "trace", engine, &secret]);
+        assert!(refused.stderr.contains("an input is secret"), "{refused:?}");
+
+        world.program(&file, &program.replace("random(X)", "this_node(X)"));
+        world.run_ok(["agent", "reload", engine]);
+        let traced = trace(&called);
+        for said in [
+            "a record: this_node/1",
+            "its writes differ from the log, which lacks +",
+            "The call succeeds",
+        ] {
+            assert!(traced.contains(said), "{traced}");
+        }
+    }
 }
 
 #[cfg(feature = "erasure")]

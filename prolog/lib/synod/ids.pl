@@ -7,7 +7,7 @@
 % Unlike a counter in a fact, it causes no conflicts. A replay or a rebuild gets the same Id again.
 %
 % ```
-% add(Title, Id) :- new_id(Id), assertz(todo(Id, Title, open)).
+% on(event(_, _, add(Title))) :- new_id(Id), broadcast(added(Id, Title)).
 % ```
 %
 % Ids have gaps, and ascend only roughly: to sort by age, store `event_time/1`. They are easy to guess, and those in facts

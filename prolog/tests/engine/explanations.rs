@@ -72,7 +72,13 @@ fn run_case(program: &str, facts: &[String], kind: &str, goal: &str) -> Vec<Stri
         "trace" => explain(
             &mut node,
             "true",
-            GoalKind::Trace { triggers: events(), time: 5_000_000, max_steps: 20 },
+            GoalKind::Trace {
+                triggers: events(),
+                later: vec![],
+                logged: None,
+                time: 5_000_000,
+                max_steps: 20,
+            },
         ),
         "where" => {
             node.handle(events());

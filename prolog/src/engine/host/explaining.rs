@@ -45,6 +45,7 @@ struct Found {
     ending: Option<(Verdict, String, String)>,
     steps: Vec<Step>,
     incomplete: Option<String>,
+    differences: Vec<String>,
     place: Option<Place>,
     status: ExitStatus,
 }
@@ -101,6 +102,7 @@ impl Host {
                 Finding::Omitted { why } => new.incomplete = Some(why),
                 Finding::At { place } => new.place = place,
                 Finding::Heavy { call, place } => heavy = Some((call as usize, place)),
+                Finding::Difference { text } => new.differences.push(text),
                 Finding::Unsure => is_unsure = true,
             };
             self.watchdog.stop_timer();
@@ -230,6 +232,7 @@ impl Host {
     /// Answers the running goal with its proof, its trace, or the place of its error.
     pub(super) fn explain_goal(&mut self) -> Result<Reply, Ball> {
         let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
+        let mut residuals = Vec::new();
         let explained = match (self.goals.to_explain.take(), self.goals.refusal.take()) {
             (_, Some(ball)) => Continue(Err(ball)),
             (Some(GoalKind::Why { max_steps }), _) => {
@@ -241,9 +244,13 @@ impl Host {
                 let proved = self.prove(most(max_steps), reader.clone());
                 proved.map_continue(|it| it.map(|proof| self.part_for(&reader, proof)))
             }
-            (Some(GoalKind::Trace { triggers, time, max_steps }), _) => {
+            (Some(GoalKind::Trace { mut triggers, later, logged, time, max_steps }), _) => {
                 self.batch.time = time;
-                self.trace(triggers, most(max_steps)).map_continue(Ok)
+                // An engine for goals has run it after loading.
+                triggers.retain(|it| *it != Trigger::Engine);
+                let purpose =
+                    Purpose::Trace { triggers, later, logged, max_steps: most(max_steps) };
+                self.trace(&purpose, &mut residuals).map_continue(Ok)
             }
             (Some(GoalKind::Locate { thrown }), _) => return self.answer_with_place(&thrown),
             _ => return Err(errors::system("there is nothing to explain")),
@@ -251,7 +258,7 @@ impl Host {
         match explained {
             Break(reply) => Ok(reply),
             Continue(Ok(explanation)) => {
-                let (text, bindings, residuals) = Default::default();
+                let (text, bindings) = Default::default();
                 self.send_answer(
                     false,
                     Answer { text, bindings, residuals, term: Some(explanation.encode()) },
@@ -327,12 +334,14 @@ impl Host {
         Continue(Ok(Explanation { verdict, steps, incomplete: Some(why) }))
     }
 
-    fn trace(&mut self, mut triggers: Vec<Trigger>, max_steps: usize) -> InEngine<Explanation> {
-        // An engine for goals has run it after loading.
-        triggers.retain(|it| *it != Trigger::Engine);
+    fn trace(&mut self, purpose: &Purpose, differences: &mut Vec<String>) -> InEngine<Explanation> {
         let time = self.time_limit().unwrap_or(12 * MAX_TIME);
-        let found = self.try_out(&Purpose::Trace { triggers, max_steps }, time + MAX_TIME)?;
+        let found = self.try_out(purpose, time + MAX_TIME)?;
         let stopped = Verdict::Stopped { why: found.why_stopped() };
+        if found.ending.is_some() && !found.status.success() {
+            differences.push(format!("its writes were not compared with the log, because of a later handler of the same commit: {}", found.why_stopped()));
+        }
+        differences.extend(found.differences);
         let Found { ending, steps, incomplete, .. } = found;
         Continue(Explanation { verdict: ending.map_or(stopped, |it| it.0), steps, incomplete })
     }

@@ -1,5 +1,6 @@
 //! The host in a copy of the engine that runs a goal or a handler for an explanation. Nothing is committed, and nobody is called twice.
 
+mod comparing;
 mod proving;
 mod steps;
 
@@ -13,7 +14,9 @@ use crate::engine::explain::text::{readable, shortened};
 use crate::engine::explain::trace::{ROLLBACK, Trace};
 use crate::engine::explain::tree::Tree;
 use crate::engine::run::{Mark, Phase};
-use crate::frame::{Effect, Finding, Frame, Place, ProofReader, Role, StepKind, Trigger, Verdict};
+use crate::frame::{
+    Effect, Finding, Frame, PastWrite, Place, ProofReader, Role, StepKind, Trigger, Verdict,
+};
 use crate::terms::arguments::{arguments, chars, index};
 use crate::terms::errors::Ball;
 use std::collections::{BTreeMap, VecDeque};
@@ -36,6 +39,8 @@ pub(super) enum Purpose {
     },
     Trace {
         triggers: Vec<Trigger>,
+        later: Vec<Trigger>,
+        logged: Option<Vec<PastWrite>>,
         max_steps: usize,
     },
     /// Where the handler that has just ended has failed or thrown.
@@ -87,6 +92,8 @@ pub(super) struct Trial {
     /// How the first run of the handler or goal has ended, and how much it had written.
     first: (String, Option<Savepoint>),
     root: Option<Root>,
+    /// The writes before the traced run, and afterwards its own.
+    writes: comparing::Writes,
     last_step: Option<Instant>,
 }
 
@@ -111,6 +118,7 @@ impl Trial {
             mark,
             first,
             root,
+            writes: BTreeMap::new(),
             last_step: None,
         }
     }
@@ -123,6 +131,13 @@ impl Trial {
 
     /// Ends the copy before something that it must not do.
     fn stop(&mut self, action: &str) -> ! {
+        if matches!(self.purpose, Purpose::Trace { .. }) && self.root.is_some() {
+            let text = format!(
+                "its writes were not compared with the log: a later handler of the same commit would {action}"
+            );
+            self.tell(&Finding::Difference { text });
+            exit::success()
+        }
         let who =
             if self.triggers.is_empty() { "it" } else { "an earlier handler of the same commit" };
         let verdict = Verdict::Stopped { why: format!("{who} would {action}") };
@@ -131,7 +146,9 @@ impl Trial {
     }
 
     fn is_tracing(&self) -> bool {
-        matches!(self.purpose, Purpose::Trace { .. }) && self.triggers.is_empty()
+        matches!(self.purpose, Purpose::Trace { .. })
+            && self.triggers.is_empty()
+            && self.root.is_none()
     }
 }
 
@@ -262,11 +279,18 @@ impl Host {
     }
 
     fn next_task(&mut self, trial: &mut Trial) -> Term {
-        if let Some(trigger) = trial.triggers.pop_front() {
+        let (is_trace, mut has_trigger) = (matches!(trial.purpose, Purpose::Trace { .. }), false);
+        while !has_trigger && let Some(trigger) = trial.triggers.pop_front() {
             self.batch.set_only(trigger);
-            if matches!(trial.purpose, Purpose::Trace { .. }) {
-                self.begin_taking();
-                self.taking.is_repeated = true;
+            has_trigger = copy::talking(|| self.carry_over()).is_none();
+        }
+        if is_trace {
+            self.begin_taking();
+            self.taking.is_repeated = true;
+            if !has_trigger {
+                self.compare_with_log(trial);
+            } else if trial.is_tracing() {
+                trial.writes = self.writes_so_far();
             }
         }
         trial.mark = Some(self.run.mark(&self.facts));
@@ -277,9 +301,9 @@ impl Host {
                 let (max_steps, reader) = (*max_steps, reader.clone());
                 self.complete_proof(trial, root, max_steps, &reader)
             }
+            _ if is_trace && has_trigger && !trial.is_tracing() => Term::atom("unseen"),
             (_, Some(_)) => exit::success(),
             (Purpose::Proof { .. }, _) => Term::atom("proof"),
-            (Purpose::Trace { .. }, _) if !trial.triggers.is_empty() => Term::atom("earlier"),
             (Purpose::Trace { .. }, _) => handler(Term::atom("trace")),
             (Purpose::Failure, _) => handler(Term::atom("failure")),
             (Purpose::Thrown(ball), _) => Term::structure("thrown", [ball.clone()]),
@@ -302,7 +326,11 @@ impl Host {
             (Verdict::True, _) => Root::Held(point),
             (Verdict::Threw { .. }, Some(call)) => Root::Threw(call),
             // The interpreter itself has thrown.
-            (Verdict::Threw { .. }, None) if !trial.tree.calls.is_empty() => exit::success(),
+            (Verdict::Threw { .. }, None)
+                if !trial.tree.calls.is_empty() && trial.root.is_none() =>
+            {
+                exit::success()
+            }
             _ => Root::Failed,
         };
         let threw = |ball: Ball| Verdict::Threw { text: shortened(ball.to_string()) };
@@ -337,11 +365,13 @@ impl Host {
             }
             _ => {}
         }
-        if !trial.triggers.is_empty() {
+        if matches!(trial.purpose, Purpose::Trace { .. }) {
             if verdict != Verdict::True {
                 self.run.roll_back_all(&mut self.facts, mark);
             }
-            return;
+            if !trial.is_tracing() {
+                return;
+            }
         }
         trial.trace.return_to(&trial.tree, None);
         let printed = self.output.drain();
@@ -349,6 +379,9 @@ impl Host {
             let output =
                 Term::structure("output", [Term::string(String::from_utf8_lossy(&printed))]);
             trial.trace.act(&trial.tree, StepKind::Effect, shortened(output.to_string()));
+        }
+        if trial.is_tracing() {
+            self.end_traced(trial);
         }
         trial.root = Some(root);
         trial.tell(&Finding::Ended { verdict, goal, essence });

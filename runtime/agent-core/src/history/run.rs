@@ -28,7 +28,7 @@ impl Run {
     }
 
     /// Returns the run that only makes the writes among some effects.
-    pub(super) fn of_writes(
+    pub fn of_writes(
         n: u32,
         change: &Change,
         effects: Range<usize>,

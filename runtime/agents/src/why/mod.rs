@@ -64,6 +64,7 @@ impl Agents {
         let told =
             told.ok_or_else(|| error(Code::Engine, "the engine has given no explanation"))?;
         let (mut steps, mut notes) = (told.steps, Vec::from_iter(told.incomplete));
+        notes.extend(answers.into_iter().flat_map(|it| it.residuals));
         if is_visitor {
             frame::Step::hide_rules(&mut steps);
             notes.push("rules are left out: they take a token of the role admin".to_owned());

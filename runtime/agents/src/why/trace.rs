@@ -1,22 +1,25 @@
-//! Sets up what a handler saw, and says in what a second run may differ from the first.
+//! Sets up what a handler or a call saw, and says in what a second run may differ from the first.
 
 use super::checked;
-use super::recorded::{self, Run};
+use super::recorded::{self, Batch, Entry, Run};
 use crate::context::AgentHandle;
 use crate::letters::opened;
 use crate::{Agents, stopping};
+use std::ops::Range;
+use synod_agent_core::history::Reason;
 use synod_agent_core::{UNRECORDED, reason_and_place};
-use synod_api::{Code, ErrorBody, Explanation, GoalRequest, TraceRequest, error};
+use synod_api::{Code, ErrorBody, Explanation, GoalRequest, REBUILD_SUFFIX, TraceRequest, error};
 use synod_core::apply::{DeadLetter, State};
+use synod_core::command::Command;
 use synod_core::kb::Position;
 use synod_core::subject::FORGOTTEN;
-use synod_prolog::frame::{GoalKind, Trigger};
+use synod_prolog::frame::{GoalKind, PastWrite, Trigger};
 use synod_space::Space;
 use synod_store::past::{Past, PastError};
 use synod_term::Term;
 
 impl Agents {
-    /// Runs the handler of a past event or a letter again, without effects. Also returns the agent's space.
+    /// Runs the handler of a past event or a letter again, or a recorded call, without effects. Also returns the agent's space.
     pub async fn trace(
         &self,
         name: &str,
@@ -44,7 +47,7 @@ impl Agents {
         let goal =
             GoalRequest { goal: "true".to_owned(), as_of: Some(index), ..GoalRequest::default() };
         let mut explanation = self.explain(&agent, kind, goal).await?;
-        if matches!(&*explanation.steps, [_, end] if end.depth == 0 && end.port == "fail" && !end.cut)
+        if matches!(&*explanation.steps, [_, end] if end.depth == 0 && end.port == "fail" && !end.cut && end.goal.starts_with("on("))
         {
             explanation
                 .notes
@@ -98,6 +101,20 @@ struct Scene {
     notes: Vec<String>,
 }
 
+/// What the engine is to run, as in [`GoalKind::Trace`].
+#[derive(Default)]
+struct Script {
+    triggers: Vec<Trigger>,
+    later: Vec<Trigger>,
+    logged: Option<Vec<PastWrite>>,
+}
+
+impl Script {
+    fn alone(trigger: Trigger) -> Self {
+        Self { triggers: vec![trigger], ..Self::default() }
+    }
+}
+
 impl Scene {
     /// Returns what the engine is to run, the index of its facts, and the notes. Blocks.
     fn set_up(
@@ -106,6 +123,77 @@ impl Scene {
         as_of: Option<u64>,
         max_steps: u32,
     ) -> Result<(GoalKind, u64, Vec<String>), ErrorBody> {
+        let (name, watches) = (&self.now.name, self.agent.status.watches().clone());
+        let entry =
+            recorded::entry(past, (name, &watches), &self.agent.space.subjects().get(), self.at);
+        let call = match (&entry, &self.now.letter) {
+            (Ok(entry), None) => self.of_call(past, entry, as_of)?,
+            _ => None,
+        };
+        let (Script { triggers, later, logged }, index, time) = match call {
+            Some(call) => call,
+            None => self.of_handler(past, entry.map_err(|e| e.body()), as_of)?,
+        };
+        if self.now.forgotten.is_some_and(|at| at > index) {
+            self.notes
+                .push("a subject was forgotten since: its facts and events are missing".to_owned());
+        }
+        Ok((GoalKind::Trace { triggers, later, logged, time, max_steps }, index, self.notes))
+    }
+
+    /// Returns the script, the index and the time of the call that has written the position, unless that is a trigger's.
+    fn of_call(
+        &mut self,
+        past: &Past,
+        entry: &Entry,
+        as_of: Option<u64>,
+    ) -> Result<Option<(Script, u64, u64)>, ErrorBody> {
+        let at = self.at;
+        if entry.trigger.is_some() && !entry.is_unwatched || at.index == 0 {
+            return Ok(None);
+        }
+        let batch = self.batch(past, &(at..at), at.index)?;
+        let (Some(place), Some(Command::Transact(command))) =
+            (batch.goal_of(at.n), &batch.commit.command)
+        else {
+            return Ok(None);
+        };
+        let (run, time) = (&batch.commit.runs[place], batch.commit.time);
+        if let Some((why, name)) = run.carried.first() {
+            let why = match why {
+                _ if entry.is_unwatched && self.may_watch() => return Ok(None),
+                Reason::Unrecorded => "the program lacked `:- agent(record(all)).`",
+                Reason::Secret => "an input is secret",
+                Reason::TooLarge => "its record was too large",
+                Reason::Forgotten => "it is about a subject that is forgotten",
+                _ => return Ok(None),
+            };
+            let name = name.as_deref().unwrap_or_default();
+            return Err(error(
+                Code::NotFound,
+                format!("the call of {name} at {at} cannot be traced: {why}"),
+            ));
+        }
+        // Nothing that the call has read has changed before its commit, but a changed program may read more.
+        let index = as_of.unwrap_or(command.version);
+        self.notes.push(format!(
+            "{at} was written by a call, which runs again on the facts of index {index}"
+        ));
+        self.note_changes(batch.program);
+        let script = match as_of {
+            Some(_) => Script::alone(run.trigger.clone()),
+            None => self.script(batch, place, "calls"),
+        };
+        Ok(Some((script, index, time)))
+    }
+
+    /// The same for the handler of the position.
+    fn of_handler(
+        &mut self,
+        past: &Past,
+        entry: Result<Entry, ErrorBody>,
+        as_of: Option<u64>,
+    ) -> Result<(Script, u64, u64), ErrorBody> {
         let run = if as_of.is_some() { None } else { self.run(past)? };
         let (index, what) = match (as_of, &run) {
             (Some(index), _) => (index, "runs alone".to_owned()),
@@ -118,17 +206,16 @@ impl Scene {
             _ => (self.at.index, "was never handled by this agent, and runs alone".to_owned()),
         };
         self.notes.push(format!("{} {what} on the facts of index {index}", self.at));
-        let triggers = match run.as_ref().map_or(&self.now.letter, |run| &run.letter).clone() {
-            Some(letter) => vec![self.of_letter(past, letter)?],
-            None => self.of_log(past, run.as_ref())?,
+        let script = match run.as_ref().map_or(&self.now.letter, |run| &run.letter).clone() {
+            Some(letter) => Script::alone(self.of_letter(entry, letter)?),
+            None => {
+                let trigger = self.trigger_in(entry?)?;
+                let script = run.as_ref().map(|run| self.of_batch(past, run)).transpose()?;
+                script.flatten().unwrap_or_else(|| Script::alone(trigger))
+            }
         };
-        run.iter().for_each(|run| self.note_changes(run));
-        if self.now.forgotten.is_some_and(|at| at > index) {
-            self.notes
-                .push("a subject was forgotten since: its facts and events are missing".to_owned());
-        }
-        let time = run.map_or_else(|| self.agent.space.time(), |run| run.time);
-        Ok((GoalKind::Trace { triggers, time, max_steps }, index, self.notes))
+        run.iter().for_each(|run| self.note_changes(run.program));
+        Ok((script, index, run.map_or_else(|| self.agent.space.time(), |run| run.time)))
     }
 
     fn run(&self, past: &Past) -> Result<Option<Run>, ErrorBody> {
@@ -146,7 +233,11 @@ impl Scene {
         }
     }
 
-    fn of_letter(&mut self, past: &Past, stored: DeadLetter) -> Result<Trigger, ErrorBody> {
+    fn of_letter(
+        &mut self,
+        entry: Result<Entry, ErrorBody>,
+        stored: DeadLetter,
+    ) -> Result<Trigger, ErrorBody> {
         let letter = opened(&self.agent.space, [(self.at, stored)].into()).remove(&self.at);
         let DeadLetter { event, reason, time, .. } = letter.ok_or_else(|| self.forgotten())?;
         self.notes.push(format!("it became a dead letter: {}", reason_and_place(&reason).0));
@@ -156,63 +247,85 @@ impl Scene {
             return Ok(kept);
         }
         // The log has events that were too large for a letter, and the times that older releases did not keep.
-        match self.of_log(past, None) {
-            Ok(mut triggers) => Ok(triggers.pop().unwrap_or(kept)),
-            Err(e) => is_kept.then_some(kept).ok_or(e),
-        }
+        entry.and_then(|it| self.trigger_in(it)).or_else(|e| is_kept.then_some(kept).ok_or(e))
     }
 
-    /// Returns the triggers of a run up to the traced one, whose handler has seen what the others wrote.
-    fn of_log(&mut self, past: &Past, run: Option<&Run>) -> Result<Vec<Trigger>, ErrorBody> {
+    fn trigger_in(&mut self, entry: Entry) -> Result<Trigger, ErrorBody> {
         let (at, name) = (self.at, &*self.now.name);
-        let (watches, subjects) =
-            (self.agent.status.watches().clone(), self.agent.space.subjects().get());
-        let range = (run.map_or(at, |run| run.handled.start), at);
-        let share = run.and_then(|run| run.share.as_ref());
-        let found = recorded::triggers(past, (name, &watches), &subjects, range, share)
-            .map_err(|e| e.body())?;
-        let may_watch = self.mentions("watch(") || self.mentions("changed(");
-        let Some(last) = found.last.filter(|_| may_watch || !found.is_unwatched) else {
+        let Some(trigger) = entry.trigger.filter(|_| !entry.is_unwatched || self.may_watch())
+        else {
             let text = format!(
-                "there is no event for {name} at {at}, and no letter: `synod log show --from {0} --to {0}` shows what is there",
+                "there is no event for {name} at {at}, no letter and no recorded call: `synod log show --from {0} --to {0}` shows what is there",
                 at.index
             );
-            return Err(if found.is_forgotten {
+            return Err(if entry.is_forgotten {
                 self.forgotten()
             } else {
                 error(Code::NotFound, text)
             });
         };
-        let earlier = found.earlier.len();
+        let unwatched =
+            "the agent does not watch this change here at present, and may not have then";
+        self.notes.extend(entry.is_unwatched.then(|| unwatched.to_owned()));
+        Ok(trigger)
+    }
+
+    /// Returns the script of the handlers that were committed with the traced one, if the log shows it among them.
+    fn of_batch(&mut self, past: &Past, run: &Run) -> Result<Option<Script>, ErrorBody> {
+        let batch = self.batch(past, &run.handled, run.index)?;
+        let place = batch.handler_of(self.at);
         let notes = [
             (
-                earlier > 0,
-                &*format!(
-                    "it is number {} of a batch, whose earlier handlers run first, unseen",
-                    earlier + 1
-                ),
+                place.is_none(),
+                "its batch cannot be repeated, so it runs alone, and its writes are not compared with the log",
             ),
             (
-                found.is_cut,
+                batch.is_cut,
                 "retention has removed where its batch began: earlier handlers may be missing",
             ),
             (
-                found.is_unwatched,
-                "the agent does not watch this change here at present, and may not have then",
-            ),
-            (
-                may_watch && found.has_changes,
-                "the log does not say which changes were in its batch: those are taken that the agent watches here at present",
+                batch.has_changes && self.may_watch(),
+                "the log may not say which changes were in its batch: those are taken that the agent watches here at present",
             ),
         ];
         self.notes
             .extend(notes.iter().filter(|(is_so, _)| *is_so).map(|(_, note)| (*note).to_owned()));
-        Ok(found.earlier.into_iter().chain([last]).collect())
+        Ok(place.map(|place| self.script(batch, place, "handlers")))
+    }
+
+    fn batch(
+        &self,
+        past: &Past,
+        handled: &Range<Position>,
+        index: u64,
+    ) -> Result<Batch, ErrorBody> {
+        let (watches, subjects) =
+            (self.agent.status.watches().clone(), self.agent.space.subjects().get());
+        recorded::batch(past, (&self.now.name, watches), subjects, handled, index)
+            .map_err(|e| e.body())
+    }
+
+    /// Returns the script for one run of a command, which has seen what the earlier ones wrote.
+    fn script(&mut self, batch: Batch, place: usize, runs: &str) -> Script {
+        if place > 0 {
+            let number = place + 1;
+            self.notes.push(format!(
+                "it is number {number} of a batch, whose earlier {runs} run first, unseen"
+            ));
+        }
+        // The commands of a rebuild have its facts under other names.
+        let logged = (!self.now.name.ends_with(REBUILD_SUFFIX)).then(|| batch.writes());
+        let mut triggers: Vec<_> = batch.commit.runs.into_iter().map(|run| run.trigger).collect();
+        Script { later: triggers.split_off(place + 1), triggers, logged }
+    }
+
+    fn may_watch(&self) -> bool {
+        self.mentions("watch(") || self.mentions("changed(")
     }
 
     /// Notes where the program differs from that of a run. The log has only its hash.
-    fn note_changes(&mut self, run: &Run) {
-        if self.agent.side_engines.accepted_program().is_some_and(|(_, hash)| hash != run.program) {
+    fn note_changes(&mut self, program: [u8; 32]) {
+        if self.agent.side_engines.accepted_program().is_some_and(|(_, hash)| hash != program) {
             self.notes.push(
                 "the program has changed since: this is what the present one would have done"
                     .to_owned(),

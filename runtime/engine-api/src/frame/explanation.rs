@@ -183,6 +183,11 @@ wire_enum! {
         },
         /// The handler reads what may have been different in its first run.
         6 => Unsure,
+        /// A traced run differs from the past one, or may.
+        7 => Difference {
+            /// How.
+            text: String,
+        },
     }
 }
 

@@ -1,7 +1,7 @@
 //! Frames from the node to an engine.
 
 use super::shared::{Changes, GoalText};
-use super::trigger::Trigger;
+use super::trigger::{PastWrite, Trigger};
 use super::wire::{wire_enum, wire_struct};
 
 wire_enum! {
@@ -377,10 +377,15 @@ wire_enum! {
             /// The most steps of the proof.
             max_steps: u32,
         },
-        /// The same for a handler. The goal is `true`.
+        /// The same for a handler or a past call. The goal is `true`. The `residuals` of the answer say how the run differs
+        /// from the past one.
         6 => Trace {
             /// The last one is traced, and sees what the handlers of the others write.
             triggers: Vec<Trigger>,
+            /// The rest of their commit, which runs afterwards, since it may have undone some of their writes.
+            later: Vec<Trigger>,
+            /// The writes of that commit, if they are to be compared.
+            logged: Option<Vec<PastWrite>>,
             /// The time of those that have none, in microseconds since 1970.
             time: u64,
             /// The most calls, exits and failures in the trace.

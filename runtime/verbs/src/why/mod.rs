@@ -36,17 +36,17 @@ pub(crate) struct Why {
     args: TextArgs,
 }
 
-/// Trace a past event or a dead letter, and print its handler's calls and writes
+/// Trace a past event, recorded call or dead letter, and print its calls and writes
 ///
-/// Runs the agent's current program on the facts that the handler saw. The trace changes nothing and makes no outside
-/// calls. Exits with 0 if the handler succeeds, with 1 if it fails, throws or refuses the event, and with 2 if it
-/// cannot be run to the end.
+/// Runs the agent's current program on the facts that the run saw, with what the log has recorded of it, and says if its
+/// writes differ from the log. The trace changes nothing and makes no outside calls. Exits with 0 if the run succeeds, with
+/// 1 if it fails, throws or refuses, and with 2 if it cannot be run to the end.
 #[derive(Debug, Args)]
 pub(crate) struct Trace {
     /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
-    /// Position of the event or letter, such as 12.0 or 12-0, or its log index, such as 12
+    /// Position of the event, the letter or a write of the call, such as 12.0 or 12-0, or its log index, such as 12
     position: String,
     #[command(flatten)]
     options: Options,
@@ -107,14 +107,16 @@ impl Trace {
         let told: Explanation =
             client.post(&format!("/v1/agents/{}/trace", encode(&name)), &request).await?;
         let reason = told.reason.as_deref().unwrap_or_default();
+        let is_call = told.steps.first().is_some_and(|it| !it.goal.starts_with("on("));
+        let run = if is_call { "call" } else { "handler" };
         let end = match told.result {
-            Conclusion::Succeeded => Some("The handler succeeds.".to_owned()),
-            Conclusion::Failed => Some("The handler fails, so its writes do not count.".to_owned()),
+            Conclusion::Succeeded => Some(format!("The {run} succeeds.")),
+            Conclusion::Failed => Some(format!("The {run} fails, so its writes do not count.")),
             Conclusion::Threw => {
-                Some(format!("The handler throws {reason}, so its writes do not count."))
+                Some(format!("The {run} throws {reason}, so its writes do not count."))
             }
             Conclusion::Refused => {
-                Some(format!("The handler refuses with {reason}, so its writes do not count."))
+                Some(format!("The {run} refuses with {reason}, so its writes do not count."))
             }
             Conclusion::Stopped => None,
         };
