@@ -14,10 +14,10 @@ own(0).
 :- table pure/2, impure/2, open_term/2, chosen/2.
 pure(X, Y) :- e(X, Z), ( Y = Z ; pure(Z, Y) ).
 impure(X, Y) :- own(_), e(X, Z), ( Y = Z ; impure(Z, Y) ).
-open_term(one, f(X, X)).
 open_term(one, T) :- open_term(two, T).
-open_term(two, f(_, _)).
+open_term(one, f(X, X)).
 open_term(two, T) :- open_term(one, T).
+open_term(two, f(_, _)).
 chosen(all, X) :- e(X, _).
 chosen(first, X) :- once(chosen(all, X)).
 ";
