@@ -6,12 +6,14 @@ use serde_json::json;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
-/// `add` reads nothing, `tally` reads what it writes, and `plan` writes no fact.
+/// `add` reads nothing, `tally` reads what it writes, and `plan` writes no fact. Its clock and its event are in the log, and
+/// so no reason to refuse a swap.
 const EXPORTS: [&str; 3] = ["add", "tally", "plan"];
 
 fn program(edition: u64) -> String {
     format!(
         ":- use_module(library(synod)).
+:- use_module(library(swi)).
 :- agent(record(all)).
 :- replicated([added/2, total/1]).
 :- exported(add(+n:integer), [writes]).
@@ -19,7 +21,7 @@ fn program(edition: u64) -> String {
 :- exported(plan(+n:integer), [writes]).
 add(N) :- assertz(added(N, {edition})).
 tally(_) :- ( retract(total(Old)) -> true ; Old = 0 ), New is Old+{edition}, assertz(total(New)).
-plan(N) :- schedule_event(after(3600), due(N)).
+plan(N) :- get_time(_), schedule_event(after(3600), due(N)), broadcast(due(N)).
 on(event(_, _, due(_))).\n"
     )
 }

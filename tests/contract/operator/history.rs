@@ -5,7 +5,7 @@ use super::shop::SHOP;
 use super::tills::{self, Till};
 use super::violation::{Checked, Rule, eventually};
 use crate::world::json_lines;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Replays the shop since it got its last version. Replays and rebuilds the tills from their beginning.
 pub(super) fn check(round: &mut Round<'_>) -> Checked {
@@ -50,10 +50,13 @@ fn first_index(round: &Round<'_>, n: usize) -> Checked<u64> {
     Ok(round.replicas.shop_in(n, "spaces")?["first"].as_u64().unwrap())
 }
 
-/// Replays what the holder's log has from an index on.
+/// Compares the runs from an index on. `replay --agent` refuses a log whose beginning is gone.
 fn replay(round: &mut Round<'_>, name: &str, path: &str, from: u64) -> Checked {
-    let n = round.holder_of(name)?;
-    let from = from.max(first_index(round, n)?).to_string();
+    let (n, from) = (round.holder_of(name)?, from.to_string());
+    if first_index(round, n)? > 1 {
+        round.note(&format!("{name} is not replayed, because the log of r{n} is cut"));
+        return Ok(());
+    }
     let ran =
         round.output(n, &["replay", "--agent", path, "--name", name, "--from", &from, "--json"])?;
     let summary = json_lines(&ran.stdout).pop().unwrap_or_default();
@@ -69,6 +72,8 @@ fn rebuild(round: &mut Round<'_>, n: usize, Till { name, path }: &Till, from: u6
     let is_same = |it: &Value| it["old"] != 0 && it["added"] == 0 && it["removed"] == 0;
     let is_alike = predicates.len() == 3
         && predicates.iter().all(is_same)
-        && ["skipped", "doubts", "newly_failed"].iter().all(|field| told[field].is_null());
+        && ["skipped", "doubts", "newly_failed", "read_now"]
+            .iter()
+            .all(|field| told[field].is_null() || told[field] == json!([]));
     Rule::Repeatable.demand(is_alike, || format!("the rebuild of {name} says {told:#}"))
 }

@@ -329,7 +329,8 @@ impl Host {
             schedules: schedules.collect(),
             written: std::mem::take(&mut self.loading.written),
             outward: std::mem::take(&mut self.loading.outward),
-            impure: std::mem::take(&mut self.loading.impure),
+            // A program that records is told in each repeated run what the record lacks.
+            impure: if self.loading.records_all { Vec::new() } else { self.loading.impure.clone() },
             exports,
             files: std::mem::take(&mut self.loading.files),
             warnings: self.loading.take_warnings(),

@@ -340,6 +340,8 @@ impl<C: Clone> Agent<C> {
                 }
                 _ => None,
             }));
+            let steps = self.items_of(run).iter().filter_map(|item| item.step.as_ref());
+            notes.extend(steps.flat_map(|it| &it.broadcast).map(|it| Note::OwnEvent(it.to_vec())));
         }
         self.actions.extend(notes.into_iter().map(Action::Note));
         match self.items_of(run).first().map(|item| &item.trigger) {

@@ -33,6 +33,8 @@ pub struct Scope {
 pub struct Step {
     /// The index of the original commit, and a number within that.
     pub at: Position,
+    /// The events that the original call has broadcast. Their sender in the log is its client, not the agent.
+    pub broadcast: Vec<Bytes>,
     /// How far the rebuild has come after it.
     pub progress: Progress,
     /// Where its cursor may stand then.
@@ -91,9 +93,11 @@ impl Course {
         let step = |run: Run| {
             let (at, reasons) = (Position { index: commit.index, n: run.n }, run.reasons());
             let progress = Progress { next: Position { n: at.n + 1, ..at }, ..before };
+            let broadcast = run.broadcast_in(commit.change.as_deref());
             let event = event_of(&run.trigger).filter(|_| is_in_order);
             let cursor = event.map_or(earliest, |it| Position { n: it.n + 1, ..it });
-            (at >= self.from.next).then_some((run.trigger, Step { at, progress, cursor, reasons }))
+            (at >= self.from.next)
+                .then_some((run.trigger, Step { at, broadcast, progress, cursor, reasons }))
         };
         let mut steps: Vec<_> =
             self.own_start(&commit).into_iter().chain(runs).filter_map(step).collect();

@@ -1,6 +1,7 @@
 //! One past run, as the trigger that repeats it.
 
 use super::tally::Reason;
+use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use synod_core::apply::{Change, Effect};
@@ -45,6 +46,17 @@ impl Run {
         };
         let writes = change.effects[effects.clone()].iter().filter_map(write).collect();
         Self { n, trigger: Trigger::PastWrites { writes }, carried, effects }
+    }
+
+    /// Returns the events that it has broadcast in the change of its command, if it is a call.
+    pub(super) fn broadcast_in(&self, change: Option<&Change>) -> Vec<Bytes> {
+        let change = change.filter(|_| matches!(self.trigger, Trigger::PastCall { .. }));
+        let effects = change.and_then(|it| it.effects.get(self.effects.clone()));
+        let event = |(_, effect): &(u32, Effect)| match effect {
+            Effect::Emitted { event } => Some(event.clone()),
+            _ => None,
+        };
+        effects.into_iter().flatten().filter_map(event).collect()
     }
 
     /// Drops the writes to other predicates. Returns whether anything is left to do.
