@@ -193,7 +193,7 @@ fn sealing_is_no_write_that_an_exchange_undoes_and_a_transaction_is_one() {
     world.run_ok(["rebuild", "seats", &changed, "--swap"]);
     world.run_ok(["transact", "retract(free(s(1))), assertz(free(s(2)))"]);
     let back = world.run(["rebuild", "back", "seats"]);
-    assert!(back.code == 2 && back.stderr.contains("have written to free/1"), "{back:?}");
+    assert!(back.code == 2 && back.stderr.contains("on free/1 did not fit"), "{back:?}");
     assert_eq!(node.query("seats", "free(S)"), ["S = s(2)"]);
     world.run_ok(["rebuild", "accept", "seats"]);
     assert_eq!(node.query("seats", "free(S)"), ["S = 1"]);

@@ -112,6 +112,7 @@ mod pty;
 mod readiness;
 mod rebuild;
 mod rebuild_calls;
+mod rebuild_history;
 mod rebuild_running;
 mod rebuild_swap;
 mod rebuild_unsent;

@@ -293,25 +293,25 @@ fn an_exchange_does_not_undo_transactions_unasked() {
     node.broadcast("deposit(1, 10)");
     node.wait_query("bank", "account(1, 10)");
     world.run_ok(["transact", "retract(account(1, 10)), assertz(account(1, 7))"]);
-    let same = world.program("same.pl", &bank(0));
+    let fee = world.program("fee.pl", &bank(1));
     let is_refused = || {
-        let swap = world.run(["rebuild", "bank", &same, "--swap"]);
-        assert!(swap.code == 2 && swap.stderr.contains("undo what transactions"), "{swap:?}");
+        let swap = world.run(["rebuild", "bank", &fee, "--swap"]);
+        assert!(swap.code == 2 && swap.stderr.contains("account/2 did not fit"), "{swap:?}");
         assert_eq!(accounts(&node, "bank"), [(1, 7)].into());
     };
     is_refused();
     for verb in ["diff", "accept"] {
         let told = world.run(["rebuild", verb, "bank"]);
-        assert!(told.code == 0 && told.stderr.contains("account/2 at index"), "{told:?}");
+        assert!(told.code == 0 && told.stderr.contains("account/2 did not fit"), "{told:?}");
     }
     // The way back undoes nothing, and returns what was written.
     let back = world.run(["rebuild", "back", "bank"]);
-    assert!(back.code == 0 && !back.stderr.contains("transactions"), "{back:?}");
+    assert!(back.code == 0 && !back.stderr.contains("transaction"), "{back:?}");
     is_refused();
-    // What was given up once stands in the way of no later rebuild.
     world.run_ok(["rebuild", "accept", "bank"]);
-    world.run_ok(["rebuild", "bank", &world.program("fee.pl", &bank(1)), "--swap"]);
     assert_eq!(accounts(&node, "bank"), [(1, 9)].into());
+    world.run_ok(["rebuild", "bank", &world.program("same.pl", &bank(0)), "--swap"]);
+    assert_eq!(accounts(&node, "bank"), [(1, 7)].into(), "the transaction fits again");
     node.down();
 }
 
@@ -334,12 +334,11 @@ fn an_exchange_names_the_letters_that_come_back() {
         + "\non(event(_, _, close(Who))) :- retract(account(Who, _)), broadcast(closed(Who)).
 :- agent(letters(errors)).\n";
     let node = world.up_with("bank", &text);
-    let early = node.broadcast("close(1)");
     node.broadcast("deposit(1, 10)");
-    node.wait_query("bank", "account(1, 10)");
-    world.run_ok(["agent", "letters", "bank", "--retry", "--all"]);
-    let same = world.program("same.pl", &format!("{text}% another text"));
-    let swap = world.run(["rebuild", "bank", &same, "--swap"]);
+    let early = node.broadcast("close(1)");
+    node.wait_query("bank", "\\+ account(1, _)");
+    let strict = world.program("strict.pl", &text.replace("account(Who, _)", "account(Who, 0)"));
+    let swap = world.run(["rebuild", "bank", &strict, "--swap"]);
     assert!(swap.code == 2 && swap.stderr.contains("letters that the agent does not"), "{swap:?}");
     let swap = world.run(["rebuild", "accept", "bank"]);
     let named = format!("a retry sends their terms again: close(1) at {early}.0");
@@ -531,7 +530,7 @@ fn the_past_is_not_handled_into_the_facts_of_another_agent() {
 }
 
 #[test]
-fn the_same_program_gets_the_same_facts_or_is_not_swapped_in() {
+fn the_same_program_gets_the_same_facts() {
     let program = ":- use_module(library(synod)).\n:- replicated(got/1).\non(event(_, _, add(X))) :- assertz(got(X)).
 on(start) :- ( got(start) -> true ; assertz(got(start)) ).
 on(event(_, _, arm)) :- after(0.001, rung).\non(timer(rung)) :- assertz(got(timer)).";
@@ -549,8 +548,8 @@ on(event(_, _, arm)) :- after(0.001, rung).\non(timer(rung)) :- assertz(got(time
     }
     node.broadcast("arm");
     node.wait_query("t", "got(timer)");
-    let refused = world.run(["rebuild", "t", &file, "--swap"]);
-    assert!(refused.code == 2 && refused.stderr.contains("have written to got/1"), "{refused:?}");
+    world.run_ok(["rebuild", "t", &file, "--swap"]);
+    assert_eq!(facts(), ["X = before", "X = since", "X = timer"]);
     node.down();
 }
 

@@ -185,7 +185,7 @@ fn facts_by_the_clock_of_now_do_not_replace_those_of_their_time_unasked() {
 }
 
 #[test]
-fn facts_that_a_retired_agent_has_left_are_not_dropped_unasked() {
+fn facts_that_a_retired_agent_has_left_are_kept_once() {
     let world = World::new();
     let program = ":- use_module(library(synod)).\n:- replicated(got/1).\n\
                    on(event(_, _, add(N))) :- assertz(got(N)).\n";
@@ -199,8 +199,8 @@ fn facts_that_a_retired_agent_has_left_are_not_dropped_unasked() {
     node.broadcast("add(2)");
     node.wait_query("new", "got(2)");
     let swap = world.run(["rebuild", "new", &file, "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("have written to got/1"), "{swap:?}");
-    world.run_ok(["rebuild", "drop", "new"]);
+    assert!(swap.code == 0 && swap.stderr.contains("on got/1 kept"), "{swap:?}");
+    assert_eq!(node.query("new", "got(N)"), ["N = 1", "N = 2"]);
     world.run_ok(["rebuild", "new", &file, "--swap", "--from", "beginning"]);
     assert_eq!(node.query("new", "got(N)"), ["N = 1", "N = 2"]);
     node.down();
@@ -240,7 +240,7 @@ fn what_a_rebuild_cannot_do_again_is_not_swapped_in_unseen() {
         ),
         (&paid, &paying("once_outside(pay(K), K = _)"), "once_outside/2 had no recorded answer"),
         (plain, "on(event(_, _, buy(K))) :- broadcast(gift(K)).", "broadcast to itself: gift/1"),
-        (watching, watching, "the program watches got/1"),
+        (watching, watching, "1 run of on/1 could not be repeated"),
     ] {
         let world = World::new();
         let node = world.up_with("orders", &format!("{head}{old}"));

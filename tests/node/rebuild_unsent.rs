@@ -67,13 +67,10 @@ fn a_paused_agent_is_rebuilt_and_taken_back() {
         order(&node, 4..9, 1);
         let back = world.run(["rebuild", "back", "orders"]);
         if is_refused {
-            assert!(
-                back.code == 2 && back.stderr.contains("where the agent is paused"),
-                "{back:?}"
-            );
+            assert!(back.code == 2 && back.stderr.contains("order(3,50) at"), "{back:?}");
             let accepted = world.run(["rebuild", "accept", "orders"]);
             assert!(
-                accepted.code == 0 && accepted.stderr.contains("where the agent is paused"),
+                accepted.code == 0 && accepted.stderr.contains("order(3,50) at"),
                 "{accepted:?}"
             );
         } else {

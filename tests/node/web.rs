@@ -13,6 +13,7 @@ mod names;
 mod needs;
 mod proxied;
 #[cfg(feature = "backup")]
+mod repair;
 mod restored_cluster;
 mod rpc;
 mod scaling;

@@ -164,6 +164,8 @@ impl Course {
         if let Some(of) = written_by(&run.trigger).iter().find(|of| self.has_other_shape(of)) {
             run.keep_writes(|_| false);
             run.carried = vec![(Reason::Reshaped, Some(of.to_string()))];
+        } else if commit.index < self.survey.lossy_swap {
+            run.carried = vec![(Reason::Dropped, None)];
         }
         Some(run)
     }

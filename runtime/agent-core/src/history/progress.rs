@@ -2,7 +2,7 @@
 //! commits. So each command of a rebuild also replaces an entry of its held agenda.
 
 use crate::agenda::note;
-use synod_core::agenda::{Entry, Held, ONCE};
+use synod_core::agenda::{Entry, Held, ONCE, owner_in};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::Position;
@@ -29,6 +29,11 @@ impl Progress {
         let (owner, work) = (Held::Progress.owner(agent), numbers.map(Term::integer).collect());
         let entry = Entry::schedule(Term::atom("progress"), 0, Term::atom(ONCE));
         note(&Entry { owner, work: Term::List(work), ..entry }.note())
+    }
+
+    /// Whether an operation is such a note.
+    pub(super) fn is_in(op: &Op, agent: &str) -> bool {
+        matches!(op, Op::Note { note } if owner_in(note) == Some(&Held::Progress.owner(agent)))
     }
 
     /// Returns what the rebuild of an agent has stored last.

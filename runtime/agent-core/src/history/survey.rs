@@ -30,6 +30,9 @@ pub struct Survey {
     pub(super) first_start: Option<u64>,
     /// For each letter that was retried with success, the index of that.
     pub(super) retried: BTreeMap<Position, u64>,
+    /// The index of the last swap whose rebuild stored no progress. Such a rebuild has carried no writes over.
+    pub(super) lossy_swap: u64,
+    has_progress: bool,
     source: Source,
 }
 
@@ -45,12 +48,14 @@ impl Survey {
             Command::Rewind(it) if it.agent == agent => self.handled_from = Some(it.to),
             Command::Rewind(it) if is_rebuild(&it.agent) => self.source = Source::Nothing,
             Command::Exchange(it) if is_rebuild(&it.with.0) => {
+                self.lossy_swap = if self.has_progress { self.lossy_swap } else { index };
                 self.source = Source::Exchange(it.with.1);
             }
             Command::Letter(it) if it.agent == agent => self.note_trigger(index, &it.event),
             Command::Transact(it) => match &it.origin {
                 // The number 0 moves the cursor of a new rebuild forward.
                 Origin::Agent { name, seq, .. } if is_rebuild(name) => {
+                    self.has_progress |= it.ops.last().is_some_and(|op| Progress::is_in(op, agent));
                     self.source = if *seq == 0 { Source::Nothing } else { Source::Work };
                 }
                 Origin::Agent { name, record, letter, .. } if whole_name(name) == agent => {

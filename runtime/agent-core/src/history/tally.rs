@@ -20,6 +20,8 @@ pub enum Reason {
     TooLarge,
     /// The writes of a call cannot be told from those of another, which cannot run again.
     Entangled,
+    /// Writes precede a swap by an earlier version of Synod, which has dropped them.
+    Dropped,
     /// A rebuild has no record of how far it has come.
     Unmarked,
     /// A run has asked for something that its record lacks.
@@ -49,6 +51,10 @@ impl Reason {
                     "{commits} on {names} had another shape than the program's migrations give, and got lost"
                 )
             }
+            Self::Dropped => format!(
+                "{commits} on {names} came back, after a swap by an earlier version of Synod had \
+                 dropped the writes"
+            ),
             Self::Failed => format!("{runs} of {names} failed, threw or refused in this program"),
             Self::Unrecorded => {
                 format!("{runs} of {names} {kept} the program lacked `:- agent(record(all)).`")
@@ -58,7 +64,9 @@ impl Reason {
             Self::Secret => format!("{runs} of {names} {kept} an input is secret"),
             Self::Forgotten => format!("{runs} of {names} {kept} a subject was forgotten"),
             Self::Missing => format!("the log has no record of {names} for {runs}"),
-            Self::Foreign => format!("{commits} or imports on {names} kept the original writes"),
+            Self::Foreign => format!(
+                "{commits} on {names} kept the original writes, as imports and ad hoc goals do"
+            ),
             Self::Unmarked => "the rebuild began under an earlier version of Synod, and may lack \
                  calls and imports: drop it, and start it again"
                 .to_owned(),

@@ -22,8 +22,9 @@ use synod_verbs::SpaceArg;
 /// With --query, prints the answers of a goal instead. The goal can call the facts, as predicates of the same name and
 /// arity, and library(lists). It cannot write.
 ///
-/// With --agent, another program handles the triggers that the agent handled, each on the facts that the agent saw. The
-/// program's writes and messages are compared with the agent's, and the command exits with 1 if they differ.
+/// With --agent, another program repeats the agent's handlers and recorded calls, each on the facts that the agent saw. The
+/// program's writes and messages are compared with the agent's, and the command exits with 1 if they differ, or if
+/// calls were skipped because the program lacked `:- agent(record(all)).`
 /// Yesterday's `synod log export` is thus a regression test for today's program. The replay uses the agent's engine,
 /// unless the program or --engine names another.
 #[derive(Debug, Args)]
