@@ -105,13 +105,20 @@ fn a_call_that_fails_and_a_write_that_does_not_fit_are_named() {
     let node = open_shop(&world, SHOP, "scryer");
     ["jam", "jam"].into_iter().for_each(|item| sell(&node, item));
     world.run_ok(["transact", "retract(stock(jam, 0)), assertz(stock(jam, 9))"]);
-    let (before, new) = (facts(&world), world.program("new.pl", &SHOP.replace("> 0", "> 1")));
+    let new = world.program("new.pl", &SHOP.replace("> 0", "> 1"));
     let replay = world.run(["replay", "--agent", &new, "--name", "shop"]);
     assert!(replay.code == 1 && replay.stdout.contains("on call(sell(jam,"), "{replay:?}");
     let swap = world.run(["rebuild", "shop", &new, "--swap"]);
     assert_ends(&swap, 2, "1 run of sell/2 failed");
     assert_ends(&swap, 2, "1 transaction on stock/2 did not fit");
     assert_eq!(node.get("/v1/agents/shop/rebuild")["undone"], json!(["stock/2"]));
+    // A later commit stores the counts.
+    sell(&node, "tea");
+    node.wait_query("shop.rebuild", "stock(tea, 49)");
+    node.down();
+    let node = world.up(&[]);
+    node.wait_query("shop.rebuild", "trail([start|_])");
+    let before = facts(&world);
     let strict = node.ask("POST", "/v1/agents/shop/rebuild/accept?strict=true", &json!({}));
     assert_eq!(strict.unwrap().0, 409);
     assert_eq!(facts(&world), before);
@@ -149,16 +156,20 @@ fn a_letter_is_repeated_where_its_retry_has_succeeded() {
 }
 
 #[test]
-fn an_import_from_before_a_migration_is_not_taken_for_facts_of_the_new_shape() {
+fn writes_from_before_a_migration_are_converted_or_named() {
     let world = World::new();
     let node = open_shop(&world, SHOP, "scryer");
-    let halves =
-        ":- migration(halves, stock/2, stock/2).\nhalves(stock(I, N), stock(I, M)) :- M is 2 * N.";
-    let file = world.program("shop.pl", &format!("{SHOP}{halves}"));
+    world.run_ok(["transact", "retract(stock(jam, 2)), assertz(stock(jam, 3))"]);
+    let halves = format!(
+        "{SHOP}:- migration(halves, stock/2, stock/2).\nhalves(stock(I, N), stock(I, M)) :- M is 2 * N"
+    );
+    let file = world.program("shop.pl", &format!("{halves}."));
     world.run_ok(["agent", "reload", "shop"]);
     world.run_ok(["transact", "assertz(stock(oil, 4))"]);
-    let swap = world.run(["rebuild", "shop", &file, "--swap"]);
-    assert_ends(&swap, 2, "1 transaction on stock/2 had another shape");
-    assert_eq!(node.query("shop.rebuild", "stock(Item, _)"), ["Item = oil"]);
+    world.run_ok(["rebuild", "shop", &file, "--swap"]);
+    assert_eq!(node.query("shop", "stock(_, N)"), ["N = 100", "N = 6", "N = 4"]);
+    let reading = world.program("reading.pl", &format!("{halves}, \\+ stock(gold, _)."));
+    let swap = world.run(["rebuild", "shop", &reading, "--swap"]);
+    assert_ends(&swap, 2, "2 transactions on stock/2 could not be migrated");
     node.down();
 }

@@ -1,6 +1,6 @@
 //! What an agent has its driver do.
 
-use crate::history::{Progress, Reason};
+use crate::history::{Progress, Tally};
 use crate::input::LoadReason;
 use crate::standing::Outdated;
 use bytes::Bytes;
@@ -139,10 +139,8 @@ pub enum Note {
     HeldWrite(Op),
     /// A rebuild has handled an event of its agent, in place of one that it holds back.
     OwnEvent(Vec<u8>),
-    /// A rebuild has come so far.
-    Repeated(Progress),
-    /// A rebuild has not repeated the run at an index as it happened: why, and which predicates that concerns.
-    Unrepeated(Reason, BTreeSet<String>, u64),
+    /// A rebuild has come so far, and has not repeated this as it happened.
+    Repeated(Progress, Tally),
 }
 
 /// A trigger whose handler has not succeeded.

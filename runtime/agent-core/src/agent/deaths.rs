@@ -1,6 +1,6 @@
 //! What follows the end of an engine: a fresh one after a delay, a letter for the trigger that kills them, or a pause.
 
-use super::rebuilding::{notes_of_failure, notes_of_steps};
+use super::rebuilding::failure_line;
 use super::{Agent, Pending, Phase, Purpose};
 use crate::action::{Action, Failure, LettersFirst, Note, Order, Question};
 use crate::input::View;
@@ -176,9 +176,8 @@ impl<C: Clone> Agent<C> {
         ) {
             Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item.into(), letter)),
             None if item.step.is_some() => {
-                let mut notes = notes_of_failure(&item, Some(&format!("the engine {why}")));
-                notes.extend(notes_of_steps(&[item], |_| true));
-                self.actions.extend(notes.into_iter().map(Action::Note));
+                self.note(failure_line(&item, Some(&format!("the engine {why}"))));
+                self.take_steps(self.after_steps(&[item], |_, _| true, &[]));
             }
             None => {
                 self.log(Level::Error, "on(engine) is skipped, because three engines died on it")
@@ -248,7 +247,7 @@ impl<C: Clone> Agent<C> {
             return self.keep_suspect(item);
         }
         self.tenure.cursor = item.cursor(true).map_or(self.tenure.cursor, |to| self.moved_to(to));
-        self.actions.extend(notes_of_steps(&[item], |_| true).into_iter().map(Action::Note));
+        self.take_steps(self.after_steps(&[item], |_, _| false, &[]));
         // The delay before the next engine does not grow over a series of such events.
         self.deaths.in_a_row = 0;
         self.phase = Phase::Down(self.now + back_off(&mut self.deaths.in_a_row));

@@ -246,8 +246,9 @@ impl<C: Clone> Agent<C> {
         };
         if is_due {
             let origin = self.tenure.origin(to, Record::default(), None);
-            let note = end.and_then(|(progress, _)| self.progress_note(view, &progress));
-            self.actions.extend(end.map(|(progress, _)| Action::Note(Note::Repeated(progress))));
+            let after = end.map(|(progress, _)| (progress, self.queue.scan.unrepeated.clone()));
+            let note = self.progress_note(view, after.clone());
+            self.take_steps(after);
             let empty = Transaction::new(origin, 0, Vec::new(), Vec::from_iter(note));
             self.commit(Command::Transact(empty), Purpose::Cursor(to));
         }

@@ -3,12 +3,12 @@
 use super::Agent;
 use crate::action::{Action, Note};
 use crate::held::held_note;
-use crate::history::{Progress, Reason, predicates_in};
+use crate::history::{Progress, Reason, Tally, predicates_in};
 use crate::input::View;
 use crate::triggers::Item;
 use synod_core::command::{Draft, Op};
 use synod_core::kb::{Indicator, Position};
-use synod_engine_api::frame::{Level, Trigger};
+use synod_engine_api::frame::{Effect, Level, Trigger};
 
 impl<C: Clone> Agent<C> {
     pub(super) fn is_rebuild(&self) -> bool {
@@ -50,33 +50,59 @@ impl<C: Clone> Agent<C> {
         (of.holds_agenda && view.has_second_level()).then_some(of.agent.as_str())
     }
 
-    /// Returns the note that stores how far a rebuild has come.
-    pub(super) fn progress_note(&self, view: &impl View, progress: &Progress) -> Option<Op> {
+    /// Returns how far a rebuild has come after some items, which have had these effects, and what it has not repeated by then.
+    pub(super) fn after_steps(
+        &self,
+        items: &[Item],
+        has_failed: impl Fn(usize, &Item) -> bool,
+        effects: &[Effect],
+    ) -> Option<(Progress, Tally)> {
+        let (first, last) = (items.first()?.step.as_ref()?, items.last()?.step.as_ref()?);
+        let mut tally = self.queue.scan.unrepeated.clone();
+        for (n, item) in items.iter().enumerate() {
+            let Some(step) = &item.step else { continue };
+            let reasons = match &item.trigger {
+                _ if !has_failed(n, item) => step.reasons.clone(),
+                it @ Trigger::PastWrites { .. } => vec![(Reason::Unfit, predicates_in(it))],
+                it => vec![(Reason::Failed, predicates_in(it))],
+            };
+            reasons.into_iter().for_each(|(why, names)| tally.add(why, names, step.at.index));
+        }
+        for effect in effects {
+            if let Effect::Unrecorded { what } = effect {
+                tally.add(Reason::Missing, [what.clone()], first.at.index);
+            }
+        }
+        Some((last.progress, tally))
+    }
+
+    /// Returns the note that stores such a result.
+    pub(super) fn progress_note(
+        &self,
+        view: &impl View,
+        after: Option<(Progress, Tally)>,
+    ) -> Option<Op> {
         let of = self.settings.options.rebuild.as_ref().filter(|_| view.has_second_level())?;
-        progress.note(&of.agent)
+        after.and_then(|(progress, tally)| progress.note(&of.agent, &tally))
+    }
+
+    /// Goes on from such a result.
+    pub(super) fn take_steps(&mut self, after: Option<(Progress, Tally)>) {
+        let Some((progress, tally)) = after else { return };
+        self.queue.scan.unrepeated = tally.clone();
+        self.note(Note::Repeated(progress, tally));
     }
 }
 
-/// Returns what is to be noted of steps that were taken, except for their failures.
-pub(super) fn notes_of_steps(items: &[Item], has_failed: impl Fn(u32) -> bool) -> Vec<Note> {
-    let steps = (0..).zip(items).filter_map(|(n, item)| Some((n, item.step.as_deref()?)));
-    let counted = steps.clone().filter(|(n, _)| !has_failed(*n)).flat_map(|(_, step)| {
-        step.reasons.iter().map(|(why, names)| Note::Unrepeated(*why, names.clone(), step.at.index))
-    });
-    counted.chain(steps.last().map(|(_, step)| Note::Repeated(step.progress))).collect()
-}
-
-/// Returns what is to be noted of a step that has not succeeded, and cannot become a letter. The inputs of a call may be
-/// personal data, so only its predicate is logged.
-pub(super) fn notes_of_failure(item: &Item, cause: Option<&str>) -> Vec<Note> {
-    let (names, index) = (predicates_in(&item.trigger), item.position.map_or(0, |it| it.0.index));
-    let listed = names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-    let (why, mut line) = match item.trigger {
-        Trigger::PastWrites { .. } => {
-            (Reason::Unfit, format!("the writes to {listed} at index {index} do not fit"))
-        }
-        _ => (Reason::Failed, format!("the call of {listed} at index {index} did not succeed")),
+/// Returns the line about a step that has not succeeded, and cannot become a letter. The inputs of a call may be personal
+/// data, so it names only the predicate.
+pub(super) fn failure_line(item: &Item, cause: Option<&str>) -> Note {
+    let names = Vec::from_iter(predicates_in(&item.trigger)).join(", ");
+    let index = item.position.map_or(0, |it| it.0.index);
+    let mut line = match item.trigger {
+        Trigger::PastWrites { .. } => format!("the writes to {names} at index {index} do not fit"),
+        _ => format!("the call of {names} at index {index} did not succeed"),
     };
     line.extend(cause.map(|cause| format!(": {cause}")));
-    vec![Note::Unrepeated(why, names, index), Note::Log(Level::Error, line)]
+    Note::Log(Level::Error, line)
 }

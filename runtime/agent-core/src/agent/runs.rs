@@ -1,10 +1,10 @@
 //! What becomes of the runs of an engine: their commands, which also move the cursor, and then their effects.
 
-use super::rebuilding::{notes_of_failure, notes_of_steps};
+use super::rebuilding::failure_line;
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::held::note_arrivals;
-use crate::history::Reason;
+use crate::history::{Progress, Tally};
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::{Letters, NewLetter, PROGRAM_CHANGED, recorded, storable};
 use crate::reports::Endings;
@@ -107,6 +107,15 @@ impl<C: Clone> Agent<C> {
         if self.is_rebuild() { to.max(self.tenure.cursor) } else { to }
     }
 
+    /// See [`Self::after_steps`]. Handlers that fail are counted as those of any agent.
+    fn after_run(&self, run: &Proposal) -> Option<(Progress, Tally)> {
+        let has_failed = |n: usize, item: &Item| {
+            !item.is_for_handler()
+                && run.failed.iter().any(|it| it.item as usize == run.items.start + n)
+        };
+        self.after_steps(self.items_of(run), has_failed, &run.effects)
+    }
+
     /// Returns the position of the letter that a run has handled successfully.
     fn retried_by(&self, run: &Proposal) -> Option<Position> {
         self.retries.current().filter(|_| !run.items.is_empty() && run.failed.is_empty())
@@ -193,8 +202,7 @@ impl<C: Clone> Agent<C> {
         } else if let Some(agent) = self.holds_agenda_of(view) {
             note_arrivals(agent, self.items_of(&run), &mut ops);
         }
-        let last_step = self.items_of(&run).iter().rev().find_map(|item| item.step.as_ref());
-        ops.extend(last_step.and_then(|step| self.progress_note(view, &step.progress)));
+        ops.extend(self.progress_note(view, self.after_run(&run)));
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         let transaction = Transaction { origin, version, reads, ops, on_commit };
         self.commit_run(view, run, Command::Transact(transaction));
@@ -321,19 +329,9 @@ impl<C: Clone> Agent<C> {
             // The error of a call may tell of any subject.
             let is_plain =
                 matches!(item.trigger, Trigger::PastWrites { .. }) || view.subjects().is_none();
-            notes.extend(notes_of_failure(item, is_plain.then_some(&failed.text)));
+            notes.push(failure_line(item, is_plain.then_some(&failed.text)));
         }
         if let Some(of) = &self.settings.options.rebuild {
-            notes.extend(notes_of_steps(self.items_of(run), |n| {
-                run.failed.iter().any(|it| it.item == first + n)
-            }));
-            let index = self.items_of(run).iter().find_map(Item::place).map(|at| at.index);
-            notes.extend(run.effects.iter().filter_map(|effect| match effect {
-                Effect::Unrecorded { what } => {
-                    Some(Note::Unrepeated(Reason::Missing, [what.clone()].into(), index?))
-                }
-                _ => None,
-            }));
             notes.extend(self.items_of(run).iter().filter_map(|item| match &item.trigger {
                 Trigger::Event { from, term, .. } if *from == of.agent => {
                     Some(Note::OwnEvent(term.clone()))
@@ -344,6 +342,7 @@ impl<C: Clone> Agent<C> {
             notes.extend(steps.flat_map(|it| &it.broadcast).map(|it| Note::OwnEvent(it.to_vec())));
         }
         self.actions.extend(notes.into_iter().map(Action::Note));
+        self.take_steps(self.after_run(run));
         match self.items_of(run).first().map(|item| &item.trigger) {
             // Every fresh engine handles it first, so it is no sign of progress.
             Some(Trigger::Engine) => self.deaths.on_engine = 0,

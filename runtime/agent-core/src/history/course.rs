@@ -2,7 +2,7 @@
 
 use super::progress::Progress;
 use super::reader::{Commit, History};
-use super::run::{Run, notes_in, timed, written_by};
+use super::run::{Run, notes_in, predicates_in, timed, written_by};
 use super::survey::Survey;
 use super::tally::Reason;
 use bytes::Bytes;
@@ -22,6 +22,8 @@ pub struct Scope {
     pub predicates: BTreeSet<Indicator>,
     /// Those of its program. What was written under other migrations has another shape.
     pub migrations: Vec<Migration>,
+    /// Those that have led to its predicates, and whose rules the program no longer has.
+    pub retired: Vec<Migration>,
     /// The events that are its letters. The command of a letter stores no progress.
     pub letters: BTreeSet<Position>,
     /// If its facts were the agent's: the epoch of that exchange. They contain all that was committed before.
@@ -41,6 +43,16 @@ pub struct Step {
     pub cursor: Position,
     /// What is to be counted for it.
     pub reasons: Vec<(Reason, BTreeSet<String>)>,
+    /// The migrations by which the driver has to convert its writes first.
+    pub due: Vec<Migration>,
+}
+
+impl Step {
+    /// Drops writes that cannot be brought into the program's shape.
+    pub fn give_up(&mut self, trigger: &mut Trigger) {
+        (self.reasons, self.due) = (vec![(Reason::Reshaped, predicates_in(trigger))], Vec::new());
+        *trigger = Trigger::PastWrites { writes: Vec::new() };
+    }
 }
 
 /// Turns the commands of a log into steps.
@@ -90,14 +102,18 @@ impl Course {
         }
         let runs = [&mut commit.runs, &mut commit.passed].map(std::mem::take).into_iter().flatten();
         let runs = runs.filter_map(|run| self.select(&commit, Run { n: run.n + 1, ..run }));
-        let step = |run: Run| {
+        let step = |mut run: Run| {
             let (at, reasons) = (Position { index: commit.index, n: run.n }, run.reasons());
             let progress = Progress { next: Position { n: at.n + 1, ..at }, ..before };
             let broadcast = run.broadcast_in(commit.change.as_deref());
             let event = event_of(&run.trigger).filter(|_| is_in_order);
             let cursor = event.map_or(earliest, |it| Position { n: it.n + 1, ..it });
-            (at >= self.from.next)
-                .then_some((run.trigger, Step { at, broadcast, progress, cursor, reasons }))
+            let mut step = Step { at, broadcast, progress, cursor, reasons, due: Vec::new() };
+            match self.due_for(&written_by(&run.trigger)) {
+                Some(due) => step.due = due,
+                None => step.give_up(&mut run.trigger),
+            }
+            (at >= self.from.next).then_some((run.trigger, step))
         };
         let mut steps: Vec<_> =
             self.own_start(&commit).into_iter().chain(runs).filter_map(step).collect();
@@ -148,10 +164,10 @@ impl Course {
     }
 
     fn select_writes(&self, commit: &Commit, mut run: Run) -> Option<Run> {
-        let Scope { predicates, migrations, .. } = &self.scope;
-        if !run
-            .keep_writes(|of| predicates.contains(of) || migrations.iter().any(|it| it.from == *of))
-        {
+        let Scope { predicates, migrations, retired, .. } = &self.scope;
+        if !run.keep_writes(|of| {
+            predicates.contains(of) || migrations.iter().chain(retired).any(|it| it.from == *of)
+        }) {
             return None;
         }
         // The rebuild handles the events that the agent's predecessor has handled.
@@ -161,20 +177,31 @@ impl Course {
         if is_of_predecessor || self.is_sealing(commit) {
             return None;
         }
-        if let Some(of) = written_by(&run.trigger).iter().find(|of| self.has_other_shape(of)) {
-            run.keep_writes(|_| false);
-            run.carried = vec![(Reason::Reshaped, Some(of.to_string()))];
-        } else if commit.index < self.survey.lossy_swap {
+        if commit.index < self.survey.lossy_swap {
             run.carried = vec![(Reason::Dropped, None)];
         }
         Some(run)
     }
 
-    /// Whether the facts of a predicate have had other migrations by now than the program has.
-    fn has_other_shape(&self, of: &Indicator) -> bool {
-        let wanted = self.scope.migrations.iter().filter(|it| it.from == *of).map(|it| &it.name);
-        let done = applied(self.history.state.kb(), of);
-        wanted.collect::<BTreeSet<_>>() != done.iter().map(|(it, _)| &it.name).collect()
+    /// Returns the migrations that writes of this moment lack; `None` if the program lacks one of these, or the last one that they have had.
+    fn due_for(&self, written: &BTreeSet<Indicator>) -> Option<Vec<Migration>> {
+        let all = &self.scope.migrations;
+        let done = |of: &Indicator| applied(self.history.state.kb(), of).into_iter().map(|it| it.0);
+        if written
+            .iter()
+            .filter_map(|of| done(of).next_back())
+            .any(|known| !all.iter().any(|it| it.is(&known)))
+        {
+            return None;
+        }
+        let (mut reached, mut due) = (written.clone(), Vec::new());
+        for it in self.scope.retired.iter().chain(all) {
+            if reached.contains(&it.from) && !done(&it.from).any(|known| it.is(&known)) {
+                reached.extend(it.to.iter().cloned());
+                due.push(it.clone());
+            }
+        }
+        due.iter().all(|it| all.contains(it)).then_some(due)
     }
 
     /// Whether a node has sealed or forgotten facts, which it does for those of a rebuild as well. It retracts without

@@ -1,6 +1,7 @@
 //! How far a rebuild has come. Its cursor cannot tell that alone, since calls and events are repeated in the order of their
 //! commits. So each command of a rebuild also replaces an entry of its held agenda.
 
+use super::tally::Tally;
 use crate::agenda::note;
 use synod_core::agenda::{Entry, Held, ONCE, owner_in};
 use synod_core::apply::State;
@@ -22,13 +23,13 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Returns the note that stores it for the rebuild of an agent.
-    pub(crate) fn note(&self, agent: &str) -> Option<Op> {
+    /// Returns the note that stores it for the rebuild of an agent, with what that has not repeated so far.
+    pub(crate) fn note(&self, agent: &str, tally: &Tally) -> Option<Op> {
         let places = [self.start, self.floor, self.next].map(|at| [at.index, at.n.into()]);
         let numbers = [self.begun].into_iter().chain(places.into_iter().flatten());
         let (owner, work) = (Held::Progress.owner(agent), numbers.map(Term::integer).collect());
         let entry = Entry::schedule(Term::atom("progress"), 0, Term::atom(ONCE));
-        note(&Entry { owner, work: Term::List(work), ..entry }.note())
+        note(&Entry { owner, work: Term::List(work), progress: tally.term(), ..entry }.note())
     }
 
     /// Whether an operation is such a note.
@@ -37,10 +38,10 @@ impl Progress {
     }
 
     /// Returns what the rebuild of an agent has stored last.
-    pub fn of(state: &State, agent: &str) -> Option<Self> {
+    pub fn of(state: &State, agent: &str) -> Option<(Self, Tally)> {
         let owner = Held::Progress.owner(agent);
         let (_, number) = state.agenda().queues(&owner).flatten().next()?;
-        let work = Entry::decode(&state.planned(*number)?)?.work;
+        let Entry { work, progress, .. } = Entry::decode(&state.planned(*number)?)?;
         let mut numbers = work.parts().map(|it| match it {
             Term::Integer(n) => u64::try_from(*n).ok(),
             _ => None,
@@ -48,6 +49,7 @@ impl Progress {
         let begun = numbers.next()??;
         let mut place =
             || Some(Position { index: numbers.next()??, n: numbers.next()??.try_into().ok()? });
-        Some(Self { begun, start: place()?, floor: place()?, next: place()? })
+        let (start, floor, next) = (place()?, place()?, place()?);
+        Some((Self { begun, start, floor, next }, Tally::read(&progress)))
     }
 }

@@ -122,6 +122,10 @@ impl History {
         } else if let Some(change) = &commit.change {
             commit.runs = goals::runs_in(change, &self.agent);
         }
+        if self.subjects.as_ref().is_none_or(|it| it.keys.is_missing()) {
+            let reasons = commit.runs.iter_mut().flat_map(|run| &mut run.carried);
+            reasons.filter(|it| it.0 == Reason::Forgotten).for_each(|it| it.0 = Reason::Sealed);
+        }
         commit.runs.retain_mut(|run| self.drop_forgotten(run));
         if matches!(command, Some(Command::Claim(_) | Command::Exchange(_))) {
             self.waiting.set_router(Router::of(&self.state, &self.agent));

@@ -1,6 +1,7 @@
 //! Counts and names what a replay or a rebuild could not run again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use synod_term::Term;
 
 /// The most names that are kept for one reason.
 const MAX_NAMES: usize = 16;
@@ -10,7 +11,7 @@ const MAX_NAMES: usize = 16;
 pub enum Reason {
     /// Writes retract a fact that the rebuild lacks, or break an invariant.
     Unfit,
-    /// Writes are from before a migration of their predicate.
+    /// Writes have another shape, and no migration of the program converts them by itself.
     Reshaped,
     /// A recorded call does not succeed.
     Failed,
@@ -20,6 +21,8 @@ pub enum Reason {
     TooLarge,
     /// The writes of a call cannot be told from those of another, which cannot run again.
     Entangled,
+    /// The record is encrypted, and the keys are not at hand.
+    Sealed,
     /// Writes precede a swap by an earlier version of Synod, which has dropped them.
     Dropped,
     /// A rebuild has no record of how far it has come.
@@ -35,6 +38,23 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// Each with the word under which it is stored.
+    const ALL: [(Self, &str); 13] = [
+        (Self::Unfit, "unfit"),
+        (Self::Reshaped, "reshaped"),
+        (Self::Failed, "failed"),
+        (Self::Unrecorded, "unrecorded"),
+        (Self::TooLarge, "too_large"),
+        (Self::Entangled, "entangled"),
+        (Self::Sealed, "sealed"),
+        (Self::Dropped, "dropped"),
+        (Self::Unmarked, "unmarked"),
+        (Self::Missing, "missing"),
+        (Self::Secret, "secret"),
+        (Self::Forgotten, "forgotten"),
+        (Self::Foreign, "foreign"),
+    ];
+
     /// Whether a result cannot be trusted without a look at it.
     pub fn is_serious(self) -> bool {
         self <= Self::Unmarked
@@ -48,7 +68,7 @@ impl Reason {
             Self::Unfit => format!("{commits} on {names} did not fit the new facts, and got lost"),
             Self::Reshaped => {
                 format!(
-                    "{commits} on {names} had another shape than the program's migrations give, and got lost"
+                    "{commits} on {names} could not be migrated to the program's facts, and got lost"
                 )
             }
             Self::Dropped => format!(
@@ -61,6 +81,7 @@ impl Reason {
             }
             Self::TooLarge => format!("{runs} of {names} {kept} the record was too large"),
             Self::Entangled => format!("{runs} of {names} {kept} of other goals in the commit"),
+            Self::Sealed => format!("{runs} of {names} {kept} the keys of the space are not here"),
             Self::Secret => format!("{runs} of {names} {kept} an input is secret"),
             Self::Forgotten => format!("{runs} of {names} {kept} a subject was forgotten"),
             Self::Missing => format!("the log has no record of {names} for {runs}"),
@@ -74,7 +95,7 @@ impl Reason {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct Count {
     total: u64,
     first_index: u64,
@@ -82,7 +103,7 @@ struct Count {
 }
 
 /// What was not repeated, by its reason.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally(BTreeMap<Reason, Count>);
 
 impl Tally {
@@ -91,7 +112,7 @@ impl Tally {
         let first = Count { total: 0, first_index: index, names: BTreeSet::new() };
         let count = self.0.entry(why).or_insert(first);
         count.total += 1;
-        count.names.extend(names.into_iter().take(MAX_NAMES - count.names.len()));
+        count.names.extend(names.into_iter().take(MAX_NAMES.saturating_sub(count.names.len())));
     }
 
     /// Returns the names that were counted for a reason.
@@ -112,6 +133,35 @@ impl Tally {
     /// Returns a sentence if runs have asked for more than their records have.
     pub fn missing(&self) -> Vec<String> {
         self.sentences(|why| why == Reason::Missing)
+    }
+
+    /// Returns it as a list of `[Reason, Count, FirstIndex, Name…]`.
+    pub(super) fn term(&self) -> Term {
+        let row = |(why, word): (Reason, &str)| {
+            let Count { total, first_index, names } = self.0.get(&why)?;
+            let head = [Term::atom(word), Term::integer(*total), Term::integer(*first_index)];
+            Some(Term::List(
+                head.into_iter().chain(names.iter().map(|it| Term::atom(&**it))).collect(),
+            ))
+        };
+        Term::List(Reason::ALL.into_iter().filter_map(row).collect())
+    }
+
+    /// Reads such a list.
+    pub(super) fn read(list: &Term) -> Self {
+        let row = |row: &Term| {
+            let Term::List(items) = row else { return None };
+            let [Term::Atom(word), Term::Integer(total), Term::Integer(first), names @ ..] =
+                &items[..]
+            else {
+                return None;
+            };
+            let names = names.iter().filter_map(|it| Some(it.predicate()?.0.to_owned())).collect();
+            let count =
+                Count { total: total.unsigned_abs(), first_index: first.unsigned_abs(), names };
+            Some((Reason::ALL.into_iter().find(|it| *it.1 == **word)?.0, count))
+        };
+        Self(list.parts().filter_map(row).collect())
     }
 
     fn sentences(&self, is_wanted: impl Fn(Reason) -> bool) -> Vec<String> {

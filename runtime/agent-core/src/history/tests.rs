@@ -211,9 +211,10 @@ fn a_call_whose_writes_cannot_be_told_from_those_of_another_goal_is_counted() {
 
 #[test]
 fn the_newest_progress_is_the_stored_one() {
-    let mut log = Log::random(1);
+    let (mut log, mut tally) = (Log::random(1), Tally::default());
     for (_, step) in log.steps(None) {
-        log.write(Vec::from_iter(step.progress.note("a")));
-        assert_eq!(Progress::of(&log.state, "a"), Some(step.progress));
+        step.reasons.into_iter().for_each(|(why, names)| tally.add(why, names, step.at.index));
+        log.write(Vec::from_iter(step.progress.note("a", &tally)));
+        assert_eq!(Progress::of(&log.state, "a"), Some((step.progress, tally.clone())));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::item::{Item, batch_len};
 use super::window::Window;
-use crate::history::{Progress, Step};
+use crate::history::{Progress, Step, Tally};
 use crate::partitions::Router;
 use crate::selection::{Watches, trigger_of};
 use std::collections::VecDeque;
@@ -41,6 +41,8 @@ pub struct Steps {
     pub all: Vec<(Trigger, Step)>,
     /// See [`Course::end`](crate::history::Course::end).
     pub end: Option<(Progress, Position)>,
+    /// What it has not repeated of the steps that it has taken.
+    pub unrepeated: Tally,
 }
 
 /// The triggers of the log that are read and not taken yet.
@@ -74,6 +76,7 @@ pub(crate) struct Scan {
     without_facts: Option<u64>,
     /// The progress and the cursor of a rebuild after all steps that were read.
     pub(crate) end: Option<(Progress, Position)>,
+    pub(crate) unrepeated: Tally,
 }
 
 impl Scan {
@@ -172,8 +175,8 @@ impl Scan {
         warnings
     }
 
-    fn add_steps(&mut self, Steps { all, end }: Steps) {
-        self.end = end;
+    fn add_steps(&mut self, Steps { all, end, unrepeated }: Steps) {
+        (self.end, self.unrepeated) = (end, unrepeated);
         for (trigger, step) in all {
             let is_datagram =
                 matches!(trigger, Trigger::OrderedUdp { .. } | Trigger::OrderedDatagram { .. });

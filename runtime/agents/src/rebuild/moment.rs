@@ -109,7 +109,7 @@ async fn look_until<T: Send + 'static>(
         let handled = status.filter(|it| it.is_running()).map(|it| it.handled_index());
         let may_wait = since.elapsed() < TIMEOUT;
         let found = space.read_state(move |state| {
-            let stored = Progress::of(state, &agent).unwrap_or_default().next;
+            let stored = Progress::of(state, &agent).unwrap_or_default().0.next;
             let next = handled.map(|index| stored.max(Position { index: index + 1, n: 0 }));
             look(state, next.filter(|it| state.index() < it.index + MAX_DISTANCE), may_wait)
         });

@@ -360,8 +360,6 @@ async fn check_all_repeated(agent: &AgentHandle, rebuild: &AgentHandle) -> Resul
     let since = exchanged_at.unwrap_or(0);
     let mut doubts = doubts::of_handlers(agent, rebuild).await;
     doubts.extend(doubts::of_dropped(agent, rebuild, &difference.predicates, since).await?);
-    let resumed = "the node was restarted while the previous program caught up";
-    doubts.extend(rebuild.status.doubts().is_resumed.then(|| resumed.to_owned()));
     if let failed @ 1.. = events::newly_failed(agent, rebuild).await? {
         doubts.push(format!("{failed} of the previous program's handlers failed or threw"));
     }

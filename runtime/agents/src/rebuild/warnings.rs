@@ -30,6 +30,7 @@ pub(super) async fn of_exchange(
     texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));
     texts.extend(of_dropped_letters(rebuild));
     texts.extend(of_calls(rebuild));
+    texts.extend(of_permissions(rebuild));
     let (name, unsent) = (&agent.definition.name, unsent::unsent(agents, agent, rebuild).await?);
     texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
     texts.extend(names(added(&agents.letters, agent, rebuild).await?.iter()).map(|named| {
@@ -193,6 +194,14 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
         )
     });
     refused.chain(answered).chain(impure).collect()
+}
+
+fn of_permissions(rebuild: &AgentHandle) -> Option<String> {
+    let it = &rebuild.definition.options;
+    let has_files = !it.allow_read.is_empty() || !it.allow_write.is_empty();
+    let text = "the program may use files or sockets, which are not recorded: past runs use them \
+                again, as they are now";
+    (has_files || it.allow_net || !it.sandbox).then(|| text.to_owned())
 }
 
 fn of_failures(rebuild: &AgentHandle) -> Option<String> {

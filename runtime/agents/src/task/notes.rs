@@ -80,9 +80,9 @@ impl Task {
             Note::Shared(hash) => kept::write(file(kept::SHARED_PROGRAM), Some(hash)).await,
             Note::HeldEffect(effect) => self.held_effect(&effect),
             Note::HeldWrite(op) => self.held_write(op),
-            Note::Repeated(progress) => self.steps.set_progress(progress),
-            Note::Unrepeated(why, names, index) => {
-                status.doubts().unrepeated.add(why, names, index)
+            Note::Repeated(progress, unrepeated) => {
+                status.doubts().unrepeated = unrepeated;
+                self.steps.set_progress(progress);
             }
             Note::OwnEvent(event) => self.count_event(&event, &mut status.doubts().received),
         }

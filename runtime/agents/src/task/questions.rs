@@ -48,7 +48,11 @@ impl Task {
             }
             Question::Changes(after, needs_facts) => {
                 Answer::Changes(match &self.handle.definition.options.rebuild {
-                    Some(of) => self.steps.read((&self.handle, of), &self.loaded, after).await,
+                    Some(of) => {
+                        self.steps
+                            .read(&self.context, (&self.handle, of), &self.loaded, after)
+                            .await
+                    }
                     None => self.reader.read(space, after, needs_facts).await,
                 })
             }

@@ -1,16 +1,19 @@
 //! Reads the steps of a rebuild from the log's files.
 
-use crate::context::AgentHandle;
+use crate::context::{AgentHandle, Context};
+use crate::migrate::past_writes;
 use crate::program::Loaded;
 use crate::program::alias::prefix;
 use crate::program::rebuilt::{Rebuilt, stopped_at};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_agent_core::history::{Course, History, Progress, Reason, Scope, Survey};
+use synod_agent_core::history::{Course, History, Progress, Reason, Scope, Survey, Tally};
 use synod_agent_core::{Read, Steps, Unread};
 use synod_api::RebuildOf;
 use synod_core::kb::{Indicator, Position, catch_damage};
+use synod_core::migration::{MARKS, Migration};
 use synod_store::past::{At, Commands, Past, PastError};
+use synod_term::shape;
 use tokio::task::spawn_blocking;
 
 /// No further command is read after so many steps, or so many bytes of commands and triggers.
@@ -51,6 +54,7 @@ impl StepReader {
     /// Returns the steps of the commands after an index.
     pub(super) async fn read(
         &mut self,
+        context: &Arc<Context>,
         (rebuild, of): (&AgentHandle, &RebuildOf),
         loaded: &Loaded,
         after: u64,
@@ -62,6 +66,9 @@ impl StepReader {
         // The damaged tables are discarded, so this begins with a snapshot.
         if matches!(read, Err(PastError::Table(_))) {
             read = self.try_read((rebuild, of), loaded, after).await;
+        }
+        if let Ok(Read { steps: Some(steps), .. }) = &mut read {
+            past_writes::convert(context, rebuild, loaded, &mut steps.all).await;
         }
         read.map_err(|why| match (why, self.plan.as_ref().map(|it| it.progress)) {
             (PastError::Gone { first }, Some(known)) => {
@@ -99,7 +106,9 @@ impl StepReader {
             }
         };
         open.course.history.subjects = Some(space.subjects().get());
-        let (read, open) = blocking(move || Ok((open.read(&past, after)?, open))).await?;
+        let unrepeated = rebuild.status.doubts().unrepeated.clone();
+        let (read, open) =
+            blocking(move || Ok((open.read(&past, after, unrepeated)?, open))).await?;
         self.open = Some(open);
         Ok(read)
     }
@@ -107,7 +116,7 @@ impl StepReader {
 
 impl Open {
     /// Blocks.
-    fn read(&mut self, past: &Past, after: u64) -> Result<Read, PastError> {
+    fn read(&mut self, past: &Past, after: u64, unrepeated: Tally) -> Result<Read, PastError> {
         self.commands.renew(past)?;
         let (course, mut all, mut bytes) = (&mut self.course, Vec::new(), 0);
         while (course.history.state.index() <= after || all.len() < MAX_STEPS && bytes < MAX_BYTES)
@@ -117,7 +126,7 @@ impl Open {
             bytes += command.len() + steps.iter().map(|(it, _)| it.size()).sum::<usize>();
             all.extend(steps);
         }
-        let steps = Some(Steps { all, end: course.end() });
+        let steps = Some(Steps { all, end: course.end(), unrepeated });
         Ok(Read { changes: Vec::new(), to: course.history.state.index(), has_facts: true, steps })
     }
 }
@@ -127,10 +136,13 @@ async fn plan(rebuild: &AgentHandle, agent: &str, past: &Past) -> Result<Plan, P
     let (name, of) = (rebuild.definition.name.clone(), agent.to_owned());
     let look = rebuild.space.read_state(move |state| {
         // After an exchange, what is stored is that of the program which is the agent's now.
-        let stored = Progress::of(state, &of).filter(|it| Some(it.begun) > stopped_at(state, &of));
+        let stored =
+            Progress::of(state, &of).filter(|it| Some(it.0.begun) > stopped_at(state, &of));
         (stored, state.cursor_of(&name), Rebuilt::of(state, &of).map(|it| it.epoch))
     });
     let (stored, cursor, exchange) = look.await.ok_or(PastError::Closed)?;
+    let (stored, unrepeated) = stored.unzip();
+    rebuild.status.doubts().unrepeated = unrepeated.unwrap_or_default();
     let (past, agent) = (past.clone(), agent.to_owned());
     let survey = blocking(move || {
         let mut survey = Survey::default();
@@ -156,12 +168,22 @@ async fn scope(
         let own = |it: &Indicator| Some(Indicator::new(it.name.strip_prefix(&*prefix)?, it.arity));
         let predicates: BTreeSet<_> =
             known.declared.iter().filter_map(|it| own(&it.predicate)).collect();
-        Some((predicates, known.letters.keys().copied().collect()))
+        let marks = state.kb().predicates().filter(|(it, _)| it.name.starts_with(MARKS));
+        let marks = marks.flat_map(|(_, facts)| facts.facts_after(None));
+        let applied = marks.filter_map(|(_, it)| Migration::of(shape::argument(&it.bytes, 1)?));
+        Some((predicates, known.letters.keys().copied().collect(), applied.collect::<Vec<_>>()))
     });
-    let (predicates, letters) = look.await.flatten().ok_or(PastError::Closed)?;
+    let (predicates, letters, mut retired) = look.await.flatten().ok_or(PastError::Closed)?;
     let mut migrations = loaded.migrations.clone();
     migrations.retain(|it| !of.shared.contains(&it.from.to_string()));
-    Ok(Scope { predicates, migrations, letters, exchange: None })
+    let is_migrated = |of: &Indicator| migrations.iter().any(|it| it.from == *of);
+    retired.retain(|old| {
+        // A program that declares the old predicate, and has no migration from it, is older than all of them.
+        let is_newer = is_migrated(&old.from) || !predicates.contains(&old.from);
+        let leads_here = old.to.iter().any(|of| predicates.contains(of) || is_migrated(of));
+        is_newer && leads_here && !migrations.iter().any(|it| it.is(old))
+    });
+    Ok(Scope { predicates, migrations, retired, letters, exchange: None })
 }
 
 async fn blocking<T: Send + 'static>(
