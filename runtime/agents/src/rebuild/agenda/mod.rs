@@ -7,6 +7,7 @@ mod compare;
 mod entries;
 mod writers;
 
+use super::history::all_commands;
 use super::letters::MAX_NAMED;
 use crate::agent::status::Status;
 use crate::draft::commit_draft;
@@ -19,7 +20,7 @@ use synod_agent_core::agenda::{MAX_TAKEN, note};
 use synod_api::json::text_of;
 use synod_api::{Code, ErrorBody, FactsDifference, error, rfc3339};
 use synod_core::agenda::{self, Entry, Held, ONCE, Trade};
-use synod_core::command::{Draft, Op};
+use synod_core::command::{Command, Draft, Op};
 use synod_space::Space;
 use synod_term::Term;
 
@@ -47,7 +48,7 @@ pub(super) async fn difference(
 ) -> Result<AgendaDifference, ErrorBody> {
     let Some(of) = rebuild.options.rebuild.as_ref().filter(|of| of.holds_agenda) else {
         return Ok(AgendaDifference {
-            is_unknown: space.uses_agenda(),
+            is_unknown: space.uses_agenda() && has_had_work(space).await?,
             found: Comparison::default(),
         });
     };
@@ -62,6 +63,19 @@ pub(super) async fn difference(
         found: compare::settle(disputes, &writers, agendas.schedules.len()),
         is_unknown: false,
     })
+}
+
+/// Whether a space has a schedule or an activity, or its log tells of one. The progress of a rebuild is in the agenda, too.
+async fn has_had_work(space: &Space) -> Result<bool, ErrorBody> {
+    let is_pending = space.read_state(|state| !state.agenda().summaries().is_empty());
+    if is_pending.await.ok_or_else(stopping)? {
+        return Ok(true);
+    }
+    let is_work = |op: &Op| matches!(op, Op::Note { note } if agenda::owner_in(note).is_some_and(|it| !agenda::is_held(it)));
+    all_commands(space, false, move |is_found, _, command| {
+        *is_found |= matches!(command, Command::Transact(it) if it.ops.iter().any(is_work));
+    })
+    .await
 }
 
 impl AgendaDifference {
