@@ -144,6 +144,8 @@ export type LogOptions = Stoppable & {
     until?: string;
     agent?: string;
     functor?: string;
+    call?: string;
+    caller?: string;
     fact?: string;
     follow?: boolean;
     onresume?: () => Promise<void>;

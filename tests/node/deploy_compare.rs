@@ -50,6 +50,7 @@ fn only_the_period_is_compared_and_what_it_lacks_needs_agreement() {
 :- replicated(seen/1).
 on(start) :- watch(item/1).
 on(changed(What)) :- assertz(seen(What)).
+on(event(_, _, filler)).
 add(X) :- assertz(item(X)).
 ";
     let file = world.program("shop.pl", text);

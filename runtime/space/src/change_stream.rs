@@ -5,6 +5,7 @@ use std::sync::Arc;
 use synod_api::{ChangeEvent, FactChange, json};
 use synod_core::apply::{Change, Effect};
 use synod_core::kb::Indicator;
+use synod_core::subject::KEYS;
 use tokio::sync::mpsc;
 
 /// The maximum number of events that wait for the client.
@@ -67,7 +68,8 @@ fn events(change: &Change, wanted: Option<&Indicator>, is_spelled: bool) -> Vec<
         by: change.by.clone(),
         fact: json::text_in(fact, is_spelled),
     };
-    let is_wanted = |predicate: &Indicator| wanted.is_none_or(|wanted| wanted == predicate);
+    // A space gets keys at the first write of a user, which no client has asked for.
+    let is_wanted = |of: &Indicator| wanted.map_or(&*of.name != KEYS, |wanted| wanted == of);
     let event = |(n, effect): &(u32, Effect)| match effect {
         Effect::Asserted { predicate, fact, .. } if is_wanted(predicate) => {
             Some(ChangeEvent::Asserted(fact_change(*n, fact)))

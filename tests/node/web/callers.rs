@@ -9,8 +9,8 @@ const PROGRAM: &str = "
 :- use_module(library(synod)).
 :- agent(record(all)).
 :- replicated(item/1).
-:- exported(add(+item:atom, +pin:atom), [to(users)]).
-:- exported(put(+item:atom, +pin:atom)).
+:- exported(add(+item:atom, +pin:atom), [to(users), writes]).
+:- exported(put(+item:atom, +pin:atom), [writes]).
 add(Item, _) :- assertz(item(Item)).
 put(Item, _) :- assertz(item(Item)).
 ";
@@ -18,7 +18,7 @@ const ANN: &str = "Ann@example.com";
 
 fn open(world: World, flags: &[&str]) -> Door {
     let secret = world.program("secret", &"s".repeat(40));
-    let own = ["--web=127.0.0.1:0", "--jwt-secret", &secret];
+    let own = ["--web=127.0.0.1:0", "--jwt-issuer=i", "--jwt-audience=a", "--jwt-secret", &secret];
     let node = world.up(&[flags, &own].concat());
     let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
     Door { world, node, at }
@@ -96,11 +96,13 @@ fn a_user_is_forgotten_where_no_subject_is_declared() {
     assert_eq!(callers(world), ["forgotten", "user(bob)"]);
     assert_eq!(door.node.query("shop", "item(X)").len(), 2);
     let replayed = world.run(["replay", "--agent", &world.program("shop.pl", PROGRAM)]);
-    assert!(replayed.stdout.contains("0 of 1 runs") && replayed.stderr.contains("forgotten"));
+    assert!(replayed.stdout.contains("0 of 2 runs") && replayed.stderr.contains("forgotten"));
 
     let [backup, export] = ["a", "b"].map(|it| world.path().join(it).display().to_string());
     world.run_ok(["backup", &backup]);
     world.run_ok(["log", "export", &export]);
+    let blind = world.run(["replay", &export, "--agent", &world.program("shop.pl", PROGRAM)]);
+    assert!(blind.code == 1 && blind.stderr.contains("keys are not here"), "{blind:?}");
     let [restored, imported] = [World::new(), World::on_loopback()];
     restored.run_ok(["restore", &backup]);
     assert_eq!(callers(&restored), ["forgotten", "user(bob)"]);

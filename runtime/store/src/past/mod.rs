@@ -103,7 +103,7 @@ pub enum PastError {
     /// The reader of an export may not see the command at this index.
     #[error(
         "the command at index {0} has recorded inputs or answers, so its export takes a token of the role admin: \
-         `synod log show` and `synod log events` leave those out"
+         `synod log show` and `synod log export --events` leave those out"
     )]
     Recorded(u64),
     /// The folder does not contain a space.
