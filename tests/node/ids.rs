@@ -40,6 +40,9 @@ fn no_id_comes_twice_from_any_node_partition_or_fork_or_after_a_crash() {
     take_ids(node);
     node.wait_query("a", "distinct(4444), count_facts(got(_), 4444)");
 
-    let refused = group.places[0].world.run(["query", "--read-only", "new_id(X)"]);
-    assert!(refused.code != 0 && refused.stderr.contains("new_id/1"), "{refused:?}");
+    let now = format!("--as-of={}", node.broadcast("nothing"));
+    for flag in ["--read-only", &now] {
+        let refused = group.places[0].world.run(["query", flag, "new_id(X)"]);
+        assert!(refused.code != 0 && refused.stderr.contains("new_id/1"), "{refused:?}");
+    }
 }

@@ -49,7 +49,7 @@ is_change(Module:Goal) :-
     ).
 
 keeps(Home, Name, Head) :-
-    (   is_pure(Home) -> Name == with_source
+    (   is_pure(Home) -> memberchk(Name, [with_source, setrand])
     ;   ( Home == synod_builtins ; module_property(Home, class(system)) ) ->
         changer(Beginning),
         sub_atom(Name, 0, _, _, Beginning)
@@ -64,7 +64,7 @@ keeps(Home, Name, Head) :-
 is_pure(Library) :-
     memberchk(Library, [
         synod_space, synod, aggregate, apply, assoc, base64, cbor, clpb, clpfd, date, dcg_basics, dcg_high_order, dicts, dif,
-        error, heaps, json, lists, occurs, ordsets, pairs, rbtrees, solution_sequences, sort, strings, swi_option, terms, ugraphs,
+        error, heaps, json, lists, occurs, ordsets, pairs, random, rbtrees, solution_sequences, sort, strings, swi_option, terms, ugraphs,
         uri, utf8, varnumbers, when, yall
     ]).
 

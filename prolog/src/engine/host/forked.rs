@@ -2,8 +2,8 @@
 //! to the node. If it is one of several, the fork tells the engine what it has done, and the engine does the same.
 //! So does the fork of a past call.
 
-use super::goals::seed;
 use super::notes::Note;
+use super::taking::seed;
 use super::{Host, Reply};
 use crate::engine::exit;
 use crate::engine::fork::{self, Ending, Process};

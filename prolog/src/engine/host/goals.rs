@@ -12,8 +12,6 @@ use crate::engine::values::{Shape, of_variables};
 use crate::frame::{Caller, End, FromEngine, GoalKind, GoalText, Member, Problem};
 use crate::terms::arguments::indicators;
 use crate::terms::errors::{self, Ball};
-use std::fs::File;
-use std::io::Read;
 use std::sync::Arc;
 use synod_core::runs::{Input, Work};
 use synod_json::Signature;
@@ -367,13 +365,4 @@ fn word(kind: &GoalKind) -> Term {
         | GoalKind::Trace { .. }
         | GoalKind::Locate { .. } => "explain",
     })
-}
-
-/// Returns a random number with which a machine begins its own.
-pub(super) fn seed() -> Result<i64, Ball> {
-    let mut bytes = [0; 8];
-    let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
-    read.map_err(|error| errors::system(error.to_string()))?;
-    // Scryer keeps integers of 55 bits in one cell.
-    Ok((u64::from_ne_bytes(bytes) >> 10) as i64)
 }

@@ -1,7 +1,7 @@
 //! Loading a program: its files, what it declares, and its problems.
 
 use super::asking::subject_keys;
-use super::goals::seed;
+use super::taking::seed;
 use super::{Host, Reply, handlers};
 use crate::engine::exports::{Exports, comment_of};
 use crate::engine::invariants::of_space;

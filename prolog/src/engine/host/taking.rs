@@ -11,6 +11,7 @@ use crate::engine::run::Phase;
 use crate::frame::{Effect, Trigger};
 use crate::terms::arguments::{arguments, chars, items};
 use crate::terms::errors::Ball;
+pub(super) use chance::seed;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::transaction::Savepoint;
 use synod_term::Term;

@@ -4,12 +4,22 @@
 //! whether the seed was used.
 
 use crate::engine::host::Host;
-use crate::engine::host::goals::seed;
 use crate::engine::host::tape::{Key, Value};
-use crate::terms::errors::Ball;
+use crate::terms::errors::{self, Ball};
+use std::fs::File;
+use std::io::Read;
 use synod_term::Term;
 
 pub(super) const RANDOM_NUMBERS: &str = "random numbers";
+
+/// Returns a random number with which a machine begins its own.
+pub(in crate::engine::host) fn seed() -> Result<i64, Ball> {
+    let mut bytes = [0; 8];
+    let read = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
+    read.map_err(|error| errors::system(error.to_string()))?;
+    // Scryer keeps integers of 55 bits in one cell.
+    Ok((u64::from_ne_bytes(bytes) >> 10) as i64)
+}
 
 impl Host {
     /// The generators of the two machines make different numbers of a seed.
@@ -20,7 +30,9 @@ impl Host {
     /// Returns the seed that the run gets if it draws, or `none` if the generator is to go on as it is. `is_spent` if
     /// something else has drawn from the seed that was returned last.
     pub(in crate::engine::host) fn next_seed(&mut self, is_spent: bool) -> Result<Term, Ball> {
-        if !self.taking.is_recorded && !self.taking.is_repeated {
+        // The numbers of a secret call must not follow from a seed that the log has of an earlier call.
+        let follows_record = self.loading.records_all && self.group.is_transactional;
+        if !(self.taking.is_recorded || self.taking.is_repeated || follows_record) {
             return Ok(Term::atom("none"));
         }
         self.spare_seed.take_if(|_| is_spent);

@@ -305,7 +305,7 @@ impl<R> Run<R> {
             let context = frame::GoalContext {
                 caller: context.caller.clone(),
                 at_least: goal.context.as_of.unwrap_or(known),
-                is_read_only: context.is_read_only,
+                is_read_only: context.only_reads(),
                 tells_reads: context.tells_reads,
             };
             let (kind, chunk) = (goal.kind.clone(), within_limit(goal, chunk, 0));
