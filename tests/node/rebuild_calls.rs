@@ -180,7 +180,7 @@ fn facts_by_the_clock_of_now_do_not_replace_those_of_their_time_unasked() {
     node.broadcast("pay(1)");
     node.wait_query("till", "paid(1, _)");
     let swap = world.run(["rebuild", "till", &world.program("same.pl", program), "--swap"]);
-    assert!(swap.code == 2 && swap.stderr.contains("get_time/1 as it is now"), "{swap:?}");
+    assert!(swap.code == 2 && swap.stderr.contains("the clock as it is now"), "{swap:?}");
     node.down();
 }
 

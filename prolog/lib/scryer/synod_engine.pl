@@ -81,8 +81,6 @@ after_loading(_, Module) :-
     report_handlers,
     findall(Name/Arity, synod_changes:changes(Name, Arity), Written),
     host_do(written(Written)),
-    findall(PI, impure(PI), Impure),
-    host_do(impure(Impure)),
     findall(Name/Arity, synod_calls:called(_, _, _, _, Name, Arity, _), Calls),
     sort(Calls, Called),
     host_do(called(Called)),
@@ -90,14 +88,6 @@ after_loading(_, Module) :-
     end_clauses,
     prepare_for_goals,
     host(loaded, true).
-
-% A predicate that the program calls, and whose answer depends on when it does.
-impure(Name/Arity) :-
-    member(Name/Arity, [
-        current_time/1, get_time/1, statistics/2, crypto_n_random_bytes/2, maybe/0, random/1, random_between/3,
-        random_integer/3, random_member/2, random_permutation/2, uuidv4/1, uuidv4_string/1
-    ]),
-    \+ \+ synod_calls:called(_, _, _, _, Name, Arity, _).
 
 % Goals have engines of their own, and need what on(engine) sets up as much as handlers do. The agent's engine reports
 % how it has ended.

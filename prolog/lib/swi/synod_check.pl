@@ -29,8 +29,6 @@ check_program(Module) :-
     sort(Written, Sorted),
     forall(member(PI, Sorted), assertz(synod_program:writes(PI))),
     host_do(written(Sorted)),
-    findall(PI, impure(PI), Impure),
-    host_do(impure(Impure)),
     (   member(Table, Predicates), predicate_property(Table, tabled(Kind)), memberchk(Kind, [incremental, monotonic]) ->
         assertz(synod_program:is_incremental)
     ;   true
@@ -119,13 +117,6 @@ is_meant_to_last(_) :-
     synod_program:uses_synod,
     \+ handler_head(engine),
     ( handler_head(_) ; synod_loader:declared(_, exported(_), _) ).
-
-impure(Name/Arity) :-
-    member(Name/Arity, [
-        get_time/1, date/1, statistics/2, crypto_n_random_bytes/2, maybe/0, random/1, random_between/3, random_member/2,
-        random_permutation/2, uuid/1, uuid/2
-    ]),
-    \+ \+ used(Name, Arity, _, calls, _).
 
 report_triggers(Module) :-
     (   current_predicate(Module:on/1), predicate_property(Module:on(_), dynamic) -> host_do(datagrams(true))

@@ -58,7 +58,7 @@ declare_schedule(When, Term) :- host_do(declare_schedule(When, Term)).
 %   with `*` in the minute or hour run through both, as in cron(8).
 % - Only scheduled events come from `schedule`. Clients cannot use that name, and the events of an agent with that name
 %   come from `'agent:schedule'`.
-% - A rebuild handles past scheduled events, and changes no schedules.
+% - A rebuild handles past scheduled events, and changes schedules only in its swap.
 schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 
 %% cancel_event(+Term) is det.

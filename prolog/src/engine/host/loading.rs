@@ -55,8 +55,6 @@ pub(super) struct Loading {
     pub(super) schedules: Vec<[Term; 2]>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.
     pub(super) written: Vec<String>,
-    /// The predicates for the time and for chance that the program calls.
-    pub(super) impure: Vec<String>,
     pub(super) outward: Vec<String>,
     /// The facts and events whose arguments name subjects.
     subjects: Vec<Declaration>,
@@ -329,8 +327,6 @@ impl Host {
             schedules: schedules.collect(),
             written: std::mem::take(&mut self.loading.written),
             outward: std::mem::take(&mut self.loading.outward),
-            // A program that records is told in each repeated run what the record lacks.
-            impure: if self.loading.records_all { Vec::new() } else { self.loading.impure.clone() },
             exports,
             files: std::mem::take(&mut self.loading.files),
             warnings: self.loading.take_warnings(),

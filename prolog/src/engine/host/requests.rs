@@ -229,7 +229,6 @@ impl Host {
             ("events", [list]) => self.loading.events = Some(indicator_texts(list)),
             ("written", [list]) => self.loading.written = indicator_texts(list),
             ("called", [list]) => self.loading.outward = outward_among(list),
-            ("impure", [list]) => self.loading.impure = indicator_texts(list),
             ("own_rules", [list]) => self.loading.access.own.rules.extend(indicators(list)),
             ("own_facts", [list]) => self.loading.access.own.facts.extend(indicators(list)),
             ("initializes", []) => self.initializes(),

@@ -18,8 +18,6 @@ pub(crate) const WHY: &str = "a rebuild can make only read-only calls, to agents
 pub(crate) struct Doubts {
     /// The other agents that it has called.
     pub(crate) called: BTreeSet<String>,
-    /// The predicates for the time and for chance that its text calls.
-    pub(crate) impure: Vec<String>,
     /// The invariants of its program, which its facts have to keep at the exchange.
     pub(crate) invariants: Vec<Vec<u8>>,
     /// The migrations of its program, which its facts do not need.

@@ -68,8 +68,6 @@ pub(crate) struct Loaded {
     pub(crate) schedules: Arc<[Vec<u8>]>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.
     pub(crate) written: Vec<String>,
-    /// The predicates for the time and for chance that it calls.
-    pub(crate) impure: Vec<String>,
     /// The predicates that it calls to act outside of its space, or to watch changes.
     pub(crate) outward: Vec<String>,
     pub(crate) exports: Vec<frame::Export>,

@@ -41,8 +41,7 @@ pub(super) async fn doubts(
         of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
     ];
     let of_handlers = of_handlers(agent, rebuild).await;
-    let missing = rebuild.status.doubts().unrepeated.missing();
-    Ok(of_history.into_iter().flatten().chain(of_handlers).chain(missing).collect())
+    Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
 }
 
 /// Returns the reason that it has handled what was given up, among the events from an index on.
@@ -80,7 +79,7 @@ pub(super) async fn of_handlers(agent: &AgentHandle, rebuild: &AgentHandle) -> V
             .is_edited
             .then(|| "the program was changed and reloaded during the rebuild".to_owned()),
     ];
-    reasons.into_iter().flatten().collect()
+    reasons.into_iter().flatten().chain(doubts.unrepeated.missing()).collect()
 }
 
 /// Returns the kinds of events of which a rebuild has held back more than its agent has broadcast.

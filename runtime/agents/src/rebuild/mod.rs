@@ -55,6 +55,9 @@ use synod_core::level::Level;
 use synod_prolog::frame::Role;
 use synod_space::Space;
 
+/// How engines name the clock among what a record lacks.
+const CLOCK: &str = "the clock";
+
 /// Begins to rebuild an agent.
 pub fn begin<'a>(
     agents: &'a Agents,
@@ -159,7 +162,8 @@ async fn describe(
     (told.skipped, told.carried) = (met.unrepeated.skipped(), met.unrepeated.carried());
     let lost = [Reason::Unfit, Reason::Reshaped].map(|why| met.unrepeated.names(why));
     told.undone.extend(lost.into_iter().flatten().cloned());
-    told.read_now.extend(met.called.into_iter().chain(met.impure));
+    told.read_now.extend(met.called);
+    told.read_now.extend(met.unrepeated.names(Reason::Missing).filter(|it| *it == CLOCK).cloned());
     told.refused_calls.extend(met.refused);
     told.unwritten.extend(met.unwritten);
     told.dropped_letters = Some(met.dropped_letters).filter(|count| *count > 0);

@@ -187,13 +187,7 @@ fn of_calls(rebuild: &AgentHandle) -> Vec<String> {
              at the time of the event"
         )
     });
-    let impure = doubts.impure.iter().map(|predicate| {
-        format!(
-            "the new program calls {predicate}, which gives a different result now than at the \
-             time of the event"
-        )
-    });
-    refused.chain(answered).chain(impure).collect()
+    refused.chain(answered).collect()
 }
 
 fn of_permissions(rebuild: &AgentHandle) -> Option<String> {

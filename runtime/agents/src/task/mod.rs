@@ -237,7 +237,6 @@ impl Task {
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
         self.handle.status.set_modules(self.loaded.modules.clone());
         self.handle.status.set_events(self.loaded.events.clone());
-        self.handle.status.doubts().impure.clone_from(&self.loaded.impure);
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
         self.handle.status.doubts().migrations.clone_from(&self.loaded.migrations);
         self.handle

@@ -44,8 +44,6 @@ wire_enum! {
             schedules: Vec<Vec<u8>>,
             /// The predicates that its text asserts or retracts, each as `name/arity`.
             written: Vec<String>,
-            /// The predicates for the time and for chance that it calls.
-            impure: Vec<String>,
             /// The predicates that it calls to act outside of its space, or to watch changes.
             outward: Vec<String>,
             /// The predicates that can be called from elsewhere; none if all can be.

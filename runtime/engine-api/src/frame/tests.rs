@@ -158,7 +158,6 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             schedules: vec![vec![0x80]],
             written: vec!["a/2".into()],
             outward: vec!["send/2".into()],
-            impure: vec!["get_time/1".into()],
             exports: vec![Export {
                 writes: true,
                 signature: Some(vec![1]),
