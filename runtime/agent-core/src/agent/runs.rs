@@ -4,7 +4,7 @@ use super::rebuilding::failure_line;
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::held::note_arrivals;
-use crate::history::{Progress, Tally};
+use crate::history::{Progress, Tally, event_of};
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::{Letters, NewLetter, PROGRAM_CHANGED, recorded, storable};
 use crate::reports::Endings;
@@ -426,7 +426,8 @@ fn report(view: &impl View, (failed, item): (&Failed, &Item)) -> (Failure, Note)
         Trigger::Gap { from, to } => to.saturating_sub(from) + 1,
         _ => 0,
     };
-    let skipped = item.place().filter(|_| !failed.is_letter);
+    let skipped =
+        event_of(&item.trigger).or(item.position.map(|it| it.0)).filter(|_| !failed.is_letter);
     let mut line = format!("the handler of {of} did not succeed: {}", failed.text);
     line.extend(
         failed.place.iter().map(|it| format!(" at {}", storable(it, view.subjects().is_some()))),

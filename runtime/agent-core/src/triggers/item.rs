@@ -43,10 +43,16 @@ impl Item {
         Some(event.map_or(step.cursor, |at| Position { n: at.n + 1, ..at }))
     }
 
-    /// Returns where its trigger is in the log. That also decides which versions of modules it gets.
+    /// Returns the place in the log that decides which versions of modules it gets.
     pub(crate) fn place(&self) -> Option<Position> {
-        let event = self.step.as_ref().and_then(|_| event_of(&self.trigger));
-        event.or(self.position.map(|(at, _)| at))
+        let Some(step) = &self.step else { return Some(self.position?.0) };
+        // An agent that is behind handles `start` and its timers with the modules of the events that wait.
+        let is_call = matches!(self.trigger, Trigger::PastCall { .. });
+        event_of(&self.trigger).or(Some(if is_call {
+            step.at
+        } else {
+            step.at.min(step.progress.floor)
+        }))
     }
 
     /// Whether `on/1` is called for it.

@@ -388,6 +388,7 @@ mod tests {
         let run =
             Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
         handled.add_run(&run, vec![Effect::UdpSend { scope, term }]);
-        assert_eq!(handled.would.sent.first().unwrap().to_string(), "udp_send(g,a)");
+        let sent = Term::structure("udp_send", ["g", "a"].map(Term::atom)).encode().unwrap();
+        assert_eq!(handled.would.sent, [Line::sent(&sent)]);
     }
 }
