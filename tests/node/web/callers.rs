@@ -102,7 +102,7 @@ fn a_user_is_forgotten_where_no_subject_is_declared() {
     world.run_ok(["backup", &backup]);
     world.run_ok(["log", "export", &export]);
     let blind = world.run(["replay", &export, "--agent", &world.program("shop.pl", PROGRAM)]);
-    assert!(blind.code == 1 && blind.stderr.contains("keys are not here"), "{blind:?}");
+    assert!(blind.code == 1 && blind.stderr.contains("space are not here"), "{blind:?}");
     let [restored, imported] = [World::new(), World::on_loopback()];
     restored.run_ok(["restore", &backup]);
     assert_eq!(callers(&restored), ["forgotten", "user(bob)"]);

@@ -253,7 +253,8 @@ fn indicator_texts(list: &Term) -> Vec<String> {
 /// Returns those of a program's calls that act outside of its space, or make handlers of changes run.
 fn outward_among(called: &Term) -> Vec<String> {
     const NAMES: &str = "start_activity http_request once_outside send publish udp_send udp_request \
-        datagram_send http_open http_get http_post socket_client_open tcp_connect shell process_create watch";
+        datagram_send http_open http_get http_post socket_client_open tcp_connect shell process_create watch \
+        :: remote_all first_answer remote_maplist";
     let mut called = indicator_texts(called);
     called.retain(|it| NAMES.split(' ').any(|name| it.split('/').next() == Some(name)));
     called

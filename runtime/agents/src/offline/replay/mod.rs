@@ -124,16 +124,7 @@ impl Replay {
 
     /// Describes the runs that could not be repeated, although the program might have changed them.
     pub fn skipped(&self) -> Vec<String> {
-        let mut skipped = self.unrepeated.skipped();
-        // Without keys, all calls of users look forgotten, and no difference in them would be found.
-        if self.program.subjects.as_ref().is_none_or(|it| it.keys.is_missing())
-            && self.unrepeated.names(Reason::Forgotten).next().is_some()
-        {
-            skipped.push(
-                "encrypted calls, whose keys are not here: replay the space itself".to_owned(),
-            );
-        }
-        skipped
+        self.unrepeated.skipped()
     }
 
     /// Describes what else was not repeated as it happened.
