@@ -56,8 +56,10 @@ add(X) :- assertz(item(X)).
     let file = world.program("shop.pl", text);
     world.run_ok(["deploy", &file]);
     world.run_ok(["transact", "add(old)"]);
+    world.program("shop.pl", &text.replace("add(X) :-", "add(X) :- X = new,"));
     let tried = world.run(["deploy", &file, "--compare=1d", "--dry-run"]);
     assert!(tried.code == 1 && tried.stderr.contains("record(all)"), "{tried:?}");
+    world.program("shop.pl", text);
     node.post("/v1/spaces/local/retain", &json!({"retain": "1MiB"}));
     wait_for("the log to be cut", || {
         node.broadcast(&format!("filler(\"{}\")", "x".repeat(200_000)));

@@ -77,6 +77,8 @@ fn an_unchanged_program_comes_to_the_same_facts(engine: &str) {
     assert_same(&node);
     world.run_ok(["rebuild", "accept", "shop"]);
     node.wait_query("shop", "trail([start|_])");
+    let why = world.run_ok(["why", "--agent", "shop", "sold(_, _, _)"]);
+    assert!(why.contains("by shop.rebuild on commits("), "{why}");
     trade(&node, 12..14);
     let before = facts(&world);
     world.run_ok(["rebuild", "back", "shop"]);
@@ -131,7 +133,11 @@ fn calls_without_a_record_are_named_and_keep_their_writes() {
     let node = open_shop(&world, &plain, "scryer");
     sell(&node, "tea");
     let (before, same) = (facts(&world), world.program("same.pl", &plain));
-    assert_ends(&world.run(["replay", "--agent", &same, "--name", "shop"]), 1, "1 run of sell/2");
+    let new = world.program("new.pl", &plain.replace("> 0", "> 99"));
+    for (file, code) in [(&same, 0), (&new, 1)] {
+        let replay = world.run(["replay", "--agent", file, "--name", "shop"]);
+        assert_ends(&replay, code, "1 run of sell/2");
+    }
     assert_ends(&world.run(["rebuild", "shop", &same, "--swap"]), 2, "record(all)");
     world.run_ok(["rebuild", "accept", "shop"]);
     assert_eq!(facts(&world)[1..], before[1..]);
@@ -172,4 +178,22 @@ fn writes_from_before_a_migration_are_converted_or_named() {
     let swap = world.run(["rebuild", "shop", &reading, "--swap"]);
     assert_ends(&swap, 2, "2 transactions on stock/2 could not be migrated");
     node.down();
+}
+
+#[test]
+fn other_facts_are_not_swapped_in_unseen_beside_a_secret_call_or_with_new_ids() {
+    let secret = SHOP.replace("+item:atom", "+item:secret(atom)");
+    for (old, change, why) in [
+        (&*secret, ("assertz(seen(Id))", "assertz(seen(sale(Id)))"), "an input is secret"),
+        (SHOP, ("new_id(Id)", "new_id(_), new_id(Id)"), "no record of new ids"),
+    ] {
+        let world = World::new();
+        let node = open_shop(&world, old, "scryer");
+        sell(&node, "tea");
+        let new = world.program("new.pl", &old.replace(change.0, change.1));
+        assert_eq!(world.run(["rebuild", "shop", &new, "--swap"]).code, 2);
+        let doubts = node.get("/v1/agents/shop/rebuild")["doubts"].to_string();
+        assert!(doubts.contains(why), "{doubts}");
+        node.down();
+    }
 }

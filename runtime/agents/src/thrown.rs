@@ -8,12 +8,13 @@ use crate::context::{AgentHandle, Context};
 use crate::file_names::as_original;
 use crate::goal::frames::{argument, reason_of};
 use crate::goal::{Goal, SideEvent};
-use crate::log::MAX_LINE_BYTES;
+use crate::log::{MAX_LINE_BYTES, Seal};
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 use synod_api::clock::unix_micros;
 use synod_api::{Code, ErrorBody, error, lock};
+use synod_core::subject::user_subject;
 use synod_prolog::frame::{Caller, Export, GoalKind, GoalText, SourceFile};
 use synod_term::Term;
 
@@ -54,9 +55,14 @@ impl Thrown {
             "{name} has failed with an internal error: the log of {} on node {} has it under the id {id}",
             agent.definition.name, context.node
         );
+        let exports = agent.status.routes();
+        let mut signatures = exports.routes.iter().map(|it| &it.0).filter(|it| it.name == *name);
+        let has_secret = signatures.any(|it| it.fields.iter().any(|field| field.is_secret));
+        let seal = seal_of(agent, &user.node);
         // Nobody could tell whose key would have to seal the values, and the user may be a subject too.
         let what = match agent.space.subjects().is_used() {
             true => format!("{name} threw {outline}"),
+            false if has_secret => format!("{name}, called by {:?}, threw {outline}", user.node),
             false => format!("{name}, called by {:?}, threw {}", user.node, one_line(&self.text)),
         };
         let line = format!("error {id}: {what}");
@@ -66,7 +72,9 @@ impl Thrown {
         let logged = tokio::spawn(async move {
             let place = place_of(&context, &agent, goal, self.term, kind).await;
             // The trunk would seal the line by the subjects of whichever event is being handled.
-            agent.log.branch().line("error", &as_original(&format!("{line}{place}{hint}")));
+            let log = agent.log.branch();
+            log.set_seal(seal);
+            log.line("error", &as_original(&format!("{line}{place}{hint}")));
         });
         drop(logged.await);
         ErrorBody { id: Some(id), ..error(Code::Threw, message).because(reason) }
@@ -95,6 +103,13 @@ impl Thrown {
     fn decoded(&self) -> Option<Term> {
         Term::decode_spelled(self.term.as_ref()?).ok()
     }
+}
+
+/// Returns what encrypts a line with the key of a user, if the space has keys.
+fn seal_of(agent: &AgentHandle, user: &str) -> Option<Seal> {
+    let subjects = Some(agent.space.subjects()).filter(|it| it.has_keys())?.get();
+    let key = [subjects.keys.id_of(&user_subject(user))].into();
+    Some(Box::new(move |text| subjects.seal_text(text, &key)))
 }
 
 /// Writes the first argument of an `error(_, _)` with only the parts that classify it (ISO/IEC 13211-1, 7.12.2).

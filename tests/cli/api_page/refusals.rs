@@ -5,6 +5,7 @@ pub(super) type Refusal = (&'static str, &'static str, &'static str, &'static st
 
 /// Requests to a node with a running agent `a` and a stopped agent `b`.
 pub(super) const REFUSALS: &[Refusal] = &[
+    ("POST /v1/run/plan", "", r#"{"program": "FOLDER/wrong.pl", "from": "beginning"}"#, "program"),
     ("POST /v1/run", "", r#"{"program": "FOLDER/wrong.pl"}"#, "program"),
     ("POST /v1/run", "", r#"{"program": "FOLDER/nowhere.pl"}"#, "not_found"),
     ("POST /v1/run", "", r#"{"program": "FOLDER/a.pl"}"#, "exists"),

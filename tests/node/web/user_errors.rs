@@ -20,6 +20,9 @@ deny :- refuse("Not now.").
 own :- throw(sold_out(tea)).
 late.
 late :- total(_).
+:- exported([login(+by:secret(integer)), join/0], [to(users), writes]).
+login(Pin) :- atom_length(pin(Pin), _).
+join :- broadcast(joined).
 "#;
 
 /// Returns the id that a user was given in place of an error.
@@ -91,6 +94,15 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
             assert!(said.0 == status && said.1.contains(text), "{said:?}");
         }
     }
+
+    assert_eq!(door.rpc(&bob, "scryer/join", "", "").0, 200);
+    let line = thrown("scryer", "login");
+    assert!(
+        line.contains("bob") && line.contains("type_error") && !line.contains("pin("),
+        "{line}"
+    );
+    door.world.run(["forget", "bob"]);
+    assert!(!door.world.run_ok(["agent", "logs", "scryer"]).contains("login, called by"));
 
     let people = ":- use_module(library(synod)).\n:- replicated(person/2+subject(1)).\n";
     door.node.run_agent(&door.world.program("people.pl", people), "people", json!({}));

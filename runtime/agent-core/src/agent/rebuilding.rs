@@ -3,12 +3,14 @@
 use super::Agent;
 use crate::action::{Action, Note};
 use crate::held::held_note;
-use crate::history::{Progress, Reason, Tally, predicates_in};
+use crate::history::{Progress, Reason, Tally, event_of, predicates_in};
 use crate::input::View;
 use crate::triggers::Item;
+use bytes::Bytes;
 use synod_core::command::{Draft, Op};
 use synod_core::kb::{Indicator, Position};
 use synod_engine_api::frame::{Effect, Level, Trigger};
+use synod_term::Term;
 
 impl<C: Clone> Agent<C> {
     pub(super) fn is_rebuild(&self) -> bool {
@@ -68,8 +70,12 @@ impl<C: Clone> Agent<C> {
             };
             reasons.into_iter().for_each(|(why, names)| tally.add(why, names, step.at.index));
         }
+        // A rebuild answers the calls to its agent itself, from the facts of that time.
+        let own = self.settings.options.rebuild.as_ref().map(|of| format!("calls to {}", of.agent));
         for effect in effects {
-            if let Effect::Unrecorded { what } = effect {
+            if let Effect::Unrecorded { what } = effect
+                && what.split('@').next() != own.as_deref()
+            {
                 tally.add(Reason::Missing, [what.clone()], first.at.index);
             }
         }
@@ -105,4 +111,15 @@ pub(super) fn failure_line(item: &Item, cause: Option<&str>) -> Note {
     };
     line.extend(cause.map(|cause| format!(": {cause}")));
     Note::Log(Level::Error, line)
+}
+
+/// Returns `commits(First, Last)` for the record of steps, unless they are the events that the cursor moves over. `synod why`
+/// would otherwise name those events as the cause of their writes.
+pub(super) fn repeated_commits(items: &[Item]) -> Option<Bytes> {
+    let (first, last) = (items.first()?.step.as_ref()?, items.last()?.step.as_ref()?);
+    if items.iter().all(|it| event_of(&it.trigger).is_some_and(|at| at < last.cursor)) {
+        return None;
+    }
+    let indexes = [first.at.index, last.at.index].map(Term::integer);
+    Term::structure("commits", indexes).encode().ok().map(Bytes::from)
 }

@@ -1,6 +1,6 @@
 //! What becomes of the runs of an engine: their commands, which also move the cursor, and then their effects.
 
-use super::rebuilding::failure_line;
+use super::rebuilding::{failure_line, repeated_commits};
 use super::{Agent, Pending, Purpose};
 use crate::action::{Action, Failure, Note, Order, Question};
 use crate::held::note_arrivals;
@@ -162,6 +162,7 @@ impl<C: Clone> Agent<C> {
         let is_of_note = |it: &&Item| it.position.is_none() && it.trigger != Trigger::Engine;
         let of_note = self.items_of(run).iter().filter(is_of_note);
         record.triggers.extend(of_note.map(|item| fit(trigger_term(&item.trigger))));
+        record.triggers.extend(repeated_commits(self.items_of(run)));
         if self.program.records {
             let sent = run.effects.iter().filter_map(Effect::sent_term).take(MAX_RECORD_TERMS);
             record.sent.extend(sent.map(fit));

@@ -65,10 +65,12 @@ impl Reason {
         let commits = format!("{count} transaction{}", if count == 1 { "" } else { "s" });
         let kept = "could not be repeated, and kept the original writes, because";
         match self {
-            Self::Unfit => format!("{commits} on {names} did not fit the new facts, and got lost"),
+            Self::Unfit => {
+                format!("{commits} on {names} did not fit the new facts, and had to be left out")
+            }
             Self::Reshaped => {
                 format!(
-                    "{commits} on {names} could not be migrated to the program's facts, and got lost"
+                    "{commits} on {names} could not be migrated to the program's facts, and had to be left out"
                 )
             }
             Self::Dropped => format!(
@@ -86,7 +88,7 @@ impl Reason {
             Self::Forgotten => format!("{runs} of {names} {kept} a subject was forgotten"),
             Self::Missing => format!("the log has no record of {names} for {runs}"),
             Self::Foreign => format!(
-                "{commits} on {names} kept the original writes, as imports and ad hoc goals do"
+                "{commits} on {names} kept the original writes, as imports, activities and ad hoc goals do"
             ),
             Self::Unmarked => "the rebuild began under an earlier version of Synod, and may lack \
                  calls and imports: drop it, and start it again"
@@ -128,6 +130,11 @@ impl Tally {
     /// Returns a sentence for each other reason for which writes were kept as they were.
     pub fn carried(&self) -> Vec<String> {
         self.sentences(|why| why > Reason::Missing)
+    }
+
+    /// Returns a sentence for the calls that can never run again. What they wrote may not go with facts that have changed.
+    pub fn withheld(&self) -> Vec<String> {
+        self.sentences(|why| matches!(why, Reason::Secret | Reason::Forgotten))
     }
 
     /// Returns a sentence if runs have asked for more than their records have.

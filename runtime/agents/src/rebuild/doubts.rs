@@ -41,7 +41,8 @@ pub(super) async fn doubts(
         of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
     ];
     let of_handlers = of_handlers(agent, rebuild).await;
-    Ok(of_history.into_iter().flatten().chain(of_handlers).collect())
+    let withheld = rebuild.status.doubts().unrepeated.withheld();
+    Ok(of_history.into_iter().flatten().chain(of_handlers).chain(withheld).collect())
 }
 
 /// Returns the reason that it has handled what was given up, among the events from an index on.

@@ -6,13 +6,14 @@ use crate::errors::{existence_error, no_outside};
 use crate::goal::frames::reply;
 use crate::offline::process::{EngineFailure, Process, plain_start};
 use crate::offline::{self, Answer};
-use crate::program::choice::{engine_of, installation};
+use crate::program::choice::{engine_of, identity, installation};
 use crate::program::definition::COPY_AFTER;
 use crate::program::marks::indicator_list;
 use crate::program::modules::write_files;
+use crate::program::program_text;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,6 +79,8 @@ pub(super) struct Engine {
     process: Process,
     declared: BTreeSet<Indicator>,
     records: bool,
+    /// The hash of its program, unless that loads other files, of which a hash tells nothing.
+    pub(super) whole_hash: Option<[u8; 32]>,
     /// Changes that were not sent to it yet.
     pending: Writer,
     /// Whether invariants have changed. They may read facts that it lacks.
@@ -124,6 +127,7 @@ impl Engine {
             process: Process::start(spawned, start, timeout)?,
             declared: BTreeSet::new(),
             records: false,
+            whole_hash: program_text(&program.file).ok().map(|text| identity(&text, Some(kind))),
             pending: Writer::new(),
             has_old_invariants: false,
             batches: 0,
@@ -168,7 +172,10 @@ impl Engine {
             match self.process.receive()? {
                 FromEngine::Wants { predicates } => self.set_declared(&predicates),
                 FromEngine::Pull { .. } => self.send_facts(kb, version)?,
-                FromEngine::Loaded { records, .. } => {
+                FromEngine::Loaded { records, files, .. } => {
+                    let is_known =
+                        |path: &Path| path == program.file || path.starts_with(&program.modules);
+                    self.whole_hash.take_if(|_| !files.iter().all(|it| is_known(it.path.as_ref())));
                     self.records = records;
                     return Ok(());
                 }

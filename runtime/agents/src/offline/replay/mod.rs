@@ -50,6 +50,8 @@ pub struct Replay {
     first: u64,
     counts: Told,
     unrepeated: Tally,
+    /// The calls without a record that this very program has run, and so cannot change.
+    unchanged: Tally,
 }
 
 /// Counters of a replay.
@@ -114,6 +116,7 @@ impl Replay {
             first: 0,
             counts: Told::default(),
             unrepeated: Tally::default(),
+            unchanged: Tally::default(),
         }
     }
 
@@ -129,7 +132,7 @@ impl Replay {
 
     /// Describes what else was not repeated as it happened.
     pub fn remarks(&self) -> Vec<String> {
-        [self.unrepeated.missing(), self.unrepeated.carried()].concat()
+        [self.unrepeated.missing(), self.unchanged.skipped(), self.unrepeated.carried()].concat()
     }
 
     /// Returns the counters so far.
@@ -139,7 +142,7 @@ impl Replay {
 
     /// Counts only the runs from now on.
     pub fn reset_counts(&mut self) {
-        (self.counts, self.unrepeated) = Default::default();
+        (self.counts, self.unrepeated, self.unchanged) = Default::default();
     }
 
     /// Returns the index of the last command.
@@ -271,10 +274,15 @@ impl Replay {
         let known = self.history.state.agents().get(self.history.agent());
         let is_own =
             |of: &Indicator| known.iter().flat_map(|it| &it.declared).any(|it| it.predicate == *of);
+        let hash = self.engine.as_ref().and_then(|it| it.whole_hash);
+        let is_same = known.is_some_and(|it| Some(it.program) == hash);
         for run in commit.runs.iter_mut().filter(|_| commit.is_of_handlers || !is_by_agent) {
             run.keep_writes(is_own);
             for (why, names) in run.reasons().into_iter().filter(|it| !it.1.is_empty()) {
-                self.unrepeated.add(why, names, commit.index);
+                match why {
+                    Reason::Unrecorded if is_same => self.unchanged.add(why, names, commit.index),
+                    _ => self.unrepeated.add(why, names, commit.index),
+                }
             }
         }
     }

@@ -70,6 +70,8 @@ impl Writers {
         };
         let handled = match letter {
             Some(at) => vec![at],
+            // Its record names the commits that it has repeated.
+            None if name.ends_with(REBUILD_SUFFIX) && !record.triggers.is_empty() => Vec::new(),
             None => self.triggers(whole_name(&name), from, to)?,
         };
         if let [only] = *handled {
