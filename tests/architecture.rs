@@ -49,7 +49,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-capability", "runtime/capability", "api bridge cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api http store"),
     ("synod-core", "runtime/core", "term"),
-    ("synod-engine-api", "runtime/engine-api", "core solver term"),
+    ("synod-engine-api", "runtime/engine-api", "core json solver term"),
     (
         "synod-erasure",
         "runtime/capabilities/erasure",

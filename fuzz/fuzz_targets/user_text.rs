@@ -114,7 +114,7 @@ fn check_typed(text: &str) {
     signature.fields.retain(|it| it.is_input);
     let Ok(goal) = signature.goal(body) else { return };
     signature.fields.iter_mut().for_each(|it| it.is_input = false);
-    let place = |name: &str| signature.fields.iter().position(|it| it.name == name);
+    let place = |name: &str| signature.fields.iter().position(|it| it.column.name == name);
     let value = |name: &str| Some(goal.parts().nth(place(name)?)?.clone().normalized());
     assert!(signature.answer(value, false).is_ok());
 }

@@ -338,6 +338,7 @@ indicators([]) --> !.
 indicators([PI|PIs]) --> !, indicators(PI), indicators(PIs).
 indicators((A, B)) --> !, indicators(A), indicators(B).
 indicators(PI+_) --> !, indicators(PI).
+indicators(Head) --> { compound(Head), Head \= _/_, !, functor(Head, Name, Arity) }, [Name/Arity].
 indicators(Name/Arity) --> { must_be(atom, Name), must_be(nonneg, Arity) }, [Name/Arity].
 
 declare(Module, Name/Arity) :-

@@ -52,9 +52,10 @@ is_declaration(PI) :-
 pi_of(PIs, PI) :-
     nonvar(PIs),
     (   ( PIs = [A|B] ; PIs = (A, B) ) -> ( pi_of(A, PI) ; pi_of(B, PI) )
-    ;   ( PIs = A+key(_) ; PIs = A+ordered(_) ; PIs = A+subject(_) ) -> pi_of(A, PI)
+    ;   PIs = A+_ -> pi_of(A, PI)
     ;   PIs = _/_ -> PI = PIs
-    ;   compound(PIs), arg(1, PIs, Typed), nonvar(Typed), Typed = _:_ -> functor(PIs, Name, Arity), PI = Name/Arity
+    ;   compound(PIs), arg(1, PIs, Typed), nonvar(Typed), ( Typed = _:_ ; Typed = (_ = _) ) ->
+        functor(PIs, Name, Arity), PI = Name/Arity
     ).
 
 clause_pi(Term, Head, Name/Arity) :-

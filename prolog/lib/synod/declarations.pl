@@ -2,16 +2,21 @@
 
 %% :- replicated(+PIs).
 %
-% Declares predicates whose clauses are facts of the space. PIs is a predicate indicator, or a list or comma sequence of
-% them. Each can have annotations:
+% Declares predicates whose clauses are facts of the space: one, or a list or comma sequence. Write each with
+% [columns](../guides/schema.md), as `item(id:integer, title:string, due:optional(integer))`, or as `item/3` to allow any
+% arguments. Annotations follow with `+`, and give arguments by name or by number:
 %
 % | annotation | effect |
 % |---|---|
-% | `job/3+key(2)` | makes argument 2 an additional key, for fast lookups and fewer conflicts |
-% | `reading/3+ordered(2)` | keeps the facts sorted by argument 2, for `ascending/3` and `descending/3` |
-% | `person/3+subject(1)` | encrypts each fact with a key for the [subject](../guides/erasure.md) in argument 1, which `synod forget` destroys |
+% | `+ key(owner)` | makes the argument an additional key, for fast lookups and fewer conflicts |
+% | `+ ordered(due)` | keeps the facts sorted by the argument, for `ascending/3` and `descending/3` |
+% | `+ subject(owner)` | encrypts each fact with a key for the [subject](../guides/erasure.md) in the argument, which `synod forget` destroys |
+% | `+ unique(id)`, `+ unique([owner, title])` | allows one fact for each value other than `null`; needs columns |
+% | `+ references(owner, user(id))` | requires a `user` with that unique `id`, unless the value is `null`; needs columns |
 %
 % Errors: `permission_error(modify, replicated_procedure, PI)` if the program text has a clause for such a predicate.
+% A write throws `error(type_error(Type, Value), column(PI, Name))` or `error(instantiation_error, column(PI, Name))`.
+% `unique` and `references` are checked as invariants are.
 
 %% :- agent(+Options).
 %
@@ -94,11 +99,24 @@ declare_replicated(PIs, Declared) :-
 
 replicated_item(PIs, d(Name, Arity, Keys)) :-
     item(PIs, replicated/1, Item),
-    replicated_keys(Item, PI, Keys, Subjects),
-    must_be_pi(PI, Name, Arity),
+    (   has_columns(Item) -> host(columns(Item), d(Name, Arity, Keys, Subjects))
+    ;   replicated_keys(Item, PI, Keys, Subjects),
+        must_be_pi(PI, Name, Arity)
+    ),
     must_be_free(Name, Arity),
     must_be_keys(Keys, Arity),
     declare_subjects(Subjects, fact, Name, Arity).
+
+has_columns(Declaration) :-
+    nonvar(Declaration),
+    (   Declaration = Before+Annotation ->
+        (   has_columns(Before) -> true
+        ;   nonvar(Annotation),
+            ( Annotation = unique(_) ; Annotation = references(_, _) ) ->
+            throw(error(domain_error(annotation, Annotation), 'it needs columns: write item(id:integer) in place of item/1'))
+        )
+    ;   signature_pi(Declaration, _)
+    ).
 
 replicated_keys(Declaration, PI, Keys, Subjects) :-
     (   Declaration = PI0+key(Key) ->

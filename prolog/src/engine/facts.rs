@@ -401,6 +401,7 @@ impl Facts {
     /// Adds a fact.
     pub(super) fn add(&mut self, end: End, fact: &[u8]) -> Result<(), Ball> {
         let indicator = Indicator::of(fact);
+        indicator.iter().try_for_each(|of| self.invariants.check_types(of, fact))?;
         if let Some(indicator) = indicator.as_ref().filter(|of| self.watched.contains(of)) {
             self.watched.before_assert(indicator, self.view.ends(&self.replica.kb, indicator));
         }

@@ -25,6 +25,7 @@ mod member;
 mod notes;
 mod partitions;
 mod ranges;
+mod relations;
 mod replies;
 mod requests;
 mod retract;

@@ -1,19 +1,22 @@
 //! The invariants that bind an engine: its program's, and those of the space about facts that the program declares.
 
 use super::replica::Replica;
-use crate::invariant::{Checker, undecided};
+use crate::invariant::{Checker, relation, undecided};
 use crate::terms::errors::Ball;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use synod_core::invariant::{Definition, checked, is_of, stored};
 use synod_core::kb::{Indicator, Kb};
 use synod_core::transaction::{Draft, Savepoint, View};
+use synod_json::Relation;
 use synod_term::Term;
 
 #[derive(Debug, Default)]
 pub(super) struct Invariants {
     /// The program's own, as facts without an owner.
     pub(super) own: Vec<Bytes>,
+    /// The typed declarations among these.
+    pub(super) relations: Vec<Relation>,
     /// Whether what follows has all changes of these, and of those in the replica.
     pub(super) is_current: bool,
     /// A newer Synod may declare one that this one cannot check.
@@ -42,12 +45,20 @@ impl Invariants {
         self.all.clear();
         for it in self.own.iter().filter_map(|fact| Definition::of(fact)).chain(stored) {
             if !self.all.iter().any(|(known, _)| *known == it) {
-                let checker = Checker::new(&it);
-                self.all.push((it, checker));
+                let mut checker = Checker::new(&it);
+                if checker.as_mut().map_or(true, |it| it.skip_types_of(&self.relations)) {
+                    self.all.push((it, checker));
+                }
             }
         }
         self.read = self.all.iter().flat_map(|(it, _)| it.predicates.clone()).collect();
         self.is_current = true;
+    }
+
+    /// Checks a new fact against the program's own columns. That is done at once, so that the error has the place of the write.
+    pub(super) fn check_types(&self, of: &Indicator, fact: &[u8]) -> Result<(), Ball> {
+        let is_meant = |it: &&Relation| it.arity() == of.arity as usize && it.name() == &*of.name;
+        self.relations.iter().find(is_meant).map_or(Ok(()), |it| relation::check_types(it, fact))
     }
 
     pub(super) fn check(&self, kb: &mut Kb, view: &mut View, since: Savepoint) -> Result<(), Ball> {

@@ -94,9 +94,10 @@ impl Adapter {
                 host.has_spellings = false;
                 self.machine.use_chars();
             }
-            ("read_as", args @ [_]) => {
-                host.request(name, args)?;
+            ("read_as" | "columns", args @ [_]) => {
+                let reply = host.request(name, args)?;
                 self.machine.reading().clone_from(&host.reading);
+                return Ok(reply);
             }
             // What a migration converts, each fact in a wrapper.
             ("about", args @ [_]) if args[0].predicate() == Some(("old_facts", 0)) => {

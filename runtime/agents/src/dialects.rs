@@ -7,8 +7,10 @@ use bytes::Bytes;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::invariant::{Definition, is_in_dialect};
 use synod_core::level::Level;
-use synod_prolog::invariant::{legacy_invariant, legacy_key_rule};
+use synod_prolog::invariant::{legacy_invariant, legacy_key_rule, relation};
 use synod_space::Space;
+
+const CALLS_NEW: &str = "calls a predicate or a function that Synod 0.3 lacks";
 
 /// Returns the facts for the invariants that an engine has reported.
 pub(crate) async fn invariants_of(
@@ -19,7 +21,10 @@ pub(crate) async fn invariants_of(
     let (mut facts, keeps_dialects) =
         (Vec::new(), reported.is_empty() || has_dialects(space).await);
     for it in reported.iter().filter_map(|it| Definition::of(it)) {
-        let what = format!("the invariant {}", it.label());
+        let what = match relation::of(&it) {
+            Some(_) => format!("{} is declared with columns", it.label()),
+            None => format!("the invariant {} {CALLS_NEW}", it.label()),
+        };
         let stored = match keeps_dialects {
             true => it,
             false => legacy_invariant(&it).map_err(|_| too_new(space, &what))?,
@@ -50,7 +55,7 @@ pub(crate) async fn key_rule_of(
     match legacy {
         Some(legacy) if !keeps_dialects || claimed.as_ref() == Some(&legacy) => Ok(legacy),
         _ if keeps_dialects => Ok(reported.into()),
-        _ => Err(too_new(space, "partition_key/2")),
+        _ => Err(too_new(space, &format!("partition_key/2 {CALLS_NEW}"))),
     }
 }
 
@@ -65,8 +70,6 @@ pub(crate) async fn has_dialects(space: &Space) -> bool {
 
 fn too_new(space: &Space, what: &str) -> ErrorBody {
     let how = space.level_remark().unwrap_or_else(|| "see `synod space members`".to_owned());
-    let text = format!(
-        "{what} calls a predicate or a function that Synod 0.3 lacks, so it needs feature level 3: {how}"
-    );
+    let text = format!("{what}, so it needs feature level 3: {how}");
     error(Code::Refused, text)
 }

@@ -11,7 +11,7 @@ use synod_api::{Code, ErrorBody, InvariantInfo, error};
 use synod_core::command::{Draft, Op};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
 use synod_core::kb::Indicator;
-use synod_prolog::invariant::as_written;
+use synod_prolog::invariant::{as_written, relation};
 use synod_space::Space;
 use synod_term::Term;
 
@@ -50,11 +50,11 @@ pub async fn drop_all(space: &Space, agent: &str) -> Result<Vec<InvariantInfo>, 
 
 fn info(fact: &Bytes) -> Option<InvariantInfo> {
     let it = Definition::of(fact)?;
-    let parts = match as_written(&it) {
-        Ok((_, [name, goal, _])) => [name, goal],
-        Err(_) => [it.name, it.goal],
+    let text = match (relation::of(&it), as_written(&it)) {
+        (Some(declared), _) => format!("replicated({declared})"),
+        (None, Ok((_, [name, goal, _]))) => Term::structure("invariant", [name, goal]).to_string(),
+        (None, Err(_)) => Term::structure("invariant", [it.name, it.goal]).to_string(),
     };
-    let text = Term::structure("invariant", parts).to_string();
     let guards = it.predicates.iter().map(Indicator::to_string).collect();
     Some(InvariantInfo { agent: owner(fact).to_owned(), text, guards })
 }

@@ -42,6 +42,7 @@ mod replies;
 mod resending;
 mod resident;
 mod run_notes;
+pub mod schema;
 mod service;
 mod side;
 mod staging;

@@ -97,7 +97,8 @@ impl Thrown {
     fn refusal(&self) -> Option<ErrorBody> {
         let ball = self.decoded().filter(|it| it.functor() == Some(("refused", 1)))?;
         let why = argument(&ball, 0)?;
-        Some(error(Code::Refused, why.as_text().map_or_else(|| why.to_string(), Into::into)))
+        let message: String = why.as_text().map_or_else(|| why.to_string(), Into::into);
+        Some(ErrorBody { data: json_of(why).map(Box::new), ..error(Code::Refused, message) })
     }
 
     fn decoded(&self) -> Option<Term> {
@@ -196,6 +197,14 @@ fn definition(files: &[SourceFile], name: &str) -> Option<String> {
     let signature = format!("{name}(");
     find(&|text| Export::first_clause(text, name))
         .or_else(|| find(&|text| text.lines().position(|line| line.contains(&signature))))
+}
+
+/// Returns a reason as JSON, if it is a JSON object or array, or a dict.
+fn json_of(reason: &Term) -> Option<serde_json::Value> {
+    let Term::Compound(..) = reason else { return None };
+    let text = synod_json::to_text(reason)
+        .or_else(|_| synod_json::to_text(&synod_json::from_dicts(reason)));
+    serde_json::from_str(&text.ok()?).ok()
 }
 
 #[cfg(test)]

@@ -21,6 +21,9 @@ pub struct ErrorBody {
     /// What programs can tell apart within a code. 0.2.0 does not say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
+    /// With `refused`: the argument of `refuse/1`, if that is a JSON object or array.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<Box<serde_json::Value>>,
 }
 
 /// Why a request has failed.
@@ -47,7 +50,14 @@ impl ErrorBody {
 
 /// Creates an error.
 pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
-    ErrorBody { code, message: message.into(), problems: Vec::new(), id: None, reason: None }
+    ErrorBody {
+        code,
+        message: message.into(),
+        problems: Vec::new(),
+        id: None,
+        reason: None,
+        data: None,
+    }
 }
 
 /// An error or a warning in a program or a goal.

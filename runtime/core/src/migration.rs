@@ -16,7 +16,7 @@ pub const STAGED: &str = "rebuild:$migration:";
 /// What the names of marks begin with.
 pub const MARKS: &str = "$migrated:";
 
-/// A migration as a program declares it.
+/// A migration that a program declares, or that follows from its columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Migration {
     /// The module of its rule.
@@ -27,13 +27,21 @@ pub struct Migration {
     pub from: Indicator,
     /// The predicates of the new facts.
     pub to: Vec<Indicator>,
+    /// If it follows from columns, and so has no rule in the program: the old fact and the new one. Each of their arguments is
+    /// a variable that they share, or a value.
+    pub derived: Option<[Term; 2]>,
 }
 
 impl Migration {
-    /// Reads an encoded `migration(Module, Name, From, To)`.
+    /// Reads an encoded `migration(Module, Name, From, To)`. A derived one has `Old-New` for its module.
     pub fn of(encoded: &[u8]) -> Option<Self> {
         let Term::Compound(_, args) = Term::decode(encoded).ok()? else { return None };
-        let [Term::Atom(module), Term::Atom(name), from, to] = &args[..] else { return None };
+        let [module, Term::Atom(name), from, to] = &args[..] else { return None };
+        let (module, derived) = match module {
+            Term::Atom(module) => (module.to_string(), None),
+            Term::Compound(_, facts) => (String::new(), Some(facts.clone().try_into().ok()?)),
+            _ => return None,
+        };
         let indicator = |of: &Term| match *of.parts().collect::<Vec<_>>() {
             [Term::Atom(name), Term::Integer(n)] => {
                 Some(Indicator::new(name, (*n).try_into().ok()?))
@@ -41,12 +49,28 @@ impl Migration {
             _ => None,
         };
         let (from, to) = (indicator(from)?, to.parts().map(indicator).collect::<Option<_>>()?);
-        Some(Self { module: module.to_string(), name: name.to_string(), from, to })
+        Some(Self { module, name: name.to_string(), from, to, derived })
     }
 
     /// Whether a space takes both for the same migration.
     pub fn is(&self, other: &Self) -> bool {
         (&self.name, &self.from) == (&other.name, &other.from)
+            && self.derived.is_some() == other.derived.is_some()
+    }
+
+    /// Returns what a derived migration makes of a fact; `None` if that would lose a value.
+    pub fn convert(&self, fact: &Term) -> Option<Term> {
+        let [old, Term::Compound(name, new)] = self.derived.as_ref()? else { return None };
+        let pairs = || old.parts().zip(fact.parts());
+        let is_kept = |(it, value): (&Term, &Term)| {
+            matches!(it, Term::Var(_)) || *it == value.clone().normalized()
+        };
+        let value_of = |it: &Term| match it {
+            Term::Var(_) => pairs().find(|pair| pair.0 == it).map(|pair| pair.1.clone()),
+            _ => Some(it.clone()),
+        };
+        let values = new.iter().map(value_of).collect::<Option<_>>()?;
+        pairs().all(is_kept).then(|| Term::Compound(name.clone(), values))
     }
 
     /// The predicates that it changes.
@@ -57,7 +81,9 @@ impl Migration {
     /// Returns its mark, among the facts whose names have a prefix.
     pub fn mark(&self, prefix: &str) -> Bytes {
         let to = Term::list(self.to.iter().map(term).collect());
-        let args = [Term::atom(&*self.module), Term::atom(&*self.name), term(&self.from), to];
+        let rule = self.derived.clone().map(|it| Term::structure("-", it));
+        let rule = rule.unwrap_or_else(|| Term::atom(&*self.module));
+        let args = [rule, Term::atom(&*self.name), term(&self.from), to];
         let name = format!("{prefix}{}", marks(&self.from).name);
         Term::structure(name, [Term::structure("migration", args)])
             .encode()
@@ -66,13 +92,16 @@ impl Migration {
     }
 }
 
-/// Writes its directive.
+/// Writes its directive, or what a derived one does.
 impl fmt::Display for Migration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let to = match &self.to[..] {
             [one] => term(one),
             all => Term::list(all.iter().map(term).collect()),
         };
+        if self.derived.is_some() {
+            return write!(f, "{}, from {} to {to}", self.name, term(&self.from));
+        }
         write!(f, ":- migration({}, {}, {to}).", Term::atom(&*self.name), term(&self.from))
     }
 }
@@ -97,6 +126,14 @@ pub fn applied(kb: &Kb, from: &Indicator) -> Vec<(Migration, u64)> {
     facts
         .filter_map(|(_, it)| Some((Migration::of(shape::argument(&it.bytes, 1)?)?, it.id.index)))
         .collect()
+}
+
+/// Returns all migrations that were applied, in their order.
+pub fn all_applied(kb: &Kb) -> Vec<Migration> {
+    let marks = kb.predicates().filter(|(of, _)| of.name.starts_with(MARKS));
+    let mut marks: Vec<_> = marks.flat_map(|(_, facts)| facts.facts_after(None)).collect();
+    marks.sort_by_key(|(_, it)| it.id);
+    marks.iter().filter_map(|(_, it)| Migration::of(shape::argument(&it.bytes, 1)?)).collect()
 }
 
 /// Whether two names in a space are those of one agent, or of its instances.

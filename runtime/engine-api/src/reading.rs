@@ -1,10 +1,11 @@
 //! How a program reads stored terms, and where two programs read one differently.
 //!
 //! Scryer has one term for `"ab"` and `[a,b]`, and one for `""` and `[]`, so what it has stored does not say which was meant.
-//! A program says that with [`Rule`]s: `:- agent(read_as(withheld(_, list))).`
+//! A program says that with [`Rule`]s: `:- agent(read_as(withheld(_, list))).` The columns of a typed declaration say it, too.
 
 use std::collections::BTreeSet;
 use std::fmt;
+use synod_json::{Record, Type};
 use synod_term::{Reserved, Term};
 
 /// The most rules of a program.
@@ -52,6 +53,17 @@ impl Form {
         }
         let (text, _) = TEXT_NAMES.iter().find(|(_, name)| term.predicate() == Some((name, 0)))?;
         Some(Self { lists, text: *text })
+    }
+
+    /// `None` for a type that does not say. Records and JSON are spelled by their type itself.
+    fn of_type(kind: &Type) -> Option<Self> {
+        match kind {
+            Type::Term => None,
+            Type::String => Some(Self::STRING),
+            Type::Optional(of) => Self::of_type(of),
+            Type::List(of) => Self::of_type(of).map(|it| Self { lists: it.lists + 1, ..it }),
+            _ => Some(Self { lists: 0, text: Text::AsStored }),
+        }
     }
 
     fn term(self) -> Term {
@@ -122,14 +134,49 @@ pub struct Reading {
     pub native: Native,
     /// Sorted, so that the order of the directives does not matter.
     rules: Vec<Rule>,
+    /// The columns of its facts, sorted as well.
+    records: Vec<Record>,
 }
 
 impl Reading {
     /// Returns a reading with the rules of these patterns.
     pub fn new(native: Native, patterns: impl IntoIterator<Item = Term>) -> Self {
-        let mut rules: Vec<Rule> = patterns.into_iter().filter_map(|it| Rule::of(&it)).collect();
-        rules.sort();
-        Self { native, rules }
+        let mut reading = Self { native, ..Self::default() };
+        for pattern in patterns {
+            match Type::of(&pattern) {
+                Ok(Type::Record(record)) => reading.add_record(record),
+                _ => reading.rules.extend(Rule::of(&pattern)),
+            }
+        }
+        reading.rules.sort();
+        reading
+    }
+
+    /// Returns the patterns of its rules and columns.
+    pub fn patterns(&self) -> impl Iterator<Item = Term> {
+        let records = self.records.iter().map(|it| it.term().normalized());
+        self.rules.iter().map(Rule::pattern).chain(records)
+    }
+
+    /// Whether it has neither rules nor columns.
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty() && self.records.is_empty()
+    }
+
+    /// Adds the columns of a predicate.
+    pub fn add_record(&mut self, record: Record) {
+        if let Err(at) = self.place_of(&record.name, record.columns.len()) {
+            self.records.insert(at, record);
+        }
+    }
+
+    fn place_of(&self, name: &str, arity: usize) -> Result<usize, usize> {
+        self.records.binary_search_by(|it| (&*it.name, it.columns.len()).cmp(&(name, arity)))
+    }
+
+    fn record_for(&self, term: &Term) -> Option<&Record> {
+        let Term::Compound(name, arguments) = term else { return None };
+        self.records.get(self.place_of(name, arguments.len()).ok()?)
     }
 
     /// Its rules.
@@ -170,6 +217,7 @@ impl Reading {
             Term::Compound(name, arguments) => (self.rule_for(name, arguments.len()), false),
             _ => (None, true),
         };
+        let record = self.record_for(term);
         let is_dict = form.is_some() && matches!(term.reserved(), Some(Reserved::Dict(..)));
         move |n| {
             let inherited = form.map(|form| {
@@ -177,14 +225,21 @@ impl Reading {
                 let lists = if is_list { form.lists.saturating_sub(1) } else { is_dict.into() };
                 Form { lists, ..form }
             });
-            rule.and_then(|it| it.arguments[n]).or(inherited)
+            let typed = record.and_then(|it| Form::of_type(&it.columns[n].kind));
+            typed.or(rule.and_then(|it| it.arguments[n])).or(inherited)
         }
     }
 
     /// Spells a stored term as the rules say, for SWI-Prolog.
     pub fn apply(&self, term: &mut Term) {
-        if self.rules.is_empty() {
+        if self.is_empty() {
             return;
+        }
+        // Most programs with columns have no rules, and each fact that they read passes here.
+        if let Some(record) = self.record_for(term).filter(|_| self.rules.is_empty())
+            && record.columns.iter().all(|it| Form::of_type(&it.kind).is_some())
+        {
+            return record.spell(term);
         }
         let mut pending = vec![(term, None)];
         while let Some((part, form)) = pending.pop() {
@@ -200,6 +255,9 @@ impl Reading {
                 }
                 _ => {}
             }
+            if let Some(record) = self.record_for(part) {
+                record.spell(part);
+            }
             let form_of = self.forms_in(part, form);
             pending.extend(part.parts_mut().enumerate().map(|(n, it)| (it, form_of(n))));
         }
@@ -210,7 +268,10 @@ impl Reading {
         match (before.native, self.native) {
             // The flag is a rule for all arguments.
             (_, Native::SwiChars) | (Native::Scryer, Native::Scryer) => false,
-            (Native::Swi, Native::Swi) => before.rules.iter().any(|it| !self.rules.contains(it)),
+            (Native::Swi, Native::Swi) => {
+                before.rules.iter().any(|it| !self.rules.contains(it))
+                    || before.records.iter().any(|it| !self.records.contains(it))
+            }
             _ => true,
         }
     }

@@ -1,4 +1,4 @@
-//! JSON as Prolog terms.
+//! JSON as Prolog terms, and the [types](Type) of exports and facts.
 //!
 //! | JSON | term |
 //! |---|---|
@@ -12,6 +12,7 @@ mod dicts;
 mod error;
 mod path;
 mod read;
+mod relation;
 mod shape;
 mod signature;
 mod types;
@@ -21,6 +22,7 @@ pub use dicts::from_dicts;
 pub use error::{Error, MAX_BYTES, MAX_DEPTH};
 pub use path::get;
 pub use read::from_text;
+pub use relation::{Reference, Relation};
 pub use signature::{Field, Signature};
-pub use types::Type;
+pub use types::{Column, Mismatch, NULL, Record, Type};
 pub use write::to_text;

@@ -1,12 +1,11 @@
 //! The signature of a typed export, such as `add(+title:string, -id:integer)`.
 
 use crate::read::from_text;
-use crate::shape::member;
-use crate::types::Type;
+use crate::types::{Column, Type, members_named, sides, without_default, wrong};
 use crate::write::to_text;
 use synod_term::Term;
 
-const HINT: &str = "write +name:Type or -name:Type, with string, atom, integer, number, boolean, json, oneof(Atoms) or list(Type); an input may be secret(Type)";
+const HINT: &str = "write +name:Type or -name:Type; an input may be +name:secret(Type), or have a default, as in +limit:integer = 20";
 
 /// A predicate whose arguments are the fields of JSON objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,40 +19,43 @@ pub struct Signature {
 /// An argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Field {
-    /// Its name.
-    pub name: String,
+    /// Its name, type and default.
+    pub column: Column,
     /// Whether the request has it, and not the answer.
     pub is_input: bool,
-    /// Its type.
-    pub kind: Type,
     /// Whether it is an input of the type `secret(Type)`, whose calls the log does not record.
     pub is_secret: bool,
 }
 
 impl Field {
+    /// The error says what to write.
+    fn of(term: &Term) -> Result<Self, String> {
+        let (declared, default) = without_default(term);
+        let (is_input, name, kind) = Self::split(declared).ok_or(HINT)?;
+        if default.is_some() && !is_input {
+            return Err("only an input can have a default".to_owned());
+        }
+        let secret =
+            kind.parts().next().filter(|_| is_input && kind.functor() == Some(("secret", 1)));
+        let column = Column::new(name, Type::of(secret.unwrap_or(kind))?, default)?;
+        Ok(Self { column, is_input, is_secret: secret.is_some() })
+    }
+
     /// SWI-Prolog reads `+a:b` as `+(a:b)` or `(+a):b`, depending on its version and the program's operators.
-    fn of(term: &Term) -> Option<Self> {
+    fn split(term: &Term) -> Option<(bool, &str, &Term)> {
         let inner = term.parts().next()?;
-        let (mode, kind) = match (term.functor()?, inner.functor()?) {
-            ((":", 2), (mode, 1)) => (mode, term.parts().nth(1)?),
-            ((mode, 1), (":", 2)) => (mode, inner.parts().nth(1)?),
-            _ => return None,
+        let (mode, kind) = match sides(term, ":") {
+            Some((_, kind)) => (inner.functor()?, kind),
+            None => (term.functor()?, sides(inner, ":")?.1),
         };
-        let ("+" | "-", Term::Atom(name)) = (mode, inner.parts().next()?) else { return None };
-        let is_input = mode == "+";
-        let is_secret = is_input && kind.functor() == Some(("secret", 1));
-        let kind = Type::of(if is_secret { kind.parts().next()? } else { kind }, 0)?;
-        Some(Self { name: name.to_string(), is_input, kind, is_secret })
+        let (("+" | "-", 1), Term::Atom(name)) = (mode, inner.parts().next()?) else { return None };
+        Some((mode.0 == "+", name, kind))
     }
 }
 
 impl Signature {
     /// Reads a declaration. The error is a term to be thrown.
     pub fn of(head: &Term) -> Result<Self, Term> {
-        let wrong = |domain: &str, culprit: &Term, hint: &str| {
-            let formal = Term::structure("domain_error", [Term::atom(domain), culprit.clone()]);
-            Term::structure("error", [formal, Term::atom(hint)])
-        };
         let name = head.predicate().map_or("", |it| it.0).to_owned();
         if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || c == '_') {
             return Err(wrong("route_name", &Term::atom(name), "use letters, digits and _"));
@@ -61,8 +63,8 @@ impl Signature {
         let mut fields: Vec<Field> = Vec::new();
         for argument in head.parts() {
             let field =
-                Field::of(argument).ok_or_else(|| wrong("typed_argument", argument, HINT))?;
-            if fields.iter().any(|it| it.name == field.name) {
+                Field::of(argument).map_err(|hint| wrong("typed_argument", argument, &hint))?;
+            if fields.iter().any(|it| it.column.name == field.column.name) {
                 return Err(wrong(
                     "typed_argument",
                     argument,
@@ -75,12 +77,12 @@ impl Signature {
     }
 
     /// Returns the arguments that an answer has.
-    pub fn outputs(&self) -> impl Iterator<Item = &Field> {
-        self.fields.iter().filter(|it| !it.is_input)
+    pub fn outputs(&self) -> impl Iterator<Item = &Column> {
+        self.fields.iter().filter(|it| !it.is_input).map(|it| &it.column)
     }
 
     /// Returns the goal of a request. Its outputs are variables, numbered from 0. Other fields are ignored, since webhooks
-    /// and newer clients send them; a misspelt input is missed all the same.
+    /// and newer clients send them; a misspelt input without a default is missed all the same.
     pub fn goal(&self, body: &str) -> Result<Term, String> {
         let body = from_text(if body.trim().is_empty() { "{}" } else { body })
             .map_err(|e| format!("the body: {e}"))?;
@@ -88,32 +90,38 @@ impl Signature {
             return Err("the body is no object: send the inputs by their names".to_owned());
         }
         let (mut args, mut outputs) = (Vec::new(), 0..);
-        for Field { name, is_input, kind, .. } in &self.fields {
-            let mut given =
-                body.parts().flat_map(Term::parts).flat_map(member).filter(|it| it.0 == name);
-            args.push(match (given.next(), is_input) {
-                (Some(_), _) if given.next().is_some() => {
-                    return Err(format!("{name} is given twice"));
-                }
-                (Some((_, value)), true) => {
-                    kind.read(value).map_err(|why| format!("{name}{why}"))?
-                }
-                (Some(_), false) => {
+        for Field { column, is_input, .. } in &self.fields {
+            args.push(match is_input {
+                true => column.read(&body)?,
+                false if members_named(&body, &column.name).next().is_some() => {
+                    let name = &column.name;
                     return Err(format!("{name} is an output of {}: leave it out", self.name));
                 }
-                (None, true) => return Err(format!("{name} is missing: expected {kind}")),
-                (None, false) => Term::Var(outputs.next().unwrap_or(0)),
+                false => Term::Var(outputs.next().unwrap_or(0)),
             });
         }
         let name = self.name.as_str().into();
         Ok(if args.is_empty() { Term::Atom(name) } else { Term::Compound(name, args) })
     }
 
+    /// Spells the arguments of a call as their types say. If the call may come from SWI-Prolog, a bare list that is `json` stays,
+    /// since it is an array there.
+    pub fn spell(&self, call: &mut Term, has_spellings: bool) {
+        for (Field { column, .. }, value) in self.fields.iter().zip(call.parts_mut()) {
+            if !(has_spellings && column.kind == Type::Json && matches!(value, Term::List(_))) {
+                column.kind.spell(value);
+            }
+        }
+    }
+
     /// Checks that a goal has inputs which a request could have given. The error is a term to be thrown.
     pub fn check_inputs(&self, goal: &Term) -> Result<(), Term> {
         let mut given = self.fields.iter().zip(goal.parts());
-        let wrong = given.find(|(it, value)| it.is_input && it.kind.write(value, false).is_none());
-        let Some((Field { name, kind, .. }, value)) = wrong else { return Ok(()) };
+        let wrong =
+            given.find(|(it, value)| it.is_input && it.column.kind.write(value, false).is_none());
+        let Some((Field { column: Column { name, kind, .. }, .. }, value)) = wrong else {
+            return Ok(());
+        };
         let formal = match value.is_ground() {
             true => Term::structure("type_error", [kind.term(), value.clone()]),
             false => Term::atom("instantiation_error"),
@@ -137,7 +145,7 @@ impl Signature {
                     let formal = Term::structure("uninstantiation_error", [value.clone()]);
                     let hint = format!(
                         "the output {} of {}: pass a new variable, and compare it after the call",
-                        field.name, self.name
+                        field.column.name, self.name
                     );
                     return Err(Term::structure("error", [formal, Term::atom(hint)]));
                 }
@@ -155,7 +163,7 @@ impl Signature {
         let wrong = |formal: Term, part: &str| {
             Term::structure("error", [formal, Term::atom(format!("{part} of {}", self.name))])
         };
-        let pair = |Field { name, kind, .. }: &Field| {
+        let pair = |Column { name, kind, .. }: &Column| {
             let value = value_of(name).unwrap_or(Term::Var(0));
             match kind.write(&value, has_spellings) {
                 Some(json) => Ok(Term::structure("=", [Term::atom(&**name), json])),

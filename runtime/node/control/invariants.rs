@@ -1,20 +1,26 @@
-//! Routes for the invariants of a space.
+//! Routes for the invariants and typed declarations of a space.
 
 use super::handler::{InSpace, Reply};
 use crate::node::Node;
 use axum::Json;
 use axum::extract::State;
-use synod_agents::invariants;
-use synod_api::{DropInvariants, InvariantInfo};
+use synod_agents::{invariants, schema};
+use synod_api::{DropInvariants, InvariantInfo, RelationInfo};
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{JsonInSpace, QueryInSpace, Routes};
 
 pub(super) fn router() -> Routes<Node> {
-    Routes::new().get("/v1/invariants", Read.in_space(), list).post(
-        "/v1/invariants/drop",
-        Admin,
-        drop_all,
-    )
+    Routes::new()
+        .get("/v1/schema", Read.in_space(), columns)
+        .get("/v1/invariants", Read.in_space(), list)
+        .post("/v1/invariants/drop", Admin, drop_all)
+}
+
+async fn columns(
+    State(node): State<Node>,
+    query: QueryInSpace<InSpace>,
+) -> Reply<Vec<RelationInfo>> {
+    Ok(Json(schema::list(&node.spaces.get(query.0.space.as_deref())?).await?))
 }
 
 async fn list(State(node): State<Node>, query: QueryInSpace<InSpace>) -> Reply<Vec<InvariantInfo>> {

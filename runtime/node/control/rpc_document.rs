@@ -17,7 +17,10 @@ const ERRORS: [(&str, &str); 8] = [
 
 pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
     let (text, mut paths) = (json!({"type": "string"}), json!({}));
-    let mut schemas = json!({"Error": object([("code", text.clone()), ("message", text.clone())])});
+    let mut schemas =
+        json!({"Error": object([("code", text.clone()), ("message", text.clone())], false)});
+    schemas["Error"]["properties"]["data"] =
+        json!({"description": "The reason of a refusal, if it is JSON."});
     for (name, route) in routes {
         let of = |input: bool| {
             object(
@@ -27,13 +30,14 @@ pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
                     .flatten()
                     .filter(|it| it.input == input)
                     .map(|it| (&*it.name, it.schema.clone())),
+                input,
             )
         };
         let [request, answer, response] =
             ["request", "answer", "response"].map(|it| format!("{name}_{it}"));
         (schemas[&request], schemas[&answer]) = (of(true), of(false));
         schemas[&response] =
-            object([("answers", json!({"type": "array", "items": named(&answer)}))]);
+            object([("answers", json!({"type": "array", "items": named(&answer)}))], false);
         let mut operation = json!({
             "operationId": name,
             "tags": [agent],
@@ -62,14 +66,15 @@ pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
     })
 }
 
-fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>, is_request: bool) -> Value {
     let fields: Map<_, _> =
         fields.into_iter().map(|(name, schema)| (name.to_owned(), schema)).collect();
-    match fields.is_empty() {
-        true => json!({"type": "object"}),
-        false => {
-            json!({"type": "object", "required": fields.keys().collect::<Vec<_>>(), "properties": fields})
-        }
+    let may_lack = |it: &Value| is_request && it.get("default").or(it.get("nullable")).is_some();
+    let required: Vec<_> = fields.iter().filter(|it| !may_lack(it.1)).map(|it| it.0).collect();
+    match (fields.is_empty(), required.is_empty()) {
+        (true, _) => json!({"type": "object"}),
+        (false, true) => json!({"type": "object", "properties": fields}),
+        (false, false) => json!({"type": "object", "required": required, "properties": fields}),
     }
 }
 

@@ -116,6 +116,7 @@ declared(PIs) :-
     ;   PIs = _:A -> declared(A)
     ;   PIs = Name/Arity -> know(Name, Arity)
     ;   PIs = Name//Arity0, integer(Arity0) -> Arity is Arity0+2, know(Name, Arity)
+    ;   synod_program:pi_of(PIs, Name/Arity) -> know(Name, Arity)
     ).
 
 know(Name, Arity) :-

@@ -74,7 +74,9 @@ impl Host {
 
     /// Sends an answer to another agent, and replies the same.
     pub(super) fn answered_term(&mut self, is_open: bool, term: &Term) -> Result<Reply, Ball> {
-        self.send_answer(is_open, answer_of_term(term)?)
+        let mut spelled = self.goals.asked.as_ref().map(|_| term.clone());
+        spelled.iter_mut().flat_map(Term::parts_mut).take(1).for_each(|it| self.spell_answer(it));
+        self.send_answer(is_open, answer_of_term(spelled.as_ref().unwrap_or(term))?)
     }
 
     /// Sends an answer by the values of the goal's variables, and replies the same. Replies `text` if the machine has to
@@ -92,7 +94,8 @@ impl Host {
     pub(super) fn answer_of_values(&self, values: &[Term]) -> Result<Option<frame::Answer>, Ball> {
         match &self.goals.variables {
             Some(Variables::Of(shape)) => {
-                let goal = self.native(shape.with(values).ok_or_else(other_values)?);
+                let mut goal = self.native(shape.with(values).ok_or_else(other_values)?);
+                self.spell_answer(&mut goal);
                 answer_of_term(&Term::structure("answer", [goal, Term::EMPTY])).map(Some)
             }
             Some(Variables::Named { names, as_terms }) => {

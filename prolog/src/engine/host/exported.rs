@@ -76,6 +76,27 @@ impl Host {
         Ok(self.name_variables(Read { term: self.native(goal), variables }, true))
     }
 
+    /// Returns the goal of another agent as this program takes it. The caller's engine may not tell strings from lists, so the
+    /// export's types do.
+    pub(super) fn spelled_call(&mut self, mut goal: Term) -> Term {
+        let is_called = |it: &&Arc<Signature>| goal.functor() == Some((&it.name, it.fields.len()));
+        if let Some(signature) = self.loading.access.signatures.iter().find(is_called) {
+            self.goals.asked = Some((Arc::clone(signature), goal.clone()));
+            signature.spell(&mut goal, true);
+        }
+        self.native(goal)
+    }
+
+    /// Spells an answer to such a goal by the same types. What the caller has given returns as it came.
+    pub(super) fn spell_answer(&self, solved: &mut Term) {
+        let Some((signature, asked)) = &self.goals.asked else { return };
+        if !self.has_spellings {
+            signature.spell(solved, false);
+        }
+        let given = solved.parts_mut().zip(asked.parts()).filter(|(_, asked)| asked.is_ground());
+        given.for_each(|(part, asked)| part.clone_from(asked));
+    }
+
     /// Returns an answer as JSON, if it is that of a typed call.
     pub(super) fn typed_answer(&self, answer: Answer) -> Result<Answer, Ball> {
         let Some(signature) = &self.goals.signature else { return Ok(answer) };

@@ -55,6 +55,8 @@ pub(super) struct Goals {
     pub(super) note_of_fork: Option<Note>,
     /// That of a typed call.
     pub(super) signature: Option<Arc<Signature>>,
+    /// The signature of what another agent calls, and its goal as that has spelled it.
+    pub(super) asked: Option<(Arc<Signature>, Term)>,
     /// What the values of the goal's variables stand for, if the machine tells only them.
     pub(super) variables: Option<Variables>,
     /// How the goal has ended, if not by a lack of (further) answers.
@@ -165,7 +167,7 @@ impl Host {
     fn called(&mut self, goal: &[u8], kind: &GoalKind) -> Result<Option<Term>, Ball> {
         let goal =
             Term::decode_spelled(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
-        let goal = self.native(goal);
+        let goal = self.spelled_call(goal);
         if matches!(kind, GoalKind::Part { .. }) {
             return Ok(self.single_call(goal, Term::EMPTY, kind));
         }

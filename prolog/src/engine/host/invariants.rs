@@ -8,7 +8,7 @@ use crate::invariant::Source;
 use crate::terms::arguments::chars;
 use crate::terms::errors::Ball;
 use std::path::Path;
-use synod_core::invariant::{MAX_INVARIANT_BYTES, MAX_INVARIANTS};
+use synod_core::invariant::{Definition, MAX_INVARIANT_BYTES, MAX_INVARIANTS};
 use synod_core::kb::ORDERED;
 use synod_core::transaction::Savepoint;
 use synod_term::Term;
@@ -32,8 +32,11 @@ impl Host {
         name: &Term,
         goal: &Term,
     ) -> Result<(), String> {
-        let fact = source.define(name, goal)?.fact("");
-        let fact = fact.map_err(|why| format!("with its rules it is {why}"))?;
+        self.add_invariant(&source.define(name, goal)?)
+    }
+
+    pub(super) fn add_invariant(&mut self, invariant: &Definition) -> Result<(), String> {
+        let fact = invariant.fact("").map_err(|why| format!("with its rules it is {why}"))?;
         let own = &mut self.facts.invariants.own;
         own.extend(Some(fact).filter(|fact| !own.contains(fact)));
         if own.len() > MAX_INVARIANTS

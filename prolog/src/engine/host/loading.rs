@@ -291,6 +291,7 @@ impl Host {
     /// Ends the load of a program with this text. Returns whether it has succeeded.
     pub(crate) fn loaded(&mut self, text: &str) -> bool {
         let (partitions, key_rule) = self.partitions(text);
+        self.declare_references(text);
         if self.loading.has_errors() {
             self.report_not_loaded();
             return false;
@@ -305,7 +306,6 @@ impl Host {
             let name = export.predicate.rsplit_once('/').map_or("", |(name, _)| name);
             export.about = comment_of(text, name);
         }
-        let rules = self.reading.rules().iter();
         let schedules = self.loading.schedules.iter().cloned();
         let schedules = schedules.filter_map(|it| Term::structure("schedule", it).encode().ok());
         self.link.send(&FromEngine::Loaded {
@@ -315,7 +315,7 @@ impl Host {
             partitions,
             key_rule,
             migrations: self.loading.migrations.drain(..).map(|(_, encoded)| encoded).collect(),
-            read_as: rules.filter_map(|it| it.pattern().encode().ok()).collect(),
+            read_as: self.reading.patterns().filter_map(|it| it.encode().ok()).collect(),
             has_chars: !self.has_spellings,
             needs: self.loading.needs.take(),
             mode: if self.loading.is_each { Mode::Each } else { Mode::One },

@@ -108,6 +108,7 @@ impl Host {
             ("copied", []) => Ok(Reply::Term(self.facts.copies.counters())),
 
             ("start", []) => self.start_program(),
+            ("columns", [declaration]) => self.declare_relation(declaration).map(Reply::Term),
             ("module", [name]) => self.module(chars(name)).map(Reply::Term),
             ("triggers", []) => {
                 Ok(Reply::Term(Term::List(Trigger::indicators().map(indicator).collect())))

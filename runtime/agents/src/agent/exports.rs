@@ -22,10 +22,10 @@ pub(crate) struct Exports {
 impl Exports {
     pub(super) fn of(exports: Vec<Export>) -> Self {
         let field = |it: &Field| FieldInfo {
-            name: it.name.clone(),
+            name: it.column.name.clone(),
             input: it.is_input,
-            kind: it.kind.to_string(),
-            schema: it.kind.schema(),
+            kind: it.column.kind.to_string(),
+            schema: it.column.schema(),
         };
         let mut all = Self::default();
         for Export { predicate, about, to, writes, signature } in exports {

@@ -17,6 +17,7 @@ use crate::errors::resource_error;
 use crate::goal::frames::problems;
 use crate::program::alias::alias;
 use crate::program::choice::{engine_in, installation_for, overruled};
+use crate::program::columns::Columns;
 use crate::program::definition::{COPY_AFTER, Definition};
 use crate::program::deployment::give_up;
 use crate::program::marks::native;
@@ -71,7 +72,7 @@ pub(crate) async fn load(
         let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
         let start = Start { files: files.to_vec(), ..start };
         let (engine, loaded) = load_once(context, handle, start, program, None).await?;
-        check_shapes(handle, &loaded).await?;
+        check_claimed_shapes(handle, &loaded).await?;
         return Ok((engine, Loaded { files, ..loaded }));
     }
     loop {
@@ -92,7 +93,7 @@ pub(crate) async fn load(
         }
         // A standby is checked when it claims the agent.
         if epoch > 0 {
-            check_shapes(handle, &loaded).await?;
+            check_claimed_shapes(handle, &loaded).await?;
         }
         if !declare_subjects_of(context, handle, &loaded).await? {
             return Ok((engine, loaded));
@@ -104,6 +105,19 @@ pub(crate) async fn load(
 pub(crate) async fn check_shapes(handle: &AgentHandle, loaded: &Loaded) -> Result<(), LoadError> {
     if handle.definition.has_shapes() {
         shapes::due(&handle.space, loaded).await.map_err(|why| LoadError::Migration(why.into()))?;
+    }
+    Ok(())
+}
+
+/// The same for a program that may run under the claim that the agent has.
+pub(crate) async fn check_claimed_shapes(
+    handle: &AgentHandle,
+    loaded: &Loaded,
+) -> Result<(), LoadError> {
+    if handle.definition.has_shapes() {
+        shapes::check_claimed(&handle.space, loaded)
+            .await
+            .map_err(|why| LoadError::Migration(why.into()))?;
     }
     Ok(())
 }
@@ -315,6 +329,7 @@ async fn load_once(
         .deployed
         .path(&definition.name, program)
         .map(|it| it.to_string_lossy().into_owned());
+    let is_deployed = deployed.is_some();
     let (main, sandbox) = (deployed.unwrap_or(start.program), sandbox(options, context, space));
     let modules = handle.side_engines.modules_folder.get().cloned().unwrap_or(start.modules);
     let start = Start { swi, program: main, modules, sandbox, ..start };
@@ -378,13 +393,22 @@ async fn load_once(
                         (handlers, schedules) = Default::default();
                     }
                     let lacks_dialects = !invariants.is_empty() && !has_dialects(space).await;
+                    let columns = Columns::of(definition, &invariants, is_deployed);
+                    let mut migrations: Vec<_> =
+                        migrations.iter().filter_map(|it| Migration::of(it)).collect();
+                    if options.rebuild.is_some() {
+                        let (columns, own) = (columns.clone(), migrations.clone());
+                        let look = space.read_state(move |it| columns.history(it.kb(), &own));
+                        migrations = look.await.unwrap_or(migrations);
+                    }
                     let patterns = read_as.iter().filter_map(|it| Term::decode(it).ok());
                     return Ok(Ok(Loaded {
                         layout,
                         declared,
                         invariants: invariants.into(),
                         lacks_dialects,
-                        migrations: migrations.iter().filter_map(|it| Migration::of(it)).collect(),
+                        migrations,
+                        columns,
                         needs,
                         mode,
                         records,

@@ -113,6 +113,13 @@ impl<'a> Rules<'a> {
         mut old: &[Item],
         new: &mut Vec<Item>,
     ) -> Result<(), ErrorBody> {
+        if step.derived.is_some() {
+            for item in old {
+                let fact = step.convert(&item.fact).ok_or_else(|| would_lose(step, item))?;
+                new.push(Item { fact, ..*item });
+            }
+            return Ok(());
+        }
         while !old.is_empty() {
             let (batch, rest) = old.split_at(self.size.min(old.len()));
             let is_fresh = self.engine.is_none();
@@ -248,6 +255,19 @@ impl<'a> Rules<'a> {
         );
         error(Code::Refused, text)
     }
+}
+
+fn would_lose(step: &Migration, item: &Item) -> ErrorBody {
+    let fact = match item.is_sealed {
+        true => format!("a fact of {} from index {}", step.from, item.index),
+        false => format!("{:.400}", item.fact.to_string()),
+    };
+    let directive = Migration { derived: None, ..step.clone() };
+    let text = format!(
+        "nothing is migrated, since {fact} has a value in a column that this program lacks: keep the \
+         column, reset it in all facts, or drop its values with `{directive}` and a rule"
+    );
+    error(Code::Refused, text)
 }
 
 /// What a rule does wrong, and the terms that show it.

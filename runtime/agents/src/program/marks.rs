@@ -38,7 +38,7 @@ pub(super) fn of<'a>(
     needs: &[Need],
 ) -> Vec<Declaration> {
     let chars = (reading.native == Native::SwiChars).then(|| CHARS.to_owned());
-    let rules = reading.rules().iter().map(|it| format!("{RULE}{}", it.pattern()));
+    let rules = reading.patterns().map(|it| format!("{RULE}{it}"));
     // A pinned version never changes.
     let modules = modules.filter(|name| !name.contains('@')).map(|name| format!("{MODULE}{name}"));
     let mark = |name: String| Declaration { predicate: Indicator::new(&name, 0), keys: Vec::new() };

@@ -2,6 +2,7 @@
 
 pub(crate) mod alias;
 pub mod choice;
+pub(crate) mod columns;
 pub(crate) mod definition;
 pub(crate) mod deployment;
 pub(crate) mod marks;
@@ -43,6 +44,7 @@ pub(crate) struct Loaded {
     /// Whether the space could store them only without their dialect when the program was loaded.
     pub(crate) lacks_dialects: bool,
     pub(crate) migrations: Vec<Migration>,
+    pub(crate) columns: columns::Columns,
     pub(crate) needs: needs::Needs,
     pub(crate) mode: Mode,
     /// Its partitions, without the hash of its files.

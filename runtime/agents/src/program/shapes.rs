@@ -2,11 +2,12 @@
 //! facts it leaves behind.
 
 use super::Loaded;
+use super::columns::Columns;
 use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::State;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::migration::{Migration, applied, is_same_agent};
+use synod_core::migration::{Migration, all_applied, applied, is_same_agent};
 use synod_space::Space;
 use synod_store::past::is_bookkeeping;
 use synod_term::Term;
@@ -16,6 +17,7 @@ use synod_term::Term;
 pub(crate) struct Shapes {
     declared: BTreeSet<Indicator>,
     migrations: Vec<Migration>,
+    columns: Columns,
 }
 
 /// Returns the migrations that a space still has to apply for a program. The error is why it cannot run there.
@@ -25,10 +27,41 @@ pub(crate) async fn due(space: &Space, loaded: &Loaded) -> Result<Vec<Migration>
     look.await.ok_or_else(crate::stopping)?.map_err(|why| error(Code::Refused, why))
 }
 
+/// Refuses a program that is claimed, and whose facts have got other columns since. It would go on without a further claim,
+/// which alone migrates them.
+pub(crate) async fn check_claimed(space: &Space, loaded: &Loaded) -> Result<(), ErrorBody> {
+    let (shapes, program) = (Shapes::of(loaded), loaded.program);
+    let look = space.read_state(move |state| {
+        let own = state.agents().iter().filter(|(name, it)| {
+            is_same_agent(name, &shapes.columns.agent)
+                && it.program == program
+                && it.holder.is_some()
+        });
+        let claimed: Vec<_> =
+            own.flat_map(|(_, it)| &it.declared).map(|it| &it.predicate).collect();
+        let due = shapes.due(state.kb())?;
+        match due
+            .iter()
+            .find(|it| it.derived.is_some() && it.to.iter().any(|of| claimed.contains(&of)))
+        {
+            Some(it) => Err(outdated(&it.from)),
+            None => Ok(()),
+        }
+    });
+    look.await.ok_or_else(crate::stopping)?.map_err(|why| error(Code::Refused, why))
+}
+
+fn outdated(now: &Indicator) -> String {
+    format!(
+        "the facts have been migrated to {now}, and this program has their earlier columns: load the \
+         program that declares {now}"
+    )
+}
+
 impl Shapes {
     pub(crate) fn of(loaded: &Loaded) -> Self {
         let declared = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
-        Self { declared, migrations: loaded.migrations.clone() }
+        Self { declared, migrations: loaded.migrations.clone(), columns: loaded.columns.clone() }
     }
 
     fn due(&self, kb: &Kb) -> Result<Vec<Migration>, String> {
@@ -46,9 +79,12 @@ impl Shapes {
                 ));
             }
         }
+        let derived = self.columns.due(kb, &self.migrations, &self.declared)?;
+        self.check_derived(kb, &[&derived[..], &due].concat())?;
         // Nothing else tells a program for the facts as they are from one for the facts as they were.
         for of in self.declared.iter().chain(due.iter().map(|it| &it.from)) {
-            if let Some((last, index)) = applied(kb, of).pop()
+            if let Some((last, index)) =
+                applied(kb, of).into_iter().rfind(|it| it.0.derived.is_none())
                 && !self.migrations.iter().any(|it| it.is(&last))
             {
                 if let Some(new) = due.iter().find(|it| it.from == *of) {
@@ -67,9 +103,16 @@ impl Shapes {
                 ));
             }
         }
+        // In a new space, old migrations may still name a predicate as it was before it got further columns.
+        let is_new = due.iter().all(|it| kb.predicate(&it.from).is_none_or(|it| it.is_empty()));
+        let has_columns =
+            |of: &Indicator| self.columns.relations.iter().any(|it| it.name() == &*of.name);
         for (n, it) in due.iter().enumerate() {
-            let is_used =
-                |of| self.declared.contains(of) || due[n + 1..].iter().any(|it| it.from == *of);
+            let is_used = |of| {
+                self.declared.contains(of)
+                    || is_new && has_columns(of)
+                    || due[n + 1..].iter().any(|it| it.from == *of)
+            };
             if let Some(of) = it.to.iter().find(|of| !is_used(*of)) {
                 return Err(format!(
                     "the migration {} creates facts of {of}, which nothing would read: add `:- \
@@ -78,7 +121,22 @@ impl Shapes {
                 ));
             }
         }
-        Ok(due)
+        Ok([derived, due].concat())
+    }
+
+    /// Refuses a program that declares a predicate whose facts a derived migration has taken away, unless they have come back.
+    fn check_derived(&self, kb: &Kb, due: &[Migration]) -> Result<(), String> {
+        let done = all_applied(kb);
+        for of in &self.declared {
+            let last = done.iter().chain(due).rfind(|it| it.predicates().any(|it| it == of));
+            let away = last.filter(|it| it.derived.is_some() && it.from == *of);
+            if let Some(now) =
+                away.and_then(|it| it.to.first()).filter(|it| !self.declared.contains(it))
+            {
+                return Err(outdated(now));
+            }
+        }
+        Ok(())
     }
 
     /// Returns a warning for each predicate with facts that the agent has had, or has with another arity, and that nobody
@@ -94,8 +152,12 @@ impl Shapes {
             }
         }
         let kb = state.kb();
+        let derived = self.columns.due(kb, &self.migrations, &self.declared).unwrap_or_default();
         let left = kb.predicates().filter(|(of, facts)| {
-            !facts.is_empty() && !is_bookkeeping(of) && !self.declared.contains(of)
+            !facts.is_empty()
+                && derived.iter().all(|it| it.from != **of)
+                && !is_bookkeeping(of)
+                && !self.declared.contains(of)
         });
         let warnings = left.filter_map(|(of, facts)| {
             let own: Vec<_> = self.migrations.iter().filter(|it| it.from == *of).collect();
@@ -140,7 +202,8 @@ fn advice(from: &Indicator, to: Option<&Indicator>, nth: usize) -> String {
     let (verb, new) = to.map_or(("drop", "[]".to_owned()), |to| ("convert", head(to, "default")));
     let rule = format!("{}({}, {new}).", Term::atom(&*name), head(from, "_"));
     let to = to.into_iter().cloned().collect();
-    let directive = Migration { module: String::new(), name, from: from.clone(), to };
+    let directive =
+        Migration { module: String::new(), name, from: from.clone(), to, derived: None };
     format!(
         "To {verb} them, add `{directive}` and a rule such as `{rule}` To keep them as they are, declare {from} as replicated"
     )

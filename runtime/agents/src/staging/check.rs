@@ -10,7 +10,7 @@ use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Draft, Exchange, Op};
 use synod_core::invariant::{Definition, owner, predicate, stored};
 use synod_core::kb::{End, Indicator, Kb, catch_damage, key};
-use synod_prolog::invariant::{Checker, legacy_invariant};
+use synod_prolog::invariant::{Checker, legacy_invariant, relation};
 use synod_space::Space;
 
 /// The most violations of an invariant that are listed.
@@ -140,7 +140,9 @@ fn fault_of(invariant: &Definition, kb: &mut Kb) -> Option<String> {
             let listed = found.iter().take(MAX_LISTED).map(|it| format!("{:.200}", it.to_string()));
             let more = (found.len() > MAX_LISTED).then(|| "and more".to_owned());
             let listed = listed.chain(more).collect::<Vec<_>>().join(", ");
-            Some(format!("the facts break the invariant {label}: {listed}"))
+            let kind =
+                if relation::of(invariant).is_some() { "declaration of" } else { "invariant" };
+            Some(format!("the facts break the {kind} {label}: {listed}"))
         }
         Err(why) => Some(format!("the invariant {label} cannot be checked: {why:.1000}")),
     }

@@ -7,9 +7,10 @@ use crate::agent::request::Client;
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
 use crate::load::first_events::FirstEvents;
-use crate::load::{check_shapes, fitness, next_hash};
+use crate::load::{check_claimed_shapes, fitness, next_hash};
 use crate::program::deployment::{Seen, give_up};
 use crate::program::rebuilt::is_outdated;
+use crate::program::shapes;
 use crate::program::{LoadError, Loaded};
 use crate::reading::{self, Scope};
 use crate::{invariants, migrate};
@@ -287,9 +288,10 @@ async fn claim_migrated(
 ) -> Result<(u64, Position), LoadError> {
     fitness::check_declared(context, handle, loaded)?;
     reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
+    let may_migrate = shapes::due(&handle.space, loaded).await.is_ok_and(|it| !it.is_empty());
     let prepared = tokio::select! {
         prepared = migrate::prepare(context, handle, &it, loaded) => prepared,
-        () = ending, if !loaded.migrations.is_empty() => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),
+        () = ending, if may_migrate => Err(error(Code::Stopped, "the agent was stopped or restarted during its migration")),
     };
     let (is_migrated, agent) =
         (prepared.map_err(|why| LoadError::Migration(why.into()))?, it.agent.clone());
@@ -303,7 +305,7 @@ async fn claim_migrated(
         claimed => claimed?,
     };
     // Another node may have migrated the facts just before the claim.
-    if let Err(why) = check_shapes(handle, loaded).await {
+    if let Err(why) = check_claimed_shapes(handle, loaded).await {
         drop(timeout(SHUTDOWN_TIMEOUT, handle.space.release_agent(agent, epoch)).await);
         return Err(why);
     }

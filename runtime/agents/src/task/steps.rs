@@ -11,9 +11,8 @@ use synod_agent_core::history::{Course, History, Progress, Reason, Scope, Survey
 use synod_agent_core::{Read, Steps, Unread};
 use synod_api::RebuildOf;
 use synod_core::kb::{Indicator, Position, catch_damage};
-use synod_core::migration::{MARKS, Migration};
+use synod_core::migration::all_applied;
 use synod_store::past::{At, Commands, Past, PastError};
-use synod_term::shape;
 use tokio::task::spawn_blocking;
 
 /// No further command is read after so many steps, or so many bytes of commands and triggers.
@@ -168,10 +167,7 @@ async fn scope(
         let own = |it: &Indicator| Some(Indicator::new(it.name.strip_prefix(&*prefix)?, it.arity));
         let predicates: BTreeSet<_> =
             known.declared.iter().filter_map(|it| own(&it.predicate)).collect();
-        let marks = state.kb().predicates().filter(|(it, _)| it.name.starts_with(MARKS));
-        let marks = marks.flat_map(|(_, facts)| facts.facts_after(None));
-        let applied = marks.filter_map(|(_, it)| Migration::of(shape::argument(&it.bytes, 1)?));
-        Some((predicates, known.letters.keys().copied().collect(), applied.collect::<Vec<_>>()))
+        Some((predicates, known.letters.keys().copied().collect(), all_applied(state.kb())))
     });
     let (predicates, letters, mut retired) = look.await.flatten().ok_or(PastError::Closed)?;
     let mut migrations = loaded.migrations.clone();

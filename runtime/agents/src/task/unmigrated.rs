@@ -44,5 +44,5 @@ pub(super) async fn renew(
     next_hash(context, handle).await.filter(|hash| *hash == refused)?;
     let role = Role::Agent { name: handle.definition.name.clone(), epoch, first: false };
     let engine = load_again(context, handle, role, &running).await.ok()?;
-    shapes::due(&handle.space, &running).await.ok().map(|_| (engine, running))
+    shapes::check_claimed(&handle.space, &running).await.ok().map(|()| (engine, running))
 }

@@ -3,7 +3,7 @@
 //! The goal of an invariant, or the clauses of a key rule, stand in `'$dialect'(Dialect, Marks, Reading, Term)`. All of it is in
 //! normal form, so `Marks` has the spellings. Without that wrapper they have the meaning of Synod 0.3, [`Dialect::Legacy`].
 
-use crate::reading::{Native, Reading, Rule};
+use crate::reading::{Native, Reading};
 use synod_core::invariant::DIALECT;
 use synod_solver::Dialect;
 use synod_term::spelling::{marks, with_marks};
@@ -38,7 +38,7 @@ impl Meaning {
             |it: &&(_, _, _)| (it.1, it.2 == Native::SwiChars) == (self.dialect, has_chars);
         let Some((name, ..)) = NAMES.iter().find(is_meant) else { return Ok(part) };
         let marks = marks(&whole.encode()?).ok_or(TermError::NotNormal("an encrypted term"))?;
-        let patterns = self.reading.rules().iter().filter(|_| is_swi).map(Rule::pattern).collect();
+        let patterns = self.reading.patterns().filter(|_| is_swi).collect();
         let args = [Term::atom(*name), Term::string(marks), Term::list(patterns), part];
         Ok(Term::structure(DIALECT, args))
     }
@@ -69,7 +69,7 @@ impl Meaning {
 
     /// Whether facts and events have to be changed before the solver gets them.
     pub(super) fn respells(&self) -> bool {
-        self.reading.native == Native::SwiChars || !self.reading.rules().is_empty()
+        self.reading.native == Native::SwiChars || !self.reading.is_empty()
     }
 
     /// Returns an encoded fact or event as the program gets it.

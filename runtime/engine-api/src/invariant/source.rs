@@ -70,7 +70,7 @@ impl Source<'_> {
         let rules = rules.into_iter().map(Term::normalized).collect();
         let definition =
             Definition { name: name.normalized(), goal: goal.normalized(), rules, predicates };
-        super::Checker::new(&definition).map(|_| definition)
+        super::goal::Goal::new(&definition).map(|_| definition)
     }
 
     /// Returns the clauses that keys need, encoded, or why the node cannot solve them.

@@ -209,7 +209,13 @@ fn an_exchange_changes_schedules_and_a_deployment_with_the_facts_or_nothing() {
 fn a_migration_happens_once_and_refuses_what_has_run_before_it() {
     let mut space = with_facts();
     space.expect(&Command::Raise { level: Level::SECOND, last_id: 0 });
-    let it = Migration { module: "user".into(), name: "m".into(), from: p2(), to: vec![p2()] };
+    let it = Migration {
+        module: "user".into(),
+        name: "m".into(),
+        from: p2(),
+        to: vec![p2()],
+        derived: None,
+    };
     let migrate = |epoch, version| {
         let (agent, reads) = (("a".to_owned(), epoch), vec![key::whole(&p2()).0]);
         let checked = Some(Draft { version, reads, ops: vec![assert(it.mark(""))] });

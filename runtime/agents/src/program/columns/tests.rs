@@ -1,0 +1,1 @@
+//! Which migrations follow from columns.

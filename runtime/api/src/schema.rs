@@ -1,0 +1,31 @@
+//! The typed declarations of a space's predicates.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A replicated predicate with columns.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RelationInfo {
+    /// Its name.
+    pub name: String,
+    /// The agent that has declared it last.
+    pub agent: String,
+    /// The argument of `replicated/1`, as Prolog text.
+    pub declaration: String,
+    /// Its arguments.
+    pub columns: Vec<ColumnInfo>,
+    /// The sets of columns that are unique.
+    pub unique: Vec<Vec<String>>,
+}
+
+/// An argument of a replicated predicate.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ColumnInfo {
+    /// Its name.
+    pub name: String,
+    /// Its type, as it is declared.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// That as JSON Schema, with its default.
+    pub schema: serde_json::Value,
+}
