@@ -11,7 +11,7 @@ and from another terminal:
 :- use_module(library(synod)).
 
 :- agent(record(all)).          % replays and rebuilds repeat everything exactly
-:- replicated(message/3).       % Id, Who, Text
+:- replicated(message(id:integer, who:string, text:string) + unique(id)).
 
 % Somebody has broadcast said(Who, Text). Each event is handled once, and all nodes see the same messages.
 on(event(_Position, _From, said(Who, Text))) :-

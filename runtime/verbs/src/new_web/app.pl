@@ -3,7 +3,7 @@
 :- use_module(library(synod)).
 
 :- agent(record(all)).              % the log keeps each call, so a rebuild can run it again
-:- replicated(item/5).              % User, Id, Title, Tags, Done
+:- replicated(item(user:atom, id:integer, title:string, tags:list(string), done:boolean) + unique(id)).
 
 :- exported(items(-id:integer, -title:string, -tags:list(string), -done:boolean), [to(users)]).
 :- exported(add(+title:string, +tags:list(string), -id:integer), [to(users), writes]).
