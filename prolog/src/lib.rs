@@ -8,10 +8,12 @@
 //! A crash, an abort, a goal without end or leaked memory costs one agent a restart, and never ends the node. This
 //! crate uses no Raft, network or disk. The engine requests what needs them from the node.
 
+mod declaration_text;
 pub mod engine;
 mod entry;
 pub mod installation;
 pub mod library;
+pub mod lint;
 mod near;
 mod passing;
 mod process;
@@ -24,9 +26,10 @@ mod template;
 pub use entry::main;
 pub use installation::NoSwi;
 pub use library::warns_of_order;
+pub use near::{NO_CLAUSES, NOT_REPLICATED, UNKNOWN_PROCEDURE};
 pub use process::Process;
 pub use scryer::{SWI_HINT, prepared};
-pub use source::decoded as decoded_source;
+pub use source::{decoded as decoded_source, text_of as source_text};
 pub use spawn::{Spawned, spawn};
 use synod_engine_api::terms;
 pub use synod_engine_api::{Death, activity, frame, invariant, reading, trigger_term};

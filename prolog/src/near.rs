@@ -3,6 +3,13 @@
 use crate::frame::Trigger;
 use synod_core::similar::similar;
 
+/// How the message about a call of an undefined predicate begins.
+pub const UNKNOWN_PROCEDURE: &str = "unknown procedure";
+/// How the message about an undefined export ends.
+pub const NO_CLAUSES: &str = "is exported, but has no clauses";
+/// What the message about an assertion of an undeclared predicate contains.
+pub const NOT_REPLICATED: &str = "is not replicated, so changes to it are lost at a restart";
+
 /// The message for a write to a predicate that is not replicated. `names` are those that are.
 pub(crate) fn no_fact(name: &str, arity: u32, names: &[(String, u32)]) -> String {
     let message = format!("the program declares no {name}/{arity}, so no fact was changed");
@@ -17,7 +24,7 @@ pub(crate) fn undeclared(name: &str, arity: u32, names: &[(String, u32)]) -> Str
         [] => format!("Add `:- replicated({name}/{arity}).` to keep them"),
         found => format!("Did you mean {}?", found.join(" or ")),
     };
-    format!("{name}/{arity} is not replicated, so changes to it are lost at a restart. {advice}")
+    format!("{name}/{arity} {NOT_REPLICATED}. {advice}")
 }
 
 /// The message for a module that uses facts which only another one declares.

@@ -24,6 +24,11 @@ pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     }
 }
 
+/// Returns the text of any file, with the lines and columns that a machine counts.
+pub fn text_of(bytes: &[u8]) -> String {
+    with_line_feeds(&decoded(bytes).unwrap_or_else(|_| from_latin_1(bytes).into()))
+}
+
 /// Returns the pieces of a text that are neither comments nor blanks.
 pub(crate) fn code(text: &str) -> impl Iterator<Item = &str> {
     Pieces::new(text).filter(|piece| !is_layout(piece)).map(|(_, piece)| piece)

@@ -284,7 +284,7 @@ fn warnings_of_the_program_are_seen_with_their_places() {
     let mut run = Process::start(world.command(["run", &program]), true);
     run.until("begun");
     for text in [
-        "typo.pl:4:1: singleton variable X",
+        "typo.pl:4:3: singleton variable X",
         "typo.pl:4:9: unknown procedure apend/3; did you mean append/3?",
         "typo.pl:6:1: clauses of p/1 are not together",
     ] {

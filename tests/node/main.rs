@@ -16,6 +16,7 @@ mod bursts;
 mod calls;
 mod chaos;
 mod charges;
+mod check;
 #[cfg(feature = "web")]
 mod clients;
 mod clocks;
@@ -33,6 +34,7 @@ mod deaths;
 mod default_space;
 mod deploy_compare;
 mod deploy_plans;
+mod deploy_strict;
 mod disk;
 mod distant;
 mod engines;

@@ -39,7 +39,7 @@ fn a_script_that_halts_is_told_its_warnings() {
     for status in [0, 1] {
         let text = format!("p(X) :- true.\nq :- nope.\n:- initialization(halt({status})).\n");
         let ran = world.run(["run", &world.program("script.pl", &text)]);
-        for warning in ["script.pl:1:1", "singleton variable X", "script.pl:2:6", "nope/0"] {
+        for warning in ["script.pl:1:3", "singleton variable X", "script.pl:2:6", "nope/0"] {
             assert!(ran.stderr.contains(warning), "{warning} in {ran:?}");
         }
     }

@@ -14,6 +14,7 @@
 :- use_module(library(synod_tables), [keep_tables/1]).
 
 :- dynamic(used/5).             % Name, Arity, Module, How, Clause: the first call, assertion or retraction
+:- dynamic(called_again/4).     % Name, Arity, Module, Clause: a further clause that calls an undefined predicate
 :- dynamic(counts/2).           % PI, Clause: it advances a counter with this predicate
 :- dynamic(needed/3).           % Name, Arity, Module: by an invariant
 
@@ -39,6 +40,7 @@ check_program(Module) :-
     keep_tables(Predicates),
     report_triggers(Module),
     report_handlers,
+    retractall(called_again(_, _, _, _)),
     retractall(used(_, _, _, _, _)).
 
 note_counters(Predicates) :-
@@ -61,7 +63,14 @@ note(Module:Goal, Clause) :-
 
 note(Module, Goal, How, Clause) :-
     functor(Goal, Name, Arity, _),
-    ( used(Name, Arity, Module, How, _) -> true ; assertz(used(Name, Arity, Module, How, Clause)) ).
+    (   used(Name, Arity, Module, How, First) ->
+        (   How == calls, First \== Clause, \+ '$get_predicate_attribute'(Module:Goal, defined, 1), \+ home(Module, Goal, _),
+            \+ called_again(Name, Arity, Module, Clause) ->
+            assertz(called_again(Name, Arity, Module, Clause))
+        ;   true
+        )
+    ;   assertz(used(Name, Arity, Module, How, Clause))
+    ).
 
 clause_place(Clause, at(File, Line, 1)) :-
     clause_property(Clause, file(File)),
@@ -69,14 +78,15 @@ clause_place(Clause, at(File, Line, 1)) :-
     is_own_file(File).
 
 surprise(_, Clause, What) :-
-    used(Name, Arity, Module, calls, Clause),
+    used(Name, Arity, Module, calls, First),
     functor(Head, Name, Arity),
     \+ home(Module, Head, _),
     \+ ( used(Name, Arity, _, How, _), How \== calls ),
     (   is_replicated(Name, Arity) -> What = unshared(Name, Arity, [])
     ;   ( synod_program:uses_synod -> true ; get_flag(synod_is_open, 0) ),
         visible_names(Names), What = unknown(Name, Arity, Names)
-    ).
+    ),
+    ( Clause = First ; called_again(Name, Arity, Module, Clause) ).
 surprise(_, Clause, What) :-
     used(Name, Arity, Module, asserts, Clause),
     functor(Head, Name, Arity),
@@ -145,7 +155,7 @@ check(chars, Module, _) :-
 check(exported(Given), Module, Place) :-
     ( synod:signature_pi(Given, PI) -> true ; PI = Given ),
     (   PI = Name/Arity, atom(Name), functor(Head, Name, Arity), \+ home(Module, Head, _) ->
-        problem(warning, Place, '~q is exported, but has no clauses'-[PI])
+        problem(warning, Place, missing_export(Name, Arity, []))
     ;   true
     ).
 check(remote(Agent, Stubs), _, Place) :-

@@ -2,6 +2,7 @@
 
 :- module(synod_problems, [problem/3, place/1, with_problems/1, message_text/2]).
 
+:- use_module(library(lists), [member/2]).
 :- use_module(library(synod_host)).
 :- use_module(library(synod_program)).
 
@@ -35,6 +36,9 @@ taken(Kind, Term, Lines) :-
     % What a running program reports is for its log, and what it silences is for nobody.
     ( Term = format(_, _) -> fail ; source_location(_, _) -> true ; is_of_loader(Term) ),
     (   user:message_hook(Term, Kind, Lines) -> true
+    ;   Term = singletons(_, Names) ->
+        place(Place),
+        forall(member(Name, Names), problem(Kind, Place, singleton(Name, 0, [])))
     ;   placed(Term, Place, Cause),
         ( described(Cause, What) -> true ; Cause == Term -> lines_text(Lines, What) ; message_text(Cause, What) ),
         problem(Kind, Place, What)
@@ -69,6 +73,9 @@ cause(Ball, Cause) :-
     ;   Cause = format('the directive threw ~q', [Ball])
     ).
 
+described(Ball, Ball) :-
+    Ball = error(_, _),
+    catch(host(explains(Ball), true), _, fail).
 described(error(Formal, _), What) :-
     nonvar(Formal),
     advice(Formal, What).

@@ -24,6 +24,7 @@ mod loading;
 mod member;
 mod notes;
 mod partitions;
+mod problem_places;
 mod ranges;
 mod relations;
 mod replies;

@@ -1,13 +1,13 @@
-//! Messages about unknown names: what may have been meant, and where in the text the name is.
+//! Messages about unknown names: what may have been meant.
 
 use super::{libraries, swi_hint};
-use crate::near::suggest;
+use crate::near::{UNKNOWN_PROCEDURE, suggest};
 pub(super) use crate::near::{no_fact, no_module, no_trigger, undeclared, unshared};
 
 /// The message for a call of an unknown procedure.
 pub(super) fn unknown(name: &str, arity: u32, names: &[(String, u32)]) -> String {
     let hint = hint(name, arity, names).map_or_else(String::new, |hint| format!("; {hint}"));
-    format!("unknown procedure {name}/{arity}{hint}")
+    format!("{UNKNOWN_PROCEDURE} {name}/{arity}{hint}")
 }
 
 /// What other systems' toplevels have, and what does its work here.
@@ -76,25 +76,7 @@ pub(super) fn with_remedy(error: String) -> String {
 
 /// The message for a call of an unknown procedure in a module.
 pub(super) fn unknown_in(module: &str, name: &str, arity: u32, names: &[(String, u32)]) -> String {
-    suggest(&format!("unknown procedure {module}:{name}/{arity}"), "", name, arity, names)
-}
-
-/// Returns the offset of a name in a clause: the first place where it has arguments, else the first one; `from` if the
-/// name is not there.
-pub(super) fn place(text: &str, from: u64, to: u64, name: &str) -> u64 {
-    let offset = |n: u64| usize::try_from(n).unwrap_or(usize::MAX).min(text.len());
-    let Some(clause) = text.get(offset(from)..offset(to)) else { return from };
-    let is_part = |c: char| c.is_alphanumeric() || c == '_';
-    let is_word = name.chars().all(is_part);
-    let is_whole_word = |at: &usize| {
-        let (before, behind) = (&clause[..*at], &clause[at + name.len()..]);
-        !is_word || !before.ends_with(is_part) && !behind.starts_with(is_part)
-    };
-    let places: Vec<usize> =
-        clause.match_indices(name).map(|(at, _)| at).filter(is_whole_word).collect();
-    let has_arguments = |at: &&usize| clause[**at + name.len()..].starts_with(['(', '\'']);
-    let found = places.iter().find(has_arguments).or(places.first());
-    from + found.map_or(0, |at| *at as u64)
+    suggest(&format!("{UNKNOWN_PROCEDURE} {module}:{name}/{arity}"), "", name, arity, names)
 }
 
 #[cfg(test)]
@@ -121,13 +103,5 @@ mod tests {
             message("shell", 1),
             "unknown procedure shell/1; `:- use_module(library(os)).` imports one of that name"
         );
-    }
-
-    #[test]
-    fn a_call_is_found_in_its_clause() {
-        let text = "a(bc) :- abc, bcd(x), bc(y).";
-        assert_eq!(place(text, 0, text.len() as u64, "bc"), 22);
-        assert_eq!(place(text, 0, text.len() as u64, "abc"), 9);
-        assert_eq!(place(text, 0, text.len() as u64, "none"), 0);
     }
 }

@@ -1,6 +1,7 @@
 //! The messages about the problems of a program, which the check pass and the loader report as terms.
 
 use super::near;
+use crate::near::NO_CLAUSES;
 use crate::terms::arguments::{arguments, chars, indicators};
 use synod_term::Term;
 
@@ -106,7 +107,7 @@ pub(super) fn message(what: &Term) -> String {
         Some(("exported_twice", 3)) => {
             format!("{} is imported from {}, and not from {}: choose with an import list", arg(0), arg(1), arg(2))
         }
-        Some(("missing_export", 1)) => format!("{} is exported, but has no clauses", arg(0)),
+        Some(("missing_export", 1)) => format!("{} {NO_CLAUSES}", arg(0)),
         Some(("foreign", 2)) if arg(1) == "halt/0" => {
             "a published module must not call halt, which would stop every agent that loads it".into()
         }

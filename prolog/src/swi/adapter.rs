@@ -1,7 +1,8 @@
 //! The requests that only SWI-Prolog makes. All others go on to the host.
 
 use super::machine::{Answer, Machine};
-use super::problem_text::message;
+use super::problem_text::{message, placed};
+use crate::declaration_text::explained;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
 use crate::frame::{Problem, Role, Severity, Trigger};
@@ -74,6 +75,7 @@ impl Adapter {
             ("is_term", [_]) => {}
             ("goal_threw", [text, ball @ ..]) => host.goal_threw(chars(text), ball.first()),
             ("message", [what]) => return Ok(Reply::Term(Term::atom(message(what)))),
+            ("explains", [ball]) => return Ok(explained(ball).is_some().into()),
             ("libraries", []) => {
                 let library = |(name, text): &(&str, &str)| {
                     Term::structure("-", [Term::atom(*name), Term::string(*text)])
@@ -119,7 +121,8 @@ impl Adapter {
                 let severity =
                     if chars(severity) == "error" { Severity::Error } else { Severity::Warning };
                 let (file, line, column) = (chars(file), arity_of(line)?, arity_of(column)?);
-                host.add_problem(Problem { severity, file, line, column, text: message(what) });
+                let (text, culprit) = placed(what);
+                host.add_problem_about(Problem { severity, file, line, column, text }, culprit);
             }
             ("invariant", [name, goal, clauses, opaque, flagged]) => {
                 let source = source_of(host, [clauses, opaque, flagged]);

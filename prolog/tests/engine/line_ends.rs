@@ -17,7 +17,7 @@ fn a_program_has_the_same_clauses_and_lines() {
         let program = program.replace('\n', end);
         let found = Node::start(&program, Options::side()).query("findall(X, p(X), L)").0;
         assert_eq!(found, ["L = [1,'d\\ne',fg]"], "{end:?}");
-        assert_eq!(warnings(&program), [(10, 1, "singleton variable X".into())], "{end:?}");
+        assert_eq!(warnings(&program), [(10, 3, "singleton variable X".into())], "{end:?}");
     }
 }
 

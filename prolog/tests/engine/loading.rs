@@ -139,7 +139,7 @@ apart(2).
     assert_eq!(
         warnings(program),
         [
-            (5, 1, "singleton variable X".to_owned()),
+            (5, 3, "singleton variable X".to_owned()),
             (
                 7,
                 1,
@@ -378,8 +378,6 @@ fn what_the_loader_stops_at_is_told_by_name() {
             "p :- q,\n   r.\n:- initialization(true).\n:- dynamic(1).",
             "a declaration names predicates as Name/Arity, such as foo/2",
         ),
-        (":- replicated(p).", "error(type_error(predicate_indicator,p),replicated/1)"),
-        (":- exported([q//0, p]).", "error(type_error(predicate_indicator,p),(exported)/1)"),
         (":- replicated(X).", "error(instantiation_error,replicated/1)"),
         (":- replicated(p/1+key(2)).", "error(domain_error(argument_number,2),replicated/1)"),
         (
@@ -454,7 +452,7 @@ fn writes_during_loading_are_refused() {
 fn a_byte_order_mark_is_skipped() {
     let program = "\u{feff}:- use_module(library(synod)).\np(X, a).\nq(é) :- nosuch.\n";
     let messages = [
-        (2, 1, "singleton variable X".to_owned()),
+        (2, 3, "singleton variable X".to_owned()),
         (3, 9, "unknown procedure nosuch/0".to_owned()),
     ];
     assert_eq!(warnings(program), messages);

@@ -75,7 +75,7 @@ pub use live::is_cut_off;
 pub use offline::{check, replay, scratch};
 pub use program::alias::is_of_rebuild;
 use program::definition::name_of;
-pub use program::{choice, sources, versions};
+pub use program::{NO_EXPORTS, choice, sources, versions};
 use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;

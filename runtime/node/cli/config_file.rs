@@ -9,6 +9,8 @@ use synod_core::similar::similar;
 use toml::{Table, Value};
 
 pub(super) const VARIABLE: &str = "SYNOD_CONFIG";
+/// The keys that describe a project, and are no flags of its node.
+const PROJECT_KEYS: [&str; 2] = ["program", "strict"];
 
 /// Returns the arguments with those of their file.
 pub(super) fn completed(
@@ -29,6 +31,9 @@ pub(super) fn completed(
         flags.filter(|it| !it.is_hide_set() && it.get_env().is_some_and(|it| it != VARIABLE));
     let flags: Vec<_> = flags.filter_map(|it| Some((it.get_long()?, it))).collect();
     for (key, value) in read(path).map_err(|why| Failure::in_file(path, why))? {
+        if PROJECT_KEYS.contains(&&*key) {
+            continue;
+        }
         let wrong = |why: &str| Failure::in_file(path, format!("{key}: {why}"));
         let Some((_, flag)) = flags.iter().find(|(name, _)| *name == key.replace('_', "-")) else {
             let names: Vec<_> = flags.iter().map(|(name, _)| (name.replace('-', "_"), 0)).collect();
@@ -53,7 +58,7 @@ pub(super) fn completed(
     Ok(args)
 }
 
-fn read(path: &Path) -> Result<Table, String> {
+pub(super) fn read(path: &Path) -> Result<Table, String> {
     let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
     let text =
         synod_core::plain_text::decode(&bytes).map_err(|_| "it is not in UTF-8: save it so")?;

@@ -1,6 +1,8 @@
 //! `synod deploy`.
 
 use super::comparison::show_all;
+use super::project;
+use super::strict::{self, StrictArgs};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsStr;
@@ -30,10 +32,9 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// The program runs on this node, on the replicas of a --cluster, and on members that were started with --accept
 /// members. A deployment sets no limits or permissions: the owner of each node gives them to `synod up`.
 #[derive(Debug, Args)]
-#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(super) struct Deploy {
-    /// Prolog program; the files that it loads from its folder are deployed with it
-    #[arg(required = true)]
+    /// Prolog program; the files that it loads from its folder are deployed with it [default: the program of synod.toml]
     file: Option<PathBuf>,
     /// Name of the agent [default: the file name without .pl]
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
@@ -50,6 +51,8 @@ pub(super) struct Deploy {
     /// With --compare, deploy whatever differs
     #[arg(short, long, env = "SYNOD_YES", hide_env = true, value_parser = units::switch())]
     yes: bool,
+    #[command(flatten)]
+    strict: StrictArgs,
     #[command(flatten)]
     dry_run: DryRun,
     #[command(flatten)]
@@ -103,20 +106,22 @@ impl Deploy {
         let path = |name: &str, rest: &str| format!("/v1/deployments/{}{rest}", encode(name));
         match self.other {
             None => {
-                let (file, text) = (self.file.unwrap_or_default(), |it: Option<&OsStr>| {
-                    it.unwrap_or_default().to_string_lossy().into_owned()
-                });
+                let (file, text) =
+                    (project::program(self.file.as_deref())?, |it: Option<&OsStr>| {
+                        it.unwrap_or_default().to_string_lossy().into_owned()
+                    });
                 let (name, files) = (
                     self.agent.unwrap_or_else(|| text(file.file_stem())),
                     sources::files(&file, &self.with)?,
                 );
+                let is_strict = self.strict.apply_to(&file)?;
                 let mut request = DeployRequest {
                     main: text(file.file_name()),
                     files,
                     engine: self.engine.asked,
                     space: self.space.space,
                     author,
-                    dry_run: self.dry_run.dry_run || self.compare.is_some(),
+                    dry_run: self.dry_run.dry_run || self.compare.is_some() || is_strict,
                     compare_ms: self.compare,
                 };
                 if json!(request).to_string().len() > MAX_BODY_BYTES {
@@ -127,14 +132,39 @@ impl Deploy {
                          publish`",
                     ));
                 }
+                if is_strict {
+                    let engine = match request.engine {
+                        None => {
+                            strict::engine_of_agent(&client, &name, request.space.as_deref()).await
+                        }
+                        asked => asked,
+                    };
+                    let (name, file, request) = (name.clone(), file.clone(), request.clone());
+                    let passes = move || {
+                        strict::check_and_test(&name, (&file, &self.with), &request, engine)
+                    };
+                    tokio::task::spawn_blocking(passes).await.map_err(Failure::of)??;
+                }
                 let post = async |request: &DeployRequest| {
                     let mut done = client.post::<Deployed>(&path(&name, ""), request).await;
+                    if let Ok(tried) = &mut done
+                        && is_strict
+                        && request.dry_run
+                    {
+                        strict::judge(&name, request, tried);
+                    }
                     add_folder(&mut done, &file, request);
                     done
                 };
                 let mut done = post(&request).await?;
-                if self.compare.is_some() && !self.dry_run.dry_run {
-                    check_agreement(global, &name, &done, self.yes)?;
+                if request.dry_run && !self.dry_run.dry_run {
+                    if let Some(why) = &done.plan.refusal {
+                        lines::print_warnings(&done.warnings);
+                        return Err(Failure::error(why));
+                    }
+                    if self.compare.is_some() {
+                        check_agreement(global, &name, &done, self.yes)?;
+                    }
                     // The same text is sent again, whatever has become of the file.
                     (request.dry_run, request.compare_ms) = (false, None);
                     let comparison = done.plan.comparison;
@@ -187,9 +217,7 @@ fn check_agreement(
     has_agreed: bool,
 ) -> Result<(), Failure> {
     let Some(compared) = &tried.plan.comparison else {
-        return Err(Failure::error(
-            tried.plan.refusal.as_deref().unwrap_or("nothing was compared"),
-        ));
+        return Err(Failure::error("nothing was compared"));
     };
     let mut out = global.out().for_verdict();
     if !out.is_json() {

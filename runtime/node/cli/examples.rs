@@ -6,7 +6,14 @@ use synod_cli::Examples;
 
 const EXAMPLES: Examples = &[
     ("run", &["synod run bank.pl", "synod run --detach --max-time 30s bank.pl"]),
-    ("deploy", &["synod deploy todo.pl", "synod deploy shop.pl --with prices.csv"]),
+    (
+        "deploy",
+        &[
+            "synod deploy",
+            "synod deploy todo.pl --strict",
+            "synod deploy shop.pl --with prices.csv",
+        ],
+    ),
     ("deploy history", &["synod deploy history todo"]),
     ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),
     ("deploy remove", &["synod deploy remove todo"]),
@@ -18,6 +25,7 @@ const EXAMPLES: Examples = &[
             "synod replay yesterday.cbor --agent bank.pl",
         ],
     ),
+    ("check", &["synod check", "synod check bank.pl --json"]),
     ("test", &["synod test bank.pl", "synod test bank.pl deposit"]),
     ("doctor", &["synod doctor", "synod doctor --fix-network"]),
     ("completions", &["synod completions bash > ~/.local/share/bash-completion/completions/synod"]),

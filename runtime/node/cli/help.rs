@@ -8,7 +8,10 @@ use clap::{Arg, Command};
 const HEADINGS: &[(&str, &[&str])] = &[
     ("Run agents", &["run", "up", "down", "status", "agent", "deploy"]),
     ("Send events and query facts", &["broadcast", "query", "facts", "transact", "call", "import"]),
-    ("Write and debug programs", &["new", "example", "test", "repl", "why", "pending", "outcome"]),
+    (
+        "Write and debug programs",
+        &["new", "example", "check", "test", "repl", "why", "pending", "outcome"],
+    ),
     ("Share between nodes", &["space", "module", "publish", "subscribe", "file"]),
     ("Connect networks", &["site", "peer", "tunnel", "net", "group"]),
     ("Serve browsers and web clients", &["console", "web", "gateway"]),

@@ -3,6 +3,7 @@
 
 mod address_args;
 mod agent_options;
+mod check;
 mod cluster_args;
 mod comparison;
 mod config_file;
@@ -17,12 +18,14 @@ mod help;
 mod logging;
 mod manual;
 mod monitor;
+mod project;
 mod replay;
 mod resending;
 mod run;
 mod run_as_node;
 mod settings;
 mod space_setup;
+mod strict;
 mod test;
 mod toplevel;
 mod up;
@@ -53,6 +56,7 @@ enum Verb {
     Up(Box<up::Up>),
     Deploy(deploy::Deploy),
     Replay(replay::Replay),
+    Check(check::Check),
     Test(test::Test),
     Doctor(doctor::Doctor),
     Completions(manual::Completions),
@@ -136,6 +140,7 @@ pub(crate) fn main() -> ExitCode {
         Verb::Deploy(deploy) => block_on(deploy.run(&global)),
         Verb::Up(up) => up.run(&global),
         Verb::Replay(replay) => block_on(replay.run(&global)),
+        Verb::Check(check) => check.run(&global),
         Verb::Test(test) => test.run(&global),
         Verb::Doctor(doctor) => block_on(doctor.run(&global)),
         Verb::Completions(completions) => completions.run(),

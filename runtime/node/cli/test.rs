@@ -3,6 +3,7 @@
 use super::agent_options::absolute;
 use super::detach;
 use super::foreground::NodeArgs;
+use super::project::{self, Project};
 use clap::Args;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -19,7 +20,7 @@ use synod_cli::{
 use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.
-const AGENT: &str = "test";
+pub(super) const AGENT: &str = "test";
 
 /// Run the tests of a program
 ///
@@ -49,8 +50,8 @@ Predicates for tests:
   result(Key, ok(Value))  Complete an activity
   pending(What)           Find what is still pending")]
 pub(crate) struct Test {
-    /// Prolog program to test
-    file: PathBuf,
+    /// Prolog program to test [default: the program of synod.toml]
+    file: Option<PathBuf>,
     /// Run only the tests whose names contain this text
     name: Option<String>,
     #[command(flatten)]
@@ -72,8 +73,11 @@ pub(crate) struct Test {
 impl Test {
     pub(crate) fn run(mut self, global: &Global) -> Result<Verdict, Failure> {
         let failed = |error: &dyn std::fmt::Display| Failure::error(error.to_string());
-        let file = self.file.canonicalize();
-        let file = file.map_err(|e| Failure::error(format!("{}: {e}", self.file.display())))?;
+        let given = project::program(self.file.as_deref())?;
+        let file = given.canonicalize().map_err(|e| Failure::in_file(&given, e))?;
+        let project = Project::of(&given)?;
+        self.allow_read.extend(project.readable());
+        self.packs.allow_pack.extend(project.packs());
         let file = tested_by(&file).unwrap_or(file);
         self.engine.asked = Some(choice::engine_of(&file, self.engine.asked)?);
         let files = Files::create().map_err(|e| failed(&e))?;
@@ -239,19 +243,19 @@ async fn publish(
 }
 
 /// Returns the path of the file with a program's tests.
-fn tests_beside(file: &Path) -> PathBuf {
+pub(super) fn tests_beside(file: &Path) -> PathBuf {
     let name = file.file_stem().unwrap_or_default().to_string_lossy();
     file.with_file_name(format!("{name}_test.pl"))
 }
 
 /// Returns the program that a file `NAME_test.pl` has the tests of.
-fn tested_by(file: &Path) -> Option<PathBuf> {
+pub(super) fn tested_by(file: &Path) -> Option<PathBuf> {
     let name = file.file_stem()?.to_str()?.strip_suffix("_test")?;
     Some(file.with_file_name(format!("{name}.pl"))).filter(|program| program.is_file())
 }
 
 /// Returns the text of a program that loads both. It handles no triggers itself, because it has no clause of on/1.
-fn program_text(file: &Path) -> String {
+pub(super) fn program_text(file: &Path) -> String {
     let mut text =
         String::from(":- use_module(library(synod)).\n:- use_module(library(synod_test)).\n");
     let tests = tests_beside(file);

@@ -78,6 +78,7 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 13] = [
 /// What `synod new` writes. `@NAME@` becomes the program's name.
 const PROGRAM: &str = include_str!("new.pl");
 const TESTS: &str = include_str!("new_test.pl");
+const PROJECT: &str = include_str!("new.toml");
 
 /// What `--web` writes, in a folder of that name.
 const WEB: [(&str, &str); 7] = [
@@ -146,6 +147,12 @@ impl New {
         let (program, tests) = (format!("{name}.pl"), format!("{name}_test.pl"));
         write_new(&program, &PROGRAM.replace("@NAME@", name))?;
         write_new(&tests, &TESTS.replace("@NAME@", name))?;
+        match Path::new("synod.toml").exists() {
+            false => write_new("synod.toml", &PROJECT.replace("@NAME@", name))?,
+            true => synod_cli::say(format_args!(
+                "synod: synod.toml stays as it is: its `strict` also applies to {program}, and its `program` names the default file"
+            )),
+        }
         global.out().line(format_args!(
             "{program}, {tests}\n\n  synod test {program}\n  synod run {program}\n\nand from another terminal:\n\n  \
              synod broadcast 'said(\"Ada\", \"hello\")'\n  synod query 'message(N, Who, Text)' --agent {name}"

@@ -1,6 +1,7 @@
 //! Loading a program: its files, what it declares, and its problems.
 
 use super::asking::subject_keys;
+use super::problem_places::Texts;
 use super::taking::seed;
 use super::{Host, Reply, handlers};
 use crate::engine::exports::{Exports, comment_of};
@@ -60,6 +61,7 @@ pub(super) struct Loading {
     subjects: Vec<Declaration>,
     migrations: Vec<(Migration, Vec<u8>)>,
     problems: Vec<Problem>,
+    pub(super) texts: Texts,
     /// The files that have been read, for the agent's engines for goals.
     pub(super) files: Vec<SourceFile>,
     /// What the program has printed before `on(engine)` began in an engine for goals.
@@ -118,6 +120,7 @@ impl Host {
     pub(crate) fn add_problem(&mut self, problem: Problem) {
         match problem.file.is_empty() {
             true => self.goals.problems.push(problem),
+            false if self.loading.texts.is_ignored(&problem) => {}
             // Warnings must not crowd out the error that fails the load.
             false
                 if self.takes_problems()
@@ -150,6 +153,7 @@ impl Host {
     pub(crate) fn contents(&mut self, path: &str, saved: Option<Vec<u8>>) -> Option<Vec<u8>> {
         let bytes = self.chosen_contents(path, saved)?;
         if self.run.phase == Phase::Loading {
+            self.loading.texts.note(path, &bytes);
             self.warn_of_written_patterns(path, &bytes);
         }
         Some(bytes)
@@ -332,6 +336,7 @@ impl Host {
             warnings: self.loading.take_warnings(),
             output,
         });
+        self.loading.texts = Texts::default();
         self.watchdog.end_load();
         self.run.phase = Phase::Handler;
         true

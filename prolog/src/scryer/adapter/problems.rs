@@ -1,7 +1,9 @@
 //! The problems that the check pass and the loader report, with lines and columns, and the errors of goals.
 
 use super::Adapter;
+use crate::declaration_text::explained;
 use crate::frame::{Problem, Role, Severity};
+use crate::lint::places::{Culprit, line_and_column};
 use crate::scryer::problem_text::{is_syntax, message};
 use crate::scryer::source::syntax;
 use crate::scryer::{near, swi_hint};
@@ -25,11 +27,11 @@ impl Adapter {
         }
         let is_error = is_foreign || chars(severity) == "error";
         let file = chars(file);
-        let unknown = self.unknown_name(what);
+        let unknown = self.unknown_name(what).or_else(|| about_part(what));
         if file.is_empty() {
             let goal = &self.typed.text;
             let (at, text) = match unknown {
-                Some((name, text)) => (near::place(goal, 0, goal.len() as u64, &name), text),
+                Some((text, culprit)) => (culprit.offset_in(goal).unwrap_or(0) as u64, text),
                 None => {
                     let text = goal.trim_end_matches(['\n', '.']);
                     match is_syntax(what) {
@@ -41,19 +43,20 @@ impl Adapter {
             self.problem_in_goal(at, text);
         } else if self.host.takes_problems() {
             let source = self.files.text(&file);
-            let (at, text) = match unknown {
-                Some((name, text)) => (near::place(&source, from, to, &name), text),
+            let (at, text) = match &unknown {
+                Some((text, _)) => (from, text.clone()),
                 None if is_syntax(what) => self.syntax_error(&source, from, what, true),
                 None => (from, message(what)),
             };
-            let (line, column) = line_and_column(&source, at);
+            let (line, column) = line_and_column(&source, at as usize);
             let shown = source.lines().nth(line as usize - 1).unwrap_or_default();
             let is_swi = swi_hint::solves(what) || is_syntax(what) && swi_hint::reads(shown);
             let text = if is_swi { format!("{text}; {}", swi_hint::HINT) } else { text };
             let origin = self.files.origins.get(&file).and_then(|origins| origins.of(line));
             let (file, line) = origin.unwrap_or((file, line));
             let severity = if is_error { Severity::Error } else { Severity::Warning };
-            self.host.add_problem(Problem { severity, file, line, column, text });
+            let problem = Problem { severity, file, line, column, text };
+            self.host.add_problem_about(problem, unknown.map(|it| it.1));
         }
     }
 
@@ -62,7 +65,7 @@ impl Adapter {
         let goal = &self.typed.text;
         // At most at the end of the text, before the full stop that the host has added.
         let len = goal.trim_end_matches(['\n', '.']).len() as u64;
-        let (line, column) = line_and_column(goal, offset.min(len));
+        let (line, column) = line_and_column(goal, offset.min(len) as usize);
         let (severity, file) = (Severity::Error, String::new());
         self.host.add_problem(Problem { severity, file, line, column, text });
     }
@@ -85,12 +88,9 @@ impl Adapter {
         self.host.goal_threw(text, ball);
     }
 
-    /// Returns the unknown name that a problem is about, and the message; none if it is about something else.
-    fn unknown_name(&self, what: &Term) -> Option<(String, String)> {
+    /// Returns the message about an unknown name, and the name; none for a problem about something else.
+    fn unknown_name(&self, what: &Term) -> Option<(String, Culprit)> {
         let Term::Compound(kind, args) = what else { return None };
-        if let ("as_in_swi", [Term::Compound(_, cause)]) = (&**kind, args.as_slice()) {
-            return Some((chars(cause.first()?), message(what)));
-        }
         let (name, arity) = match args.as_slice() {
             [name, arity] | [_, name, arity, _] => (chars(name), arity_of(arity).ok()?),
             _ => return None,
@@ -115,7 +115,7 @@ impl Adapter {
             ),
             _ => return None,
         };
-        Some((name, text))
+        Some((text, Culprit::of(kind, name, arity)))
     }
 
     /// Returns the place and the message of a syntax error in the clause at an offset. The machine's reader
@@ -144,27 +144,17 @@ fn unknown_procedure(ball: &Term) -> Option<(String, u32)> {
     (chars(kind) == "procedure").then_some((chars(name), arity_of(arity).ok()?))
 }
 
-/// Returns the line and the column of a byte offset. Both count from 1, and columns are characters.
-fn line_and_column(text: &str, offset: u64) -> (u32, u32) {
-    let offset = usize::try_from(offset).unwrap_or(usize::MAX).min(text.len());
-    let before = (0..=offset).rev().find_map(|at| text.get(..at)).unwrap_or_default();
-    let line = before.matches('\n').count() + 1;
-    let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-    let small = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
-    (small(line), small(column))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn columns_count_characters_and_never_leave_the_text() {
-        let text = "aé\nüx";
-        assert_eq!(line_and_column(text, 0), (1, 1));
-        assert_eq!(line_and_column(text, 3), (1, 3));
-        assert_eq!(line_and_column(text, 4), (2, 1));
-        assert_eq!(line_and_column(text, 5), (2, 1));
-        assert_eq!(line_and_column(text, 99), (2, 3));
-    }
+/// Returns the message and the culprit of any other problem that is about a part of its clause.
+fn about_part(what: &Term) -> Option<(String, Culprit)> {
+    let ((kind, _), [part]) = (what.predicate()?, arguments(what)) else { return None };
+    let culprit = match (kind, arguments(part)) {
+        ("singleton", _) => Culprit::Variable(chars(part)),
+        ("thrown", _) => return explained(&text::read(&chars(part), text::Dialect::Scryer).ok()?),
+        ("as_in_swi", [library]) => Culprit::Term(library.to_string()),
+        ("as_in_swi" | "missing_export" | "repeats_names" | "not_evaluable", [name, arity]) => {
+            Culprit::of(kind, chars(name), arity_of(arity).ok()?)
+        }
+        _ => return None,
+    };
+    Some((message(what), culprit))
 }

@@ -1,5 +1,11 @@
-//! Checks whether a text is a program, without running any of it: an engine reads the text, and is killed before it
-//! would load it.
+//! Checks without a node. [`module`] runs nothing of a text: an engine reads it, and is killed before it would load it.
+//! [`Checked`] loads a whole program.
+
+mod load;
+mod report;
+
+pub use load::Checked;
+pub use report::Report;
 
 use super::process::{EngineFailure, Process, plain_start};
 use super::scratch::{Files, PastGoalError};

@@ -25,7 +25,7 @@ pub(crate) fn identity(text: &str, asked: Option<EngineKind>) -> [u8; 32] {
 }
 
 /// Returns the engine of the program with this hash.
-pub(crate) fn engine_in(identity: &[u8; 32]) -> EngineKind {
+pub fn engine_in(identity: &[u8; 32]) -> EngineKind {
     if identity.ends_with(&SWI_MARK) { EngineKind::Swi } else { EngineKind::Scryer }
 }
 

@@ -32,7 +32,8 @@ use synod_space::NotProposed;
 /// Bytes of a program's file, at most.
 const MAX_PROGRAM_BYTES: u64 = 16 << 20;
 
-pub(crate) const NO_EXPORTS: &str = "the program no longer has exported/1, so members and token holders can now call all of its \
+/// The warning about a version that drops all restrictions of its predecessor.
+pub const NO_EXPORTS: &str = "the program no longer has exported/1, so members and token holders can now call all of its \
      predicates";
 
 /// What a program declares.

@@ -1,0 +1,36 @@
+//! Finds mistakes and their places in the text of a program, for any machine.
+//!
+//! Each loader reports what only its machine knows, such as syntax errors and unknown procedures, and `places` moves these
+//! reports from the clause to the culprit. The rules here run only in `synod check`, on a program that has loaded. They
+//! work on an outline of the text, because no machine but SWI-Prolog tells where a goal stands.
+
+mod activities;
+mod goals;
+mod outline;
+pub(crate) mod places;
+mod program;
+#[cfg(test)]
+mod tests;
+mod types;
+pub mod variants;
+mod writes;
+
+pub use program::{Declared, Exported, Finding};
+
+use program::{Program, Source};
+
+/// Returns the warnings about a loaded program. Each file is a path and a text, and the main file is the first.
+pub fn findings(files: &[(String, String)], declared: &Declared) -> Vec<Finding> {
+    let sources = Source::all(files);
+    let program = Program::new(&sources, declared);
+    let rules = [types::check, writes::check_targets, writes::check_exports, activities::check];
+    rules.iter().flat_map(|rule| rule(&program)).collect()
+}
+
+/// Whether a text has clauses that `synod test` would run.
+pub fn has_tests(text: &str) -> bool {
+    let tokens = outline::tokens(text);
+    let has_units = tokens.iter().any(|it| it.text == "begin_tests");
+    let mut heads = outline::clauses(&tokens).filter_map(|it| goals::Clause::of(it).head);
+    heads.any(|it| it.key() == ("test", 1) || has_units && it.key() == ("test", 2))
+}
