@@ -185,6 +185,8 @@ export declare class SynodError extends Error {
     code: string;
     /** What tells errors of one code apart, if anything does. */
     reason: string | undefined;
+    /** The argument of `refuse/1`, if that is a JSON object or array. */
+    data: unknown;
     /** What is wrong in a text. @type {Problem[]} */
     problems: Problem[];
     /** The HTTP status, if the node has answered. */
@@ -200,7 +202,7 @@ export declare class SynodError extends Error {
     /** With the code `event`: where the event is committed. */
     index: number | undefined;
     /**
-     * @param {{ code: string, message: string, reason?: string, problems?: Problem[], id?: string, once?: Once }} body
+     * @param {{ code: string, message: string, reason?: string, data?: unknown, problems?: Problem[], id?: string, once?: Once }} body
      * @param {{ status?: number, cause?: unknown }} [more]
      */
     constructor(body: {

@@ -106,10 +106,13 @@ fn check_pengines(text: &str) {
     assert_eq!(pengines::Sent::read(&event), Ok(pengines::Sent::Ask(asked)));
 }
 
-/// The first line is a signature, and the rest a request. Whatever goes in can come out, also without its spellings.
+/// The first line is a declaration or a signature, and the rest a request. Whatever goes in can come out, also without its spellings.
 fn check_typed(text: &str) {
     let (head, body) = text.split_once('\n').unwrap_or(("p(+a:json)", text));
     let Ok(head) = synod_term::text::read(head, synod_term::text::Dialect::Scryer) else { return };
+    if let Ok(declared) = synod_json::Relation::of(&head) {
+        assert_eq!(synod_json::Relation::of(&declared.term().normalized()), Ok(declared));
+    }
     let Ok(mut signature) = synod_json::Signature::of(&head) else { return };
     signature.fields.retain(|it| it.is_input);
     let Ok(goal) = signature.goal(body) else { return };

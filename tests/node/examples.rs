@@ -170,3 +170,8 @@ fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
         assert!(figure["value"].as_f64().unwrap() > 0.0, "{figures:?}");
     }
 }
+
+#[test]
+fn the_tracker_gives_a_page() {
+    run_stated(&World::new(), "examples/tracker.pl");
+}

@@ -147,6 +147,7 @@ mod rollbacks;
     feature = "web"
 ))]
 mod scenario;
+mod schema;
 mod signed;
 #[cfg(all(feature = "files", feature = "introducer", feature = "mesh", feature = "tunnels"))]
 mod slow_links;

@@ -22,6 +22,8 @@ class SynodError(Exception):
     """An error of the API. `code` is for programs, `message` for people."""
 
     reason: str | None = None
+    # The argument of `refuse/1`, if that is a JSON object or array.
+    data: Any = None
     # That of a call by `rpc`, to send it again.
     key: str | None = None
 
@@ -83,4 +85,5 @@ def error_of(body: Any, status: int = 0) -> SynodError:
     )
     error = SynodError(code, message, problems, body.get("id"))
     error.reason = body.get("reason")
+    error.data = body.get("data")
     return error

@@ -2,6 +2,8 @@
 
 mod convert;
 mod json_schema;
+#[cfg(test)]
+mod tests;
 mod values;
 
 pub(crate) use convert::members_named;

@@ -13,9 +13,19 @@ pub(super) const USUAL_ITEM: u64 = 0;
 /// Items from this number on are not for sale, unless a version makes an exception.
 pub(super) const FIRST_UNSOLD_ITEM: u64 = 1000;
 
-const TIPS: &str = ":- agent(record(all)).
+/// Returns the part of the program for tips. Their coins have an optional column in every other edition, so deployments,
+/// rollbacks and rebuilds add and remove it.
+fn tips(edition: u64) -> String {
+    let (column, value) =
+        if edition.is_multiple_of(2) { ("note:optional(string), ", "null, ") } else { ("", "") };
+    format!(
+        r"stale(coin) :- count_facts(tipped(_, _), N), \+ count_facts(coin({value}_), N).
+:- agent(record(all)).
+:- replicated(coin({column}number:integer) + unique(number)).
 :- exported(tip(+id:integer), [writes]).
-tip(Id) :- new_id(Number), assertz(tipped(Id, Number)).";
+tip(Id) :- new_id(Number), assertz(tipped(Id, Number)), assertz(coin({value}Number))."
+    )
+}
 
 /// How the provider treats the charge of an order. The order's number says so, which lets the provider be a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,6 +119,7 @@ impl Version {
     pub(super) fn text(&self, provider: &str, has_declarations: bool) -> String {
         let Self { edition, currency, migrations, partitions, exceptions, .. } = self;
         let exceptions: Vec<_> = exceptions.iter().collect();
+        let tips = if has_declarations { tips(*edition) } else { String::new() };
         let mut lines = vec![format!(
             r#":- use_module(library(synod)).
 :- use_module(library(lists)).
@@ -141,6 +152,7 @@ stale(Kind) :-
     kind(Kind),
     findall(Id-Value, entry(Kind, Id, Value), Tabled), sort(Tabled, Sorted),
     findall(Id-Value, booked(Kind, Id, Value), Booked), \+ sort(Booked, Sorted).
+{tips}
 
 sells(Item) :- ( memberchk(Item, {exceptions:?}) -> Item >= {FIRST_UNSOLD_ITEM} ; Item < {FIRST_UNSOLD_ITEM} ).
 
@@ -175,7 +187,6 @@ on(event(_, schedule, report))."#
         }));
         if has_declarations {
             lines.push(r#":- agent(needs([http("127.0.0.1"), secret(pay)]))."#.to_owned());
-            lines.push(TIPS.to_owned());
         }
         if *partitions > 0 {
             lines.push(format!(":- agent(partitions({partitions}))."));

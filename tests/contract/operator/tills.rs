@@ -17,7 +17,9 @@ const PACE: Duration = Duration::from_millis(700);
 /// `TILL` stands for the agent's name, so that no two agents share a predicate.
 const PROGRAM: &str = r#":- use_module(library(synod)).
 :- agent(record(all)).
-:- replicated([TILL_stock/2, TILL_sale/3, TILL_receipt/3]).
+:- replicated(TILL_stock(item:atom, left:integer) + unique(item)).
+:- replicated(TILL_sale(id:integer, item:atom, seen:term) + unique(id)).
+:- replicated(TILL_receipt(sale:integer, sales:integer, seen:term) + references(sale, TILL_sale(id))).
 :- exported(sell(+id:integer), [writes]).
 :- table offered/1.
 :- dynamic(withdrawn/1).

@@ -1,7 +1,7 @@
 //! `synod bench rpc`: typed calls over HTTP for wallets, on each engine and on Restate.
 
-mod recording;
 mod restate;
+mod variant;
 
 use super::node::{Subject, WebNode};
 use crate::clients::{Turns, at_once};
@@ -65,6 +65,9 @@ pub(crate) struct Rpc {
     /// Measure what `:- agent(record(all)).` costs the calls that write, in place of the other figures
     #[arg(long, env = "SYNOD_RECORDING", hide_env = true)]
     recording: bool,
+    /// Measure what typed columns with a unique key cost the calls that write, in place of the other figures
+    #[arg(long, env = "SYNOD_TYPED", hide_env = true, conflicts_with = "recording")]
+    typed: bool,
     #[command(flatten)]
     subject: Subject,
 }
@@ -94,8 +97,8 @@ impl Service {
 
 impl Rpc {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        if self.recording {
-            return self.compare_recording(folder, report).await;
+        if let Some(variant) = self.variant() {
+            return self.compare_with(variant, folder, report).await;
         }
         let mut rival = Vec::new();
         if let Some(restate) = Restate::start(folder, report).await? {

@@ -1,4 +1,5 @@
-//! `synod bench rpc --recording`: the same calls on a node whose program records them, and on one whose program does not.
+//! `synod bench rpc --recording` and `--typed`: the same calls on a node whose program has a feature, and on one whose program
+//! lacks it.
 
 use super::{CALLS, Call, PROGRAM, Rpc, Service, WARM_UP};
 use crate::node::Folder;
@@ -13,16 +14,27 @@ use synod_cli::Failure;
 const TURNS: u32 = 6;
 
 impl Rpc {
-    pub(super) async fn compare_recording(
+    /// Returns the name and the program of the variant that is asked for.
+    pub(super) fn variant(&self) -> Option<(&'static str, String)> {
+        let typed = || {
+            PROGRAM
+                .replace("wallet/2", "wallet(id:integer, cents:integer) + unique(id)")
+                .replace("receipt/2", "receipt(id:integer, note:atom) + unique(id)")
+        };
+        let recorded = || format!("{PROGRAM}:- agent(record(all)).\n");
+        self.typed.then(|| ("typed", typed())).or(self.recording.then(|| ("recorded", recorded())))
+    }
+
+    pub(super) async fn compare_with(
         &self,
+        (name, variant): (&str, String),
         folder: &Folder,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let (recording, time) =
-            (format!("{PROGRAM}:- agent(record(all)).\n"), Duration::from_millis(self.time));
+        let time = Duration::from_millis(self.time);
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
             let mut nodes = Vec::new();
-            for (number, program) in (2 * n..).zip([PROGRAM, &recording]) {
+            for (number, program) in (2 * n..).zip([PROGRAM, &variant]) {
                 let web =
                     WebNode::start_of(&self.subject, engine, folder, number, program, &[]).await?;
                 let balances: Arc<[_]> =
@@ -40,10 +52,10 @@ impl Rpc {
                         *rate += load.rate / f64::from(TURNS);
                     }
                 }
-                let ([plain, recorded], what) = (rates, format!("{what}, {}", engine.name()));
+                let ([plain, varied], what) = (rates, format!("{what}, {}", engine.name()));
                 report.figure(&what, plain, "calls/s")?;
-                report.figure(&format!("  recorded, {what}"), recorded, "calls/s")?;
-                report.figure(&format!("  recorded / plain, {what}"), recorded / plain, "times")?;
+                report.figure(&format!("  {name}, {what}"), varied, "calls/s")?;
+                report.figure(&format!("  {name} / plain, {what}"), varied / plain, "times")?;
             }
             for (.., web) in nodes {
                 web.node.stop().await?;

@@ -1,0 +1,24 @@
+test(pages_follow_each_other) :-
+    called_by(user(ada)),
+    forall(member(Title, ["One", "Two", "Three"]), report(Title, null, _)),
+    expect(findall(Id, issues(0, 2, Id, _, _), [1, 2])),
+    expect(findall(Id, issues(2, 2, Id, _, _), [3])).
+
+test(a_search_needs_all_words_in_any_case) :-
+    called_by(user(ada)),
+    report("The tea is cold!", null, Tea),
+    report("The room is cold", 7, Room),
+    expect(findall(Id, search("COLD", Id, _), [Tea, Room])),
+    expect(findall(Id, search("tea, cold", Id, _), [Tea])),
+    expect(\+ search("", _, _)).
+
+test(maintainers_resolve_issues) :-
+    given(issue(1, ada, "Tea", null, open)),
+    called_by(user(bob), [roles=array(["reader", "maintainer"])]),
+    resolve(1),
+    expect(issue(1, ada, "Tea", null, closed)).
+
+test(others_do_not) :-
+    given(issue(1, ada, "Tea", null, open)),
+    called_by(user(eve), [roles=array(["reader"])]),
+    catch((resolve(1), fail), refused(object([error=forbidden|_])), true).

@@ -1,0 +1,110 @@
+//! Declarations, and the values of their types.
+
+use super::*;
+use crate::{Relation, Signature, from_text, to_text};
+use proptest::prelude::*;
+use synod_term::text::{Dialect, read_as_written};
+
+fn term(text: &str) -> Term {
+    read_as_written(text, Dialect::Scryer).unwrap()
+}
+
+/// A type, and JSON of it.
+fn typed_json() -> impl Strategy<Value = (String, String)> {
+    let plain = prop::sample::select(vec![
+        ("string", r#""""#),
+        ("string", r#""ab""#),
+        ("string", r#""null""#),
+        ("atom", r#""a""#),
+        ("oneof([a,b])", r#""b""#),
+        ("integer", "123456789012345678901234567890"),
+        ("number", "0.5"),
+        ("boolean", "true"),
+        ("json", r#"{"a":["",[],{},"ab"]}"#),
+        ("json", r#""""#),
+        ("term", r#""f('A b',1+2)""#),
+    ]);
+    plain.prop_map(|(kind, json)| (kind.to_owned(), json.to_owned())).prop_recursive(
+        4,
+        16,
+        2,
+        |inner| {
+            prop_oneof![
+                (inner.clone(), 0..3_usize).prop_map(|((kind, json), n)| {
+                    (format!("list({kind})"), format!("[{}]", vec![json; n].join(",")))
+                }),
+                (inner.clone(), any::<bool>()).prop_map(|((kind, json), is_null)| {
+                    (format!("optional({kind})"), if is_null { "null".into() } else { json })
+                }),
+                (inner.clone(), inner).prop_map(|(x, y)| {
+                    (format!("r(x:{},y:{})", x.0, y.0), format!(r#"{{"x":{},"y":{}}}"#, x.1, y.1))
+                }),
+            ]
+        },
+    )
+}
+
+proptest! {
+    #[test]
+    fn a_type_restores_what_the_normal_form_loses((kind, json) in typed_json()) {
+        let kind = Type::of(&term(&kind)).unwrap();
+        prop_assert_eq!(&Type::of(&kind.term().normalized()).unwrap(), &kind);
+        let value = kind.read(&from_text(&json).unwrap()).unwrap();
+        let mut stored = value.clone().normalized();
+        prop_assert_eq!((kind.check(&value), kind.check(&stored)), (Ok(()), Ok(())));
+        prop_assert_eq!(to_text(&kind.write(&stored, false).unwrap()).unwrap(), json);
+        kind.spell(&mut stored);
+        prop_assert_eq!(stored.to_string(), value.to_string());
+    }
+}
+
+#[test]
+fn a_mismatch_names_the_way_to_the_value() {
+    let record =
+        Relation::of(&term("p(tags:list(string), at:optional(point(x:number)))")).unwrap().record;
+    for (fact, why, may_fit) in [
+        (r#"p(["a",b],null)"#, "tags[1]: expected string, found b", false),
+        (r#"p("tea",null)"#, r#"tags: expected list(string), found "tea""#, false),
+        ("p([],point(a))", "at.x: expected number, found a", false),
+        ("p([],none)", "at: expected point(x:number), found none", false),
+        (r#"p(["a"|_],null)"#, "tags: expected list(string)", true),
+        ("p([],point(_))", "at.x: expected number", true),
+    ] {
+        let found = record.check(&term(fact)).unwrap_err().to_string();
+        assert!(found.starts_with(why), "{found}");
+        assert_eq!(record.check_pattern(&term(fact)).is_ok(), may_fit, "{fact}");
+    }
+}
+
+#[test]
+fn a_declaration_is_read_again_from_its_text_and_a_wrong_one_says_what_to_write() {
+    let text = r#"p(a:string="", b:list(atom)=[x], (dynamic):integer= -1)+ordered(3)+unique([a,b])+references(a,q(k))"#;
+    let relation = Relation::of(&term(text)).unwrap();
+    assert_eq!((&relation.unique[0][..], &relation.ordered[..]), (&[0, 1][..], &[2][..]));
+    assert_eq!(Relation::of(&term(&relation.to_string()).normalized()), Ok(relation));
+    for (wrong, hint) in [
+        ("p(a:int)", "int is no type"),
+        ("p(a:integer, b)", "write name:Type"),
+        ("p(a:integer, a:atom)", "a name of its own"),
+        ("p(a:integer = x)", "a default of the type integer"),
+        ("p(a:integer)+unique(id)", "one of the columns a"),
+        ("p(a:integer)+key(2)", "one of the columns a"),
+        ("p(a:integer)+references(a, q/1)", "as many columns"),
+        ("p(a:integer)+index(a)", "use unique("),
+    ] {
+        let found = Relation::of(&term(wrong)).unwrap_err().to_string();
+        assert!(found.contains(hint), "{found}");
+    }
+}
+
+#[test]
+fn inputs_have_defaults() {
+    let signature =
+        Signature::of(&term("p(+n:integer = 20, +a:optional(atom), +t:term = x)")).unwrap();
+    let goal = |body| signature.goal(body).map_or_else(|why| why, |it| it.to_string());
+    assert_eq!(goal(""), "p(20,null,x)");
+    assert_eq!(goal(r#"{"n":1,"a":"b","t":"f(1)"}"#), "p(1,b,f(1))");
+    assert_eq!(goal(r#"{"n":null}"#), "n: expected integer, found null");
+    assert!(goal(r#"{"a":"null"}"#).contains("cannot tell"));
+    assert!(goal(r#"{"t":"f(X)"}"#).contains("without variables"));
+}
