@@ -181,6 +181,16 @@ sample(row([a,b], "", at([c], ""), object([x="", y=array([])])))."#;
     // Without the columns, this switch would need read_as.
     world.run_ok(["deploy", &world.program("one.pl", &program("swi", text))]);
     holds("one", reads);
+
+    // A migration reads the old facts by the old columns.
+    let old = ":- replicated(note(text:string)).";
+    world.run_ok(["deploy", &world.program("three.pl", &program("swi", old))]);
+    world.run_ok(transact("three", r#"assertz(note("ab")), assertz(note([]))"#));
+    let new = ":- replicated(note(text:list(string))).
+               :- migration(lines, note/1, note/1).
+               lines(note(Text), note([Text])) :- string(Text).";
+    world.run_ok(["deploy", &world.program("three.pl", &program("swi", new))]);
+    holds("three", r#"findall(It, note(It), [["ab"], [""]])"#);
 }
 
 #[test]

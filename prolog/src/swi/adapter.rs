@@ -101,11 +101,12 @@ impl Adapter {
                 self.machine.reading().clone_from(&host.reading);
                 return Ok(reply);
             }
-            // What a migration converts, each fact in a wrapper.
+            // What a migration converts, each fact in a wrapper. The node has spelled it by its own columns, not the new ones.
             ("about", args @ [_]) if args[0].predicate() == Some(("old_facts", 0)) => {
                 let mut reply = host.request(name, args)?;
                 if let Reply::Term(facts) = &mut reply {
-                    facts.parts_mut().for_each(|it| read_arguments(host, it));
+                    let rules = host.reading.without_records();
+                    facts.parts_mut().flat_map(Term::parts_mut).for_each(|it| rules.apply(it));
                 }
                 return Ok(reply);
             }

@@ -158,6 +158,11 @@ impl Reading {
         self.rules.iter().map(Rule::pattern).chain(records)
     }
 
+    /// Returns it with only its rules.
+    pub fn without_records(&self) -> Self {
+        Self { native: self.native, rules: self.rules.clone(), records: Vec::new() }
+    }
+
     /// Whether it has neither rules nor columns.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty() && self.records.is_empty()

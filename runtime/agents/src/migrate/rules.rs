@@ -6,12 +6,14 @@ use crate::engine::{Engine, EngineError};
 use crate::goal::frames::reply;
 use crate::load::load_again;
 use crate::program::Loaded;
+use crate::schema;
 use crate::staging::batches::MAX_FACTS;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
+use synod_json::Relation;
 use synod_prolog::frame::{
     Ask, Effect, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Role, ToEngine,
 };
@@ -189,7 +191,12 @@ impl<'a> Rules<'a> {
             if let FromEngine::Ask { ask: Ask::About { what } } = &frame {
                 match Term::decode_spelled(what) {
                     Ok(Term::Atom(name)) if &*name == "old_facts" => {
-                        let facts = batch.iter().map(|it| Term::structure("f", [it.fact.clone()]));
+                        let columns = self.columns_of(&step.from).await;
+                        let facts = batch.iter().map(|it| {
+                            let mut fact = it.fact.clone();
+                            columns.iter().for_each(|it| it.record.spell(&mut fact));
+                            Term::structure("f", [fact])
+                        });
                         engine.send(&reply(Ok(Term::List(facts.collect())))).await?;
                         continue;
                     }
@@ -232,6 +239,13 @@ impl<'a> Rules<'a> {
         };
         self.engine = is_reusable.then_some(engine);
         Ok(result)
+    }
+
+    /// Returns the declaration under which old facts were written, if their spelling matters to the program.
+    async fn columns_of(&mut self, of: &Indicator) -> Option<Relation> {
+        let of = self.loaded.has_spellings.then(|| of.clone())?;
+        let look = self.handle.space.read_state(move |it| schema::of(it.kb()).remove(&of));
+        Some(look.await??.1)
     }
 
     fn refusal(&self, step: &Migration, item: &Item, Fault(what, detail): Fault) -> ErrorBody {
