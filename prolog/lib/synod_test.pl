@@ -9,8 +9,8 @@ test(a_deposit_adds_up) :-
 
 Put `test/1` clauses in the program, or for `bank.pl` in `bank_test.pl`. Each test starts without facts, and its writes
 are rolled back. Messages, timers and subscriptions are only recorded: check them with
-`expect(effect(after(5, clear)))`. Advance time with `elapse/1`, finish activities with `result/2`, and send other
-triggers with `trigger/1`.
+`expect(effect(after(5, clear)))`. Run `on(start)` with `start/0`, handle broadcasts with `deliver/0`, advance time with
+`elapse/1`, finish activities with `result/2`, and send other triggers with `trigger/1`.
 
 If a handler fails or throws, it is rolled back and `event/1` throws `failed(Why)`:
 
@@ -24,15 +24,17 @@ test(no_overdraft) :-
 `event/1` succeeds after a reply or refusal. Check them with `expect(effect(reply(X)))` and
 `expect(effect(refuse(Why)))`.
 
-A call of an export with `writes` in a test's body is a transaction, as a client's is: invariants are checked, and an
-error rolls it back. In a helper predicate, use `transaction/1` for that. All other writes are checked against the
+Each call of an export with `writes` is a transaction, as a client's is, also in a helper predicate or a meta-call. It
+has one answer, invariants are checked at its end, and a failure, error or refusal rolls it back. Inside a handler,
+another such export or `transaction/1`, it is part of that transaction. All other writes are checked against the
 invariants before the next event or `given/1`, and at the end of the test. Only the facts of `given/1` are exempt.
 
 `use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
 for the predicates that the program imports from them.
 */
 
-:- module(synod_test, [called_by/1, called_by/2, effect/1, elapse/1, event/1, expect/1, given/1, pending/1, result/2, trigger/1]).
+:- module(synod_test, [called_by/1, called_by/2, deliver/0, deliver/1, effect/1, elapse/1, event/1, expect/1, given/1,
+                       pending/1, result/2, start/0, trigger/1]).
 
 :- use_module(library(lists), [nth1/3]).
 :- use_module(library(synod)).
@@ -82,6 +84,46 @@ event(Term) :-
 event_from(From, Term) :-
     next_index(Index),
     trigger(event(Index-1, From, Term)).
+
+%% start is det.
+%
+% Runs `on(start)`, if the program has such a clause, and throws if the handler fails.
+start :-
+    (   \+ used_head(start) -> true
+    ;   trigger(start)
+    ).
+
+%% deliver is det.
+%
+% Handles the events that have been broadcast in this test, in their order, and then those that their handlers broadcast.
+% Each is delivered once, from `test`. Skips events that match no clause. Throws if a handler fails, or if events are left
+% after 1000.
+deliver :-
+    max_deliveries(Most),
+    deliver_up_to(Most).
+
+max_deliveries(1000).
+
+deliver_up_to(Left) :-
+    (   host(test_broadcast, broadcast(Term)) ->
+        ( Left > 0 -> \+ \+ handle_broadcast(Term) ; throw(failed([endless(Term)])) ),
+        Fewer is Left-1,
+        deliver_up_to(Fewer)
+    ;   true
+    ).
+
+%% deliver(-Term) is semidet.
+%
+% As `deliver/0` for only the next event, which is then unified with Term. Fails if there is none.
+deliver(Term) :-
+    host(test_broadcast, broadcast(Next)),
+    \+ \+ handle_broadcast(Next),
+    Term = Next.
+
+handle_broadcast(Term) :-
+    (   \+ used_head(event(_, test, Term)) -> true
+    ;   event_from(test, Term)
+    ).
 
 %% elapse(+Seconds) is det.
 %
@@ -162,35 +204,17 @@ expect(Goal) :-
     ;   throw(failed([expected(Goal)]))
     ).
 
-% as_client(+Module, +Goal0, -Goal): each call of an export with `writes` in a test's body is a transaction, as a client's is.
-as_client(Module, Goal0, Goal) :-
-    (   \+ callable(Goal0) -> Goal = Goal0
-    ;   Goal0 =.. [Name|Arguments0],
-        (   calls(Name, Kinds), arguments_as_client(Kinds, Module, Arguments0, Arguments) -> Goal =.. [Name|Arguments]
-        ;   functor(Goal0, Name, Arity), host(has_writer([Name/Arity]), true) -> Goal = synod:transaction(Module:Goal0)
-        ;   Goal = Goal0
-        )
+% Each engine's part makes an export with `writes` call as_client/1 while this holds. Inside of a handler or a transaction,
+% the export is an ordinary predicate.
+is_client :-
+    host(in_test_body, true).
+
+% A client is told of a refusal even if the export has caught the exception.
+as_client(Goal) :-
+    fresh_tables,
+    (   synod:transaction(Goal) -> host_do(test_unrefused), fresh_tables
+    ;   host_do(test_unrefused), fail
     ).
-
-% as_written(+Goal0, -Goal): the reverse, for messages.
-as_written(Goal0, Goal) :-
-    (   subsumes_term(synod:transaction(_:_), Goal0) -> Goal0 = synod:transaction(_:Goal)
-    ;   compound(Goal0), Goal0 =.. [Name|Arguments0], calls(Name, _) -> all_as_written(Arguments0, Arguments), Goal =.. [Name|Arguments]
-    ;   Goal = Goal0
-    ).
-
-all_as_written([], []).
-all_as_written([Goal0|Goals0], [Goal|Goals]) :- as_written(Goal0, Goal), all_as_written(Goals0, Goals).
-
-calls(Name, [goal, goal]) :- member(Name, [(','), (;), (->), (*->), forall]).
-calls(Name, [goal]) :- member(Name, [(\+), assertion, call, expect, ignore, once]).
-calls(catch, [goal, term, goal]).
-calls(findall, [term, goal, term]).
-
-arguments_as_client([], _, [], []).
-arguments_as_client([Kind|Kinds], Module, [Argument0|Arguments0], [Argument|Arguments]) :-
-    ( Kind == goal -> as_client(Module, Argument0, Argument) ; Argument = Argument0 ),
-    arguments_as_client(Kinds, Module, Arguments0, Arguments).
 
 % names(-Names): those of all tests, as strings.
 names(Names) :-
@@ -225,10 +249,13 @@ checked(Goal) :-
 
 why(Ball, Why) :-
     (   Ball = failed([expected(Goal0)]) ->
-        ( Goal0 = _:Goal1 -> true ; Goal1 = Goal0 ),
-        as_written(Goal1, Goal),
+        ( Goal0 = _:Goal -> true ; Goal = Goal0 ),
         said("expected ", Goal, "", Why)
     ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is used in given/1, but is neither replicated nor dynamic", Why)
+    ;   Ball = failed([endless(Term)]) ->
+        max_deliveries(Most),
+        said("the handlers still broadcast after ", Most, " events, next ", Why0),
+        said(Why0, Term, ": end the loop, or take single steps with deliver/1", Why)
     ;   Ball = failed([said(Text)]) -> Why = Text
     ;   Ball = failed([no_handler(event(_, _, Term))]) ->
         said("no handler matches the event ", Term, ", or the handler failed", Why)

@@ -39,9 +39,21 @@ joined(Parts, Text) :-
     lists:append(Parts, Text).
 
 add_case(Name, Body) :-
-    as_client(user, Body, Goal),
-    loader:expand_goal(Goal, user, Expanded),
+    loader:expand_goal(Body, user, Expanded),
     assertz(case(Name, Expanded)).
+
+% The declaration of an export may follow its clauses.
+is_writer(PI) :-
+    (   host(has_writer([PI]), true) -> true
+    ;   synod_program:exports(File, From, PI),
+        synod_program:directive(File, From, _, exported(_, Options)),
+        member(writes, Options)
+    ).
+
+% Within the transaction the guard fails, so the second call reaches the program's clauses.
+synod_loader:guard(Module, Name, Arity, (Head :- synod_test:is_client, !, synod_test:as_client(Module:Head))) :-
+    synod_test:is_writer(Name/Arity),
+    functor(Head, Name, Arity).
 
 % A test with the options of plunit must not be left out without a word. A program may have a test/2 of its own.
 has_options(Name, Options) :-

@@ -19,7 +19,16 @@ used_head(Trigger) :-
     clause(Module:on(Trigger), _).
 
 begin_test :-
-    flag(synod_test_index, _, 1).
+    flag(synod_test_index, _, 1),
+    forall(writer(Head), '$wrap_predicate'(Head, synod_test, _, Clauses, synod_test:call_writer(Clauses))).
+
+writer(Module:Head) :-
+    synod_program:own_predicate(Module:Head),
+    functor(Head, Name, Arity),
+    host(has_writer([Name/Arity]), true).
+
+call_writer(Clauses) :-
+    ( is_client -> as_client(Clauses) ; call(Clauses) ).
 
 next_index(Index) :-
     flag(synod_test_index, Index, Index+1).
@@ -47,13 +56,12 @@ run_unit_test(Test) :-
 
 note_case(Clause, Clauses) :-
     nonvar(Clause),
-    Clause = (Head :- Body0),
+    Clause = (Head :- Body),
     nonvar(Head),
     ( Head = test(Name), Options = [] ; Head = test(Name, Options) ),
     prolog_load_context(file, File),
     synod_program:is_own_file(File),
     prolog_load_context(module, Module),
-    as_client(Module, Body0, Body),
     (   atom_concat(plunit_, Unit, Module) ->
         ( case(Unit:Name, _) -> true ; assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))) ),
         % run_tests/1 also succeeds for a test that is blocked, that has a false condition, or that is known to fail.

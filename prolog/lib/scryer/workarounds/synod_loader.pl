@@ -7,6 +7,7 @@ group. The check of a program finds scattered clauses in its text, but not those
 :- module(synod_loader, []).
 
 :- dynamic(declared/4).         % Name, Arity, Module, File
+:- dynamic(guard/4).            % +Module, +Name, +Arity, -Clause: a hook, by which library(synod_test) intercepts calls
 
 % To be called before the loader gets a term that has been expanded.
 prepare(Term, Load) :-
@@ -87,6 +88,20 @@ note_for_tables(Original, Term, Load) :-
     ;   true
     ).
 
+% Each clause gets the guard, since the loader does not say which clause is the first of its predicate.
+compile_guard(Original, Term, Load) :-
+    (   '$module_exists'(synod_test),
+        Term \= (:- _),
+        prolog_load_context(source, File),
+        synod_program:checked(File),
+        predicate_of(Term, Module, Name, Arity),
+        prolog_load_context(module, Module),
+        guard(Module, Name, Arity, Guard),
+        \+ synod_normal:is_expanded_again(Original, Term, Load) ->
+        compile(list([]), Guard, Load)
+    ;   true
+    ).
+
 load_file(Stream, Load) :-
     synod_resumable:read_file(Stream, Load),
     loader:run_initialization_goals.
@@ -112,5 +127,6 @@ loader:compile_dispatch_or_clause(Original, Term, Load) :-
     (   var(Term) -> throw(error(instantiation_error, load/1))
     ;   synod_loader:prepare(Term, Load),
         synod_loader:note_for_tables(Original, Term, Load),
+        synod_loader:compile_guard(Original, Term, Load),
         synod_loader:compile(Original, Term, Load)
     ).

@@ -46,6 +46,8 @@ impl Host {
             ("failed", []) => self.handler_ended(Some("failed".into())),
             ("threw", [text]) => self.handler_ended(Some(chars(text))),
             ("skipped", []) => self.handler_skipped(),
+            ("in_test_body", []) => Ok(self.run.is_in_test_body().into()),
+            ("test_broadcast", []) => Ok(Reply::Term(self.run.next_broadcast())),
             ("has_refused", []) => self.end_tested_handler(),
 
             ("twin", []) => self.fork(),
@@ -191,6 +193,7 @@ impl Host {
                 self.accept_test_writes();
             }
             ("test_check", []) => self.check_test_writes()?,
+            ("test_unrefused", []) => self.check_unrefused()?,
             ("test_given", []) => self.accept_test_writes(),
 
             ("declare", [name, arity, keys]) => self.declare(predicate(name, arity)?, keys)?,
