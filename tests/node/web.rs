@@ -1,5 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
+#[cfg(all(feature = "erasure", feature = "backup"))]
+mod acting;
 mod broken;
 #[cfg(all(feature = "erasure", feature = "backup"))]
 mod callers;

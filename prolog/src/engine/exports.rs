@@ -373,6 +373,7 @@ mod tests {
     fn who_may_call_what_is_as_declared() {
         let term = |text: &str| read(text, Dialect::Scryer).unwrap();
         let caller = |agent: &str, role: &str| Caller {
+            is_acted: false,
             claims: String::new(),
             agent: agent.to_owned(),
             node: "n".to_owned(),
@@ -409,7 +410,8 @@ mod tests {
     fn a_visitor_passes_a_new_variable_for_each_output() {
         let term = |text: &str| read(text, Dialect::Scryer).unwrap();
         let [agent, node, claims] = [const { String::new() }; 3];
-        let visitor = Caller { agent, node, claims, role: Caller::VISITOR.to_owned() };
+        let visitor =
+            Caller { is_acted: false, agent, node, claims, role: Caller::VISITOR.to_owned() };
         let member = Caller { role: "voter".to_owned(), ..visitor.clone() };
         let mut exports = Exports::default();
         exports.add("p".into(), 2, &term("[members]"), &term("[]"));

@@ -244,7 +244,7 @@ fn each_member_has_its_own_caller_and_limits() {
     let of = |name: &str, mut member: Member| {
         let [agent, claims] = [String::new(), "{}".to_owned()];
         let (node, role) = (name.to_owned(), Caller::USER.to_owned());
-        member.context.caller = Some(Caller { agent, node, claims, role });
+        member.context.caller = Some(Caller { is_acted: false, agent, node, claims, role });
         member
     };
     let mut node = start(Options::side());

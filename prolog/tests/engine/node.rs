@@ -509,6 +509,7 @@ impl Node {
         let goal = GoalText::Text { text: text.into() };
         let at_least = self.state.index();
         let caller = self.is_restricted.then(|| Caller {
+            is_acted: false,
             claims: String::new(),
             agent: "shop".to_owned(),
             node: "beta".to_owned(),

@@ -131,7 +131,13 @@ fn a_past_call_runs_as_it_did() {
     let mut first = start(&[RECORD, draw], Options { replies, ..Options::side() });
     let mut calls = transactions(&["sign {}", "draw", "draw"]);
     let claims = r#"{"role": "admin", "mail": "ann@example.com"}"#.into();
-    let user = Caller { agent: String::new(), node: "ann".into(), claims, role: "user".into() };
+    let user = Caller {
+        is_acted: false,
+        agent: String::new(),
+        node: "ann".into(),
+        claims,
+        role: "user".into(),
+    };
     calls[0].context.caller = Some(user);
     run(&mut first, &calls);
     let (facts, recorded) = (first.facts("p", 1), notes(&first));

@@ -3,6 +3,7 @@
 //! Each agent is a task that owns an engine process. Other code reaches it through its `AgentHandle` in the
 //! context: a bounded mailbox, a log, a status, and side engines.
 
+mod acting;
 mod agenda;
 mod agent;
 mod ask;

@@ -107,7 +107,7 @@ impl Thrown {
 }
 
 /// Returns what encrypts a line with the key of a user, if the space has keys.
-fn seal_of(agent: &AgentHandle, user: &str) -> Option<Seal> {
+pub(crate) fn seal_of(agent: &AgentHandle, user: &str) -> Option<Seal> {
     let subjects = Some(agent.space.subjects()).filter(|it| it.has_keys())?.get();
     let key = [subjects.keys.id_of(&user_subject(user))].into();
     Some(Box::new(move |text| subjects.seal_text(text, &key)))

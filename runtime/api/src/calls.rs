@@ -18,6 +18,9 @@ pub struct LogCall {
     /// Who has called, as `caller/1` gives it, or `forgotten`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller: Option<String>,
+    /// Whether an administrator has acted as that caller.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_admin: bool,
     /// Its effects are those whose `n` is at least this.
     pub from: u32,
     /// And less than this.
@@ -43,6 +46,9 @@ impl fmt::Display for LogCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "in {}", self.predicate)?;
         self.caller.iter().try_for_each(|caller| write!(f, " for {caller}"))?;
+        if self.by_admin {
+            f.write_str(" by an administrator")?;
+        }
         self.input.iter().try_for_each(|input| write!(f, " with {input}"))
     }
 }

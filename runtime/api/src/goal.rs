@@ -1,6 +1,6 @@
 //! Goals of clients, and their answers.
 
-use crate::{Binding, ErrorBody, Once, Visitor};
+use crate::{ActAs, Binding, ErrorBody, Once, Visitor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -44,6 +44,9 @@ pub struct GoalRequest {
     /// Text or numbers to put in the place of variables of the goal, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub bindings: BTreeMap<String, Binding>,
+    /// For administrators: the user whom the goal sees as its caller.
+    #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
+    pub act_as: Option<ActAs>,
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,
@@ -100,6 +103,9 @@ pub struct LiveRequest {
     /// Text or numbers to put in the place of variables of the goal, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub bindings: BTreeMap<String, Binding>,
+    /// For administrators: the user whom the goal sees as its caller.
+    #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
+    pub act_as: Option<ActAs>,
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,

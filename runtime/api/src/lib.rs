@@ -1,5 +1,6 @@
 //! The types of the control API's JSON, for the node and its clients.
 
+mod acting;
 mod agent;
 mod binding;
 mod calls;
@@ -39,6 +40,7 @@ mod space;
 mod visitor;
 mod why;
 
+pub use acting::*;
 pub use agent::*;
 pub use binding::Binding;
 pub use calls::{CallFilter, LogCall};

@@ -1,8 +1,9 @@
 //! Requests that name a space.
 
 use crate::{
-    AbortRequest, BroadcastRequest, Code, ErrorBody, FactsRequest, ForgetRequest, GoalRequest,
-    LiveRequest, PendingRequest, PublishRequest, RunRequest, Scope, SessionRequest, Visitor, error,
+    AbortRequest, ActAs, BroadcastRequest, Code, ErrorBody, FactsRequest, ForgetRequest,
+    GoalRequest, LiveRequest, PendingRequest, PublishRequest, RunRequest, Scope, SessionRequest,
+    Visitor, error,
 };
 use serde::de::DeserializeOwned;
 
@@ -10,6 +11,11 @@ use serde::de::DeserializeOwned;
 pub trait NamesSpace: DeserializeOwned {
     /// Returns that field.
     fn space_mut(&mut self) -> &mut Option<String>;
+
+    /// Takes the field `as` out of a request that solves a goal.
+    fn take_user(&mut self) -> Option<ActAs> {
+        None
+    }
 
     /// Notes who asks, for a request that solves a goal.
     fn asked_by(&mut self, _visitor: &Visitor) -> Result<(), ErrorBody> {
@@ -54,6 +60,10 @@ impl NamesSpace for GoalRequest {
         &mut self.space
     }
 
+    fn take_user(&mut self) -> Option<ActAs> {
+        self.act_as.take()
+    }
+
     fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ErrorBody> {
         if let (Some(agent), Some(_)) = (visitor.agent(), self.as_of) {
             let text = format!(
@@ -73,6 +83,10 @@ impl NamesSpace for LiveRequest {
         &mut self.space
     }
 
+    fn take_user(&mut self) -> Option<ActAs> {
+        self.act_as.take()
+    }
+
     fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ErrorBody> {
         self.visitor = Some(visitor.clone());
         keep_to("agent", visitor.agent(), &mut self.agent)
@@ -84,15 +98,20 @@ impl NamesSpace for crate::WhyRequest {
         &mut self.space
     }
 
+    fn take_user(&mut self) -> Option<ActAs> {
+        self.act_as.take()
+    }
+
     fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ErrorBody> {
         self.visitor = Some(visitor.clone());
         Ok(())
     }
 }
 
-/// Keeps a request to the space and the agent that its client is kept to.
+/// Keeps a request to the space and the agent that its client is kept to, and notes for whom it is made.
 pub fn confined<T: NamesSpace>(mut request: T, visitor: Option<&Visitor>) -> Result<T, ErrorBody> {
-    if let Some(visitor) = visitor {
+    let acted = request.take_user().map(|user| user.visitor(visitor)).transpose()?;
+    if let Some(visitor) = acted.as_ref().or(visitor) {
         let own = visitor.scope.as_ref().map(|Scope { space, .. }| space.as_str());
         keep_to("space", own, request.space_mut())?;
         request.asked_by(visitor)?;

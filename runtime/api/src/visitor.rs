@@ -16,6 +16,11 @@ pub struct Visitor {
 }
 
 impl Visitor {
+    /// Whether it is an administrator who acts as the user of that name.
+    pub fn is_acted(&self) -> bool {
+        matches!(self.credential, Credential::Acted(_))
+    }
+
     /// The agent that it is kept to.
     pub fn agent(&self) -> Option<&str> {
         self.scope.as_ref()?.agent.as_deref()
@@ -49,6 +54,8 @@ impl Scope {
 pub enum Credential {
     /// A token of Synod's.
     Token,
+    /// Nothing: an administrator acts as this user, with these claims as JSON.
+    Acted(String),
     /// A JWT with these claims, as JSON.
     User(String),
     /// That it is a member of the space, with this role.

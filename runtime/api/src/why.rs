@@ -1,6 +1,6 @@
 //! Proofs of goals, and traces of handlers.
 
-use crate::{Binding, HandledEvent, LogCall, Visitor};
+use crate::{ActAs, Binding, HandledEvent, LogCall, Visitor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -25,6 +25,9 @@ pub struct WhyRequest {
     /// Text or numbers to put in the place of variables of the goal, by their names.
     #[serde(default)]
     pub bindings: BTreeMap<String, Binding>,
+    /// For administrators: the user whom the goal sees as its caller.
+    #[serde(default, rename = "as", skip_serializing_if = "Option::is_none")]
+    pub act_as: Option<ActAs>,
     /// Who asks, if it is not the node's own user.
     #[serde(skip)]
     pub visitor: Option<Visitor>,

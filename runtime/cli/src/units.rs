@@ -125,6 +125,15 @@ fn quantity(
     parsed().ok_or_else(|| examples.to_owned())
 }
 
+/// Reads a claim of a user: `NAME=TEXT`, or `NAME:=JSON` for any other value.
+pub fn claim(text: &str) -> Result<(String, serde_json::Value), String> {
+    let hint = r#"write it as in role=admin, or with JSON as in 'roles:=["admin"]'"#;
+    let (name, value) = text.split_once('=').ok_or(hint)?;
+    let Some(name) = name.strip_suffix(':') else { return Ok((name.to_owned(), value.into())) };
+    let value = serde_json::from_str(value).map_err(|why| format!("{why}: {hint}"))?;
+    Ok((name.to_owned(), value))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

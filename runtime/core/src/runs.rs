@@ -10,11 +10,14 @@ use bytes::Bytes;
 use synod_term::spelling::SEALED;
 use synod_term::{Term, shape};
 
-/// The name and arity of the note `'$run'(Agent, Work, IsEntangled, Caller, Input, Taken)`.
+/// The name and arity of the note `'$run'(Agent, Work, Flags, Caller, Input, Taken)`.
 pub const RUN: (&str, usize) = ("$run", 6);
 /// What stands in place of a caller, an input or taken values whose subject is forgotten.
 pub const ERASED: &str = "forgotten";
 const USER: (&str, usize) = ("user", 1);
+/// The bits of a note's flags.
+const ENTANGLED: i64 = 1;
+const ACTED: i64 = 2;
 /// The ids of `new_id/1` are below this one. Runs that commit nothing make theirs up from here on.
 pub const FIRST_UNSTORED_ID: u64 = 9_000_000_000_000_000;
 
@@ -58,6 +61,8 @@ pub struct RunNote {
     pub is_entangled: bool,
     /// As `caller/1` gives it, or `[]`.
     pub caller: Term,
+    /// Whether an administrator has acted as that caller. This stays readable when the caller is forgotten.
+    pub is_acted: bool,
     /// What it was started with.
     pub input: Input,
     /// A list of what it took from outside, which only engines interpret.
@@ -88,8 +93,9 @@ impl RunNote {
             Input::TooLarge => Term::atom("too_large"),
             Input::Forgotten => Term::atom(ERASED),
         };
-        let (agent, flag) = (Term::atom(self.agent), Term::Integer(self.is_entangled.into()));
-        Term::structure(RUN.0, [agent, work, flag, self.caller, input, self.taken])
+        let flags = ENTANGLED * i64::from(self.is_entangled) + ACTED * i64::from(self.is_acted);
+        let (agent, flags) = (Term::atom(self.agent), Term::Integer(flags));
+        Term::structure(RUN.0, [agent, work, flags, self.caller, input, self.taken])
     }
 
     /// Returns the encoded note of a run, if an operation is one.
@@ -145,7 +151,7 @@ impl RunNote {
     pub(crate) fn decode_stored(note: &[u8]) -> Option<Self> {
         let term = Self::is_one(note).then(|| Term::decode_spelled(note))?;
         let Ok(Term::Compound(_, args)) = term else { return None };
-        let [agent, work, flag, caller, input, taken] = args.try_into().ok()?;
+        let [agent, work, flags, caller, input, taken] = args.try_into().ok()?;
         let input = match input.predicate() {
             _ if input == Term::EMPTY => Input::Absent,
             Some(("input", 1)) => Input::Recorded(input.parts().next()?.clone()),
@@ -153,8 +159,10 @@ impl RunNote {
             Some(("too_large", 0)) => Input::TooLarge,
             _ => Input::Forgotten,
         };
-        let (agent, is_entangled) = (agent.predicate()?.0.to_owned(), flag != Term::Integer(0));
-        Some(Self { agent, work: work_in(&work)?, is_entangled, caller, input, taken })
+        let Term::Integer(flags) = flags else { return None };
+        let (is_entangled, is_acted) = (flags & ENTANGLED != 0, flags & ACTED != 0);
+        let agent = agent.predicate()?.0.to_owned();
+        Some(Self { agent, work: work_in(&work)?, is_entangled, caller, is_acted, input, taken })
     }
 }
 
@@ -204,7 +212,7 @@ mod tests {
 
     #[test]
     fn every_kind_of_note_is_written_as_it_was_read() {
-        for work in ["call(add, 2), 0", "goal(',', 2), 1", "at(7, 3), 0", "nth(0), 1"] {
+        for work in ["call(add, 2), 2", "goal(',', 2), 3", "at(7, 3), 0", "nth(0), 1"] {
             for input in ["[]", "input(add(X, X))", "input([])", "secret", "too_large", ERASED] {
                 let note = note(&format!("todo, {work}, user(ann), {input}, [a(Y)]"));
                 assert_eq!(RunNote::decode(&note).unwrap().encode().unwrap(), note);

@@ -5,17 +5,18 @@ use crate::node::Node;
 use crate::node::network::member_api::Forwarded;
 use aide::OperationInput;
 use axum::body::Body;
-use axum::extract::{FromRequestParts, Path, Request, State};
+use axum::extract::{FromRequestParts, Path, Query, Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use serde::Deserialize;
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
 use synod_agents::{Presence, agents_in};
-use synod_api::{Code, ErrorBody, Visitor, error};
+use synod_api::{ActAs, Code, ErrorBody, Visitor, error};
 use synod_bridge::PeerId;
 use synod_capability::{ApiError, RawBody, mark_listening};
 use synod_net::Place;
@@ -58,7 +59,36 @@ impl<S: Sync> FromRequestParts<S> for Head {
     }
 }
 
+/// The query of a typed call, whose body has no room for anything but inputs.
+#[derive(Deserialize)]
+struct UserQuery {
+    #[serde(rename = "as")]
+    user: Option<String>,
+    claims: Option<String>,
+}
+
 impl Head {
+    /// Takes the visitor of the request's body, which may be a user as whom an administrator acts.
+    pub(super) fn sent_for(self, visitor: Option<&Visitor>) -> Self {
+        Self { visitor: visitor.cloned(), ..self }
+    }
+
+    /// Takes the user of `?as=USER&claims=JSON` for the visitor.
+    pub(super) fn with_user_of_query(self) -> Result<Self, ApiError> {
+        let bad = |why: &str| ApiError::new(Code::BadRequest, why);
+        let (user, claims) = match Query::try_from_uri(&self.uri)?.0 {
+            UserQuery { user: Some(user), claims } => (user, claims),
+            UserQuery { claims: Some(_), .. } => {
+                return Err(bad("claims need a user: add as=USER"));
+            }
+            UserQuery { .. } => return Ok(self),
+        };
+        let claims = serde_json::from_str(claims.as_deref().unwrap_or("{}"))
+            .map_err(|_| bad(r#"the claims must be a JSON object, such as {"role":"admin"}"#))?;
+        let visitor = ActAs { user, claims }.visitor(self.visitor.as_ref())?;
+        Ok(Self { visitor: Some(visitor), ..self })
+    }
+
     /// Finds an agent of which this node has less than `enough`. Without a name it is the only one of the space.
     pub(super) async fn elsewhere(
         &self,

@@ -23,7 +23,7 @@ async fn live(
     head: Head,
     JsonInSpace(request): JsonInSpace<LiveRequest>,
 ) -> Result<Response, ApiError> {
-    let agent = request.agent.clone();
+    let (head, agent) = (head.sent_for(request.visitor.as_ref()), request.agent.clone());
     if let Some(to) =
         head.elsewhere(&node, agent.as_deref(), request.space.as_deref(), Presence::Alive).await
         && let body =

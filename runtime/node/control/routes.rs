@@ -163,7 +163,7 @@ async fn query(
     head: Head,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
-    solve(&node, SolveKind::Query, &headers, &head, goal).await
+    solve(&node, SolveKind::Query, &headers, head, goal).await
 }
 
 async fn transact(
@@ -172,21 +172,22 @@ async fn transact(
     head: Head,
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
-    require_proof(goal.visitor.is_some(), goal.once)?;
+    require_proof(head.visitor.is_some(), goal.once)?;
     if goal.as_of.is_some() || goal.limit == Some(0) {
         let why = "a transaction reads the newest facts and has one answer: leave out `as_of` and `limit`";
         return Err(ApiError::new(Code::BadRequest, why));
     }
-    solve(&node, SolveKind::Transact, &headers, &head, goal).await
+    solve(&node, SolveKind::Transact, &headers, head, goal).await
 }
 
 async fn solve(
     node: &Node,
     kind: SolveKind,
     headers: &HeaderMap,
-    head: &Head,
+    head: Head,
     mut goal: GoalRequest,
 ) -> Result<Response, ApiError> {
+    let head = head.sent_for(goal.visitor.as_ref());
     if let Some(to) =
         head.elsewhere(node, goal.agent.as_deref(), goal.space.as_deref(), Presence::Idle).await
     {

@@ -51,6 +51,7 @@ async fn call(
     RawBody(body): RawBody,
 ) -> Result<Response, ApiError> {
     let Path((agent, name)) = names?;
+    let head = head.with_user_of_query()?;
     let here = async {
         let Answered { answers, index, is_replayed } =
             node.agents.goals.rpc(rpc(&agent, name, &head, &body)?).await?;
@@ -73,6 +74,7 @@ async fn live(
     RawBody(body): RawBody,
 ) -> Result<Response, ApiError> {
     let Path((agent, name)) = names?;
+    let head = head.with_user_of_query()?;
     let here = async {
         let changes = node.agents.goals.live_rpc(rpc(&agent, name, &head, &body)?).await?;
         Ok(following(

@@ -44,6 +44,7 @@ mod swi_terms;
 mod templates;
 mod text_args;
 mod transact;
+mod user_args;
 mod why;
 
 use clap::{ArgMatches, Command, Subcommand};

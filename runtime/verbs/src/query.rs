@@ -6,6 +6,7 @@ use super::last_index::LastIndex;
 use super::live;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
+use super::user_args::UserArgs;
 use clap::Args;
 use synod_api::{GoalRequest, LiveRequest};
 use synod_cli::{Failure, Global, Verdict, units};
@@ -47,6 +48,8 @@ pub(crate) struct Query {
     #[command(flatten)]
     args: TextArgs,
     #[command(flatten)]
+    user: UserArgs,
+    #[command(flatten)]
     table: CsvArgs,
 }
 
@@ -59,6 +62,7 @@ impl Query {
                 agent: self.agent,
                 space: self.space.space,
                 bindings: self.args.into_bindings()?,
+                act_as: self.user.into_request()?,
                 visitor: None,
             };
             return live::follow(global, &client, &request).await;
@@ -77,6 +81,7 @@ impl Query {
             as_of,
             read_only: self.read_only,
             bindings: self.args.into_bindings()?,
+            act_as: self.user.into_request()?,
             ..GoalRequest::default()
         };
         let may_miss = request.agent.is_some() && as_of.is_none();

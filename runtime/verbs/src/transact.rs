@@ -4,6 +4,7 @@ use super::answers::{self, GoalError};
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
+use super::user_args::{UserArgs, has_users};
 use clap::Args;
 use synod_api::{Code, GoalRequest, Once, SessionOpened, SessionRequest};
 use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
@@ -50,6 +51,8 @@ pub(crate) async fn open_session(
 ///
 /// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails, nothing is
 /// written and the command exits with 1.
+///
+/// If the program exports nothing to(users), --as without --claim means --sender.
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
     /// Prolog goal, as you would type it at the toplevel
@@ -59,10 +62,13 @@ pub(crate) struct Transact {
     agent: Option<String>,
     #[command(flatten)]
     space: SpaceArg,
-    #[command(flatten)]
-    label: LabelArg,
+    /// Name to send as, which handlers and the log show as the sender
+    #[arg(long, env = "SYNOD_AS", value_name = "NAME", default_value = "cli", hide_env = true)]
+    sender: String,
     #[command(flatten)]
     args: TextArgs,
+    #[command(flatten)]
+    user: UserArgs,
 }
 
 impl Transact {
@@ -70,7 +76,12 @@ impl Transact {
         let client = global.client()?;
         let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
         let mut last_index = LastIndex::load(global, &info);
-        let once = open_session(&client, &space, &self.label).await?;
+        let mut act_as = self.user.into_request()?;
+        // Released versions take `--as` for the sender. A user's name must not become one, since `forget` cannot erase senders.
+        let is_sender = act_as.as_ref().is_some_and(|it| it.claims.is_empty())
+            && !has_users(&client, &info.name, self.agent.as_deref()).await?;
+        let label = act_as.take_if(|_| is_sender).map_or(self.sender, |it| it.user);
+        let once = open_session(&client, &space, &LabelArg { label }).await?;
         let request = GoalRequest {
             goal: self.goal,
             agent: self.agent,
@@ -79,6 +90,7 @@ impl Transact {
             min_index: last_index.get().max(info.index),
             once: Some(once),
             bindings: self.args.into_bindings()?,
+            act_as,
             ..GoalRequest::default()
         };
         let events = answers::ask(&client, "/v1/transact", &request, request.agent.is_some()).await;
@@ -90,6 +102,11 @@ impl Transact {
         let ended = ended.map_err(|failure| failure.in_space(space.space.as_deref()))?;
         if global.verbosity() > 0 && ended.verdict == Verdict::Yes {
             say(format_args!("synod: committed at index {}", ended.index));
+        }
+        if is_sender && ended.verdict == Verdict::No {
+            say(format_args!(
+                "synod: --as has only named the sender, since the program exports nothing to(users)"
+            ));
         }
         last_index.update(ended.index);
         Ok(ended.verdict)

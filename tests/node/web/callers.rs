@@ -16,7 +16,7 @@ put(Item, _) :- assertz(item(Item)).
 ";
 const ANN: &str = "Ann@example.com";
 
-fn open(world: World, flags: &[&str]) -> Door {
+pub(super) fn open(world: World, flags: &[&str]) -> Door {
     let secret = world.program("secret", &"s".repeat(40));
     let own = ["--web=127.0.0.1:0", "--jwt-issuer=i", "--jwt-audience=a", "--jwt-secret", &secret];
     let node = world.up(&[flags, &own].concat());
@@ -42,7 +42,7 @@ fn callers(world: &World) -> Vec<Value> {
     entries.iter().map(|entry| entry["calls"][0]["caller"].clone()).collect()
 }
 
-fn is_stored(path: &Path, text: &str) -> bool {
+pub(super) fn is_stored(path: &Path, text: &str) -> bool {
     match path.read_dir() {
         Ok(all) => all.flatten().any(|it| is_stored(&it.path(), text)),
         Err(_) => std::fs::read(path).is_ok_and(|it| String::from_utf8_lossy(&it).contains(text)),

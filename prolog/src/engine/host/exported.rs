@@ -111,12 +111,12 @@ impl Host {
     /// Returns what `caller/1` gives.
     pub(super) fn who_calls(&self) -> Option<Term> {
         let named = |kind: &str, name: &str| Some(Term::structure(kind, [Term::atom(name)]));
-        match (self.tested_caller(), &self.goals.caller) {
+        match (self.tested_caller(), self.shown_caller()) {
             ([who, _], _) => Some(who.clone()),
             _ if !self.is_called() => self.past_caller(),
             (_, None) => Some(Term::atom("local")),
             (_, Some(Caller { agent, node, role, .. })) => match role.as_str() {
-                Caller::USER => named("user", node),
+                Caller::USER | Caller::ADMIN => named("user", node),
                 Caller::VISITOR => named("token", node).filter(|_| !node.is_empty()),
                 // Nobody vouches for its names.
                 "stranger" => Some(Term::atom("stranger")),
@@ -140,13 +140,18 @@ impl Host {
 
     /// Returns `found(Value)` or `absent`. The machine gets one claim at a time, so that the record of a run has no others.
     pub(super) fn caller_claim(&self, path: Term) -> Result<Term, Ball> {
-        let claims = match (self.tested_caller(), &self.goals.caller) {
+        let claims = match (self.tested_caller(), self.shown_caller()) {
             ([_, claims], _) => Some(claims.clone()),
             (_, Some(caller)) if self.is_called() => synod_json::from_text(&caller.claims).ok(),
             _ => None,
         };
         let found = claims.and_then(|it| conversions::answer("json_get", &[self.native(it), path]));
         found.unwrap_or_else(|| Ok(Term::atom("absent")))
+    }
+
+    /// Returns the caller that the program sees.
+    fn shown_caller(&self) -> Option<&Caller> {
+        self.goals.acted.as_ref().or(self.goals.caller.as_ref())
     }
 
     fn tested_caller(&self) -> &[Term] {

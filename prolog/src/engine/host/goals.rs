@@ -48,6 +48,8 @@ pub(super) struct Goals {
     pub(super) problems: Vec<Problem>,
     /// Who calls, if the goal is from elsewhere.
     pub(super) caller: Option<Caller>,
+    /// The user as whom an administrator acts. What the goal may call still depends on `caller`.
+    pub(super) acted: Option<Caller>,
     /// `Who-Claims`, while a test pretends that somebody calls.
     pub(super) tested_caller: Option<Term>,
     /// What its note says of it, and the note that its fork has made.
@@ -124,7 +126,8 @@ impl Host {
                 // An export that writes may be run again to locate its error.
                 is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
-                caller: context.caller,
+                acted: context.caller.clone().filter(|it| it.is_acted),
+                caller: context.caller.filter(|it| it.role != Caller::ADMIN),
                 to_explain: matches!(
                     kind,
                     GoalKind::Why { .. }

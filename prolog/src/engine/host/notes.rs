@@ -154,12 +154,20 @@ impl Host {
     ) -> Option<Note> {
         let is_entangled =
             !is_first && writes.is_some_and(|it| self.facts.view().undoes_before(it));
+        let is_acted = self.goals.acted.is_some();
         // The instances of an agent have one program.
         let agent = self.agent().split('@').next().unwrap_or_default();
         let note = |input, taken| {
             let (agent, work, caller) = (agent.to_owned(), work.clone(), caller.clone());
-            let mut note =
-                RunNote { agent, work, is_entangled, caller, input, taken: Term::list(taken) };
+            let mut note = RunNote {
+                agent,
+                work,
+                is_entangled,
+                caller,
+                is_acted,
+                input,
+                taken: Term::list(taken),
+            };
             self.facts.replica.subjects.list_in(&mut note, || self.touched(writes));
             Note::of(note)
         };

@@ -31,7 +31,15 @@ fn add(fact: &str) -> Op {
 
 fn call(input: Input, is_entangled: bool) -> Op {
     let (work, caller) = (Work::Call(Indicator::new("add", 1)), term("user(ada)"));
-    let run = RunNote { agent: "a".into(), work, is_entangled, caller, input, taken: Term::EMPTY };
+    let run = RunNote {
+        agent: "a".into(),
+        work,
+        is_entangled,
+        caller,
+        is_acted: false,
+        input,
+        taken: Term::EMPTY,
+    };
     Op::Note { note: run.note().encode().unwrap().into() }
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn is_open_to(route: &ExportInfo, visitor: Option<&Visitor>) -> bool 
     let has = |who: &str| route.to.iter().any(|it| it == who);
     match visitor.map(|it| &it.credential) {
         None => true,
-        Some(Credential::User(_)) => has("users"),
+        Some(Credential::User(_) | Credential::Acted(_)) => has("users"),
         Some(Credential::Member(role)) if has(&format!("role({role})")) => true,
         Some(_) => has("members") || has("anyone"),
     }

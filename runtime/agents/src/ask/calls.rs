@@ -59,6 +59,7 @@ pub(crate) async fn open_call(
     let agent = engine.rebuilds.as_deref().unwrap_or(agent);
     // Another node finds out for itself which role this one has.
     let caller = |role: &str| Caller {
+        is_acted: false,
         agent: agent.to_owned(),
         node: context.node.clone(),
         role: role.to_owned(),

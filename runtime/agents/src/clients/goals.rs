@@ -6,11 +6,11 @@ use crate::goal::step::{Step, Steps};
 use crate::goal::{Goal, SideEvent, context_of, scope_of};
 use crate::remote::{self, RemoteGoal, locate};
 use crate::subscriptions::goal::Asked;
-use crate::{MAX_QUEUED_EVENTS, live};
+use crate::{MAX_QUEUED_EVENTS, acting, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Reason, Scope, error};
-use synod_api::{LiveEvent, LiveRequest};
+use synod_api::{LiveEvent, LiveRequest, Visitor};
 use synod_net::Rights;
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{LocalRead, Space};
@@ -93,6 +93,13 @@ impl Goals {
             let node = net.and_then(|net| net.node_running(&agent));
             return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
         };
+        // Calls between agents cannot name a user.
+        if request.visitor.as_ref().is_some_and(Visitor::is_acted) {
+            let text = format!(
+                "{agent} runs on another node, which cannot take this request for a user: send the request to that node"
+            );
+            return Err(error(Code::Refused, text));
+        }
         let wants_terms = request.terms;
         let (space, mut goal) = (request.space.clone(), self.prepare(kind, request)?);
         // Unless the client requests each answer, the goal goes on as soon as one is forwarded.
@@ -108,6 +115,8 @@ impl Goals {
         kind: SolveKind,
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
+        let verb = if kind == SolveKind::Query { "query" } else { "transact" };
+        acting::log(&self.context, agent, request.visitor.as_ref(), verb).await;
         let (wants_terms, goal) = (request.terms, self.prepare(kind, request)?);
         let read = match kind {
             SolveKind::Query => Some(agent.space.begin_local_read().await),

@@ -74,6 +74,7 @@ impl Goals {
             }
             (checked, _) => checked?,
         };
+        crate::acting::log(&self.context, &agent, rpc.visitor.as_ref(), &rpc.name).await;
         let receipt = rpc.key.as_ref().filter(|_| writes).map(|key| receipt(&rpc, key, &term));
         if !writes {
             catch_up(&agent.space).await?;
@@ -197,6 +198,7 @@ async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
 /// Keys are those of one caller, who can so neither read the answers of others nor keep their requests out.
 fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
     let (kind, name) = match &rpc.visitor {
+        Some(Visitor { credential: Credential::Acted(_), name, .. }) => ("acted", name.as_str()),
         Some(Visitor { credential: Credential::User(_), name, .. }) => ("user", name.as_str()),
         Some(Visitor { credential: Credential::Token, name, .. }) => ("token", name.as_str()),
         _ => ("admin", ""),

@@ -119,10 +119,14 @@ pub(crate) fn context_of(visitor: Option<Visitor>) -> GoalContext {
 
 /// Returns the caller that a visitor is for programs.
 fn caller_of(visitor: Visitor) -> Caller {
+    let is_acted = visitor.is_acted();
     let (role, claims) = match visitor.credential {
+        // The request of another member has a scope. That member's administrator gets no more than the user's rights here.
+        Credential::Acted(claims) if visitor.scope.is_some() => (Caller::USER.to_owned(), claims),
+        Credential::Acted(claims) => (Caller::ADMIN.to_owned(), claims),
         Credential::Token => (Caller::VISITOR.to_owned(), String::new()),
         Credential::User(claims) => (Caller::USER.to_owned(), claims),
         Credential::Member(role) => (role, String::new()),
     };
-    Caller { agent: String::new(), node: visitor.name, role, claims }
+    Caller { agent: String::new(), node: visitor.name, role, claims, is_acted }
 }

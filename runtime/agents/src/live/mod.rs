@@ -31,6 +31,7 @@ pub(crate) async fn follow(
     chosen: Option<String>,
 ) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
     catch_up(&agent.space).await?;
+    crate::acting::log(context, agent, visitor.as_ref(), "live query").await;
     let mut subscription = subscribe(context, agent, goal, visitor)?;
     let mut next = match subscription.next().await {
         Some(News::Error(why)) => return Err(why),

@@ -105,6 +105,7 @@ async fn serve_call(
         return stream.send(&refusal(error(Code::NotFound, text))).await;
     };
     let caller = Caller {
+        is_acted: false,
         claims: String::new(),
         agent: request.caller.clone(),
         // The request does not say which token it is for.

@@ -6,10 +6,12 @@ mod trace;
 
 use crate::context::AgentHandle;
 use crate::goal::{SideEvent, scope_of};
-use crate::{Agents, SolveKind, stopping};
+use crate::{Agents, SolveKind, acting, stopping};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use synod_api::{Code, Conclusion, ErrorBody, Explanation, GoalRequest, WhyRequest, error};
+use synod_api::{
+    Code, Conclusion, ErrorBody, Explanation, GoalRequest, ProofStep, WhyRequest, error,
+};
 use synod_prolog::frame::{self, GoalKind, Verdict};
 use synod_space::Space;
 
@@ -27,8 +29,14 @@ impl Agents {
                     .filter(|_| scope.is_none())
                     .unwrap_or(unknown)
             })?;
+        acting::log(&self.context, &agent, visitor.as_ref(), "why").await;
+        let could_act = visitor.is_none();
         let request = GoalRequest { goal, min_index, as_of, visitor, ..GoalRequest::default() };
-        Ok((self.explain(&agent, kind, request).await?, agent.space))
+        let mut explanation = self.explain(&agent, kind, request).await?;
+        if could_act && explanation.steps.iter().any(lacks_user) {
+            explanation.notes.push("no user calls this goal: name one with --as USER".to_owned());
+        }
+        Ok((explanation, agent.space))
     }
 
     /// Returns the error for an agent whose program only other nodes have.
@@ -45,7 +53,8 @@ impl Agents {
         kind: GoalKind,
         request: GoalRequest,
     ) -> Result<Explanation, ErrorBody> {
-        let is_visitor = request.visitor.is_some();
+        let is_visitor =
+            request.visitor.as_ref().is_some_and(|it| !it.is_acted() || it.scope.is_some());
         let mut goal = self.goals.prepare(SolveKind::Query, request)?;
         (goal.kind, goal.context.is_read_only) = (kind, true);
         let (read, is_behind) =
@@ -89,6 +98,12 @@ impl Agents {
             agent_behind: is_behind.load(Ordering::Relaxed),
         })
     }
+}
+
+/// Whether a step has failed that only succeeds for a user.
+fn lacks_user(step: &ProofStep) -> bool {
+    let goal = step.goal.trim_start_matches("synod:");
+    step.port == "fail" && ["caller(user(", "caller_claim("].iter().any(|it| goal.starts_with(it))
 }
 
 fn checked(max_steps: Option<u32>) -> Result<u32, ErrorBody> {

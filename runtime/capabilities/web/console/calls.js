@@ -3,10 +3,11 @@
 
 import { h } from './dom.js';
 
-/** @typedef {{predicate: string, caller?: string, from: number, to: number}} Call */
+/** @typedef {{predicate: string, caller?: string, by_admin?: boolean, from: number, to: number}} Call */
 
 /** @param {Call} call */
-export const callText = ({ predicate, caller }) => `in ${predicate}${caller ? ` for ${caller}` : ''}`;
+export const callText = ({ predicate, caller, by_admin }) =>
+  `in ${predicate}${caller ? ` for ${caller}` : ''}${by_admin ? ' by an administrator' : ''}`;
 
 /** @param {(query: string) => void} chosen gets the conditions for `/v1/log`, or '' if there are none */
 export function callFilter(chosen) {

@@ -3,6 +3,7 @@
 
 import { refusal } from '/client/synod/errors.js';
 import { unique } from '/client/synod/json.js';
+import { queryFor } from './acting.js';
 import { cellOfJson } from './cells.js';
 import { h } from './dom.js';
 import { field, form, textBox } from './form.js';
@@ -48,8 +49,13 @@ async function call(api, path, body, writes) {
   return itemsOf(membersOf(text).get('answers') ?? '[]');
 }
 
-/** @param {import('./link.js').Link} api @param {import('./whole.js').Agent} agent @param {import('./whole.js').Export} exported */
-export function exportForm(api, { route }, { predicate, about, writes = false, fields = [] }) {
+/**
+ * @param {import('./link.js').Link} api
+ * @param {import('./whole.js').Agent} agent
+ * @param {import('./whole.js').Export} exported
+ * @param {() => import('./acting.js').ActAs | undefined} [readUser] for an export to users
+ */
+export function exportForm(api, { route }, { predicate, about, writes = false, fields = [] }, readUser) {
   const { name } = functor(predicate);
   const inputs = fields.filter((it) => it.input).map(argument);
   const outputs = fields.filter((it) => !it.input).map((it) => it.name);
@@ -59,9 +65,12 @@ export function exportForm(api, { route }, { predicate, about, writes = false, f
   async function send(values) {
     table.clear();
     const body = `{${values.map((value, i) => `${JSON.stringify(inputs[i].name)}:${value}`).join(',')}}`;
-    const answers = await call(api, `/v1/rpc/${encodeURIComponent(route)}/${encodeURIComponent(name)}`, body, writes).catch(blame);
+    const as = readUser?.();
+    const path = `/v1/rpc/${encodeURIComponent(route)}/${encodeURIComponent(name)}${queryFor(as)}`;
+    const answers = await call(api, path, body, writes).catch(blame);
     if (!answers) return '';
-    if (answers.length === 0) throw new Error(writes ? 'The call has failed. Nothing was written.' : 'There is no answer.');
+    const hint = readUser && !as ? ' The export is for users: name one above.' : '';
+    if (answers.length === 0) throw new Error((writes ? 'The call has failed. Nothing was written.' : 'There is no answer.') + hint);
     const rows = answers.map(membersOf).map((answer) => outputs.map((output) => cellOfJson(answer.get(output) ?? '')));
     if (outputs.length > 0) table.show(name, outputs, rows);
     return writes ? 'Committed.' : 'Succeeded.';

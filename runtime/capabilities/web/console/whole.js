@@ -5,7 +5,7 @@ import { atom } from './syntax.js';
 
 /** @typedef {import('./link.js').Link} Link */
 /** @typedef {{name: string, input: boolean, type: string, schema: {type?: string, enum?: string[]}}} Field */
-/** @typedef {{predicate: string, about?: string, writes?: boolean, fields?: Field[]}} Export */
+/** @typedef {{predicate: string, about?: string, to?: string[], writes?: boolean, fields?: Field[]}} Export */
 /**
  * @typedef {object} Agent
  * @property {string} name `NAME@NODE` for an instance

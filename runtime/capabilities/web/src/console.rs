@@ -30,6 +30,7 @@ macro_rules! file {
 const INDEX: &str = include_str!("../console/index.html");
 /// The other files, at `/console/NAME`.
 const FILES: &[(&str, &str)] = &[
+    file!("acting.js"),
     file!("answers.js"),
     file!("bar.js"),
     file!("cells.js"),

@@ -82,18 +82,12 @@ struct Open {
 struct MakeJwt {
     /// Name of the user
     user: String,
-    /// Add a claim with a text value; may be repeated
-    #[arg(long, env = "SYNOD_CLAIM", value_name = "NAME=TEXT", hide_env = true, value_parser = claim)]
+    /// Add a claim with a text value, or with any value as NAME:=JSON; may be repeated
+    #[arg(long, env = "SYNOD_CLAIM", value_name = "NAME=TEXT", hide_env = true, value_parser = units::claim)]
     claim: Vec<(String, Value)>,
     /// Lifetime of the JWT, with a unit
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", hide_env = true, default_value = "12h", value_parser = units::milliseconds_with_unit)]
     valid: u64,
-}
-
-fn claim(text: &str) -> Result<(String, Value), &'static str> {
-    text.split_once('=')
-        .map(|(name, value)| (name.to_owned(), value.into()))
-        .ok_or("write it as in role=admin")
 }
 
 /// Revoke a token immediately

@@ -83,6 +83,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 chunk: 10,
                 context: GoalContext {
                     caller: Some(Caller {
+                        is_acted: false,
                         agent: text(),
                         claims: text(),
                         node: "n".into(),

@@ -159,10 +159,15 @@ wire_struct! {
         pub claims: String,
         /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`], or [`Caller::USER`].
         pub role: String,
+        /// Whether an administrator acts as the user.
+        pub is_acted: bool,
     }
 }
 
 impl Caller {
+    /// The role of this node's administrator, who acts as a user and may still call everything.
+    pub const ADMIN: &str = "admin";
+
     /// The role of a client with a token that may not do everything.
     pub const VISITOR: &str = "visitor";
 

@@ -13,7 +13,8 @@ pub(super) fn calls_in(ops: &[Op], opener: &Opener) -> Vec<LogCall> {
     let call = |(to, op): (u32, &Op)| {
         let note = RunNote::in_op(op)?;
         let from = std::mem::replace(&mut next, to + 1);
-        let RunNote { agent, work, caller, input, .. } = RunNote::decode(&opener.open(note)?)?;
+        let RunNote { agent, work, caller, is_acted, input, .. } =
+            RunNote::decode(&opener.open(note)?)?;
         let (kind, predicate) = match work {
             Work::Call(of) => ("call".to_owned(), written(&of)),
             Work::Goal(of) => ("goal".to_owned(), written(&of)),
@@ -27,7 +28,7 @@ pub(super) fn calls_in(ops: &[Op], opener: &Opener) -> Vec<LogCall> {
             Input::Forgotten => Some(ERASED.to_owned()),
         };
         let caller = (caller != Term::EMPTY).then(|| caller.to_string());
-        Some(LogCall { agent, kind, predicate, caller, from, to, input })
+        Some(LogCall { agent, kind, predicate, caller, by_admin: is_acted, from, to, input })
     };
     (0..).zip(ops).filter_map(call).collect()
 }

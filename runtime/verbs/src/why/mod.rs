@@ -7,6 +7,7 @@ use super::call_args::CallArgs;
 use super::last_index::LastIndex;
 use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
+use super::user_args::UserArgs;
 use clap::Args;
 use synod_api::{
     CallFilter, Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest,
@@ -34,6 +35,8 @@ pub(crate) struct Why {
     calls: CallArgs,
     #[command(flatten)]
     args: TextArgs,
+    #[command(flatten)]
+    user: UserArgs,
 }
 
 /// Trace a past event, recorded call or dead letter, and print its calls and writes
@@ -76,6 +79,7 @@ impl Why {
             as_of,
             max_steps: self.options.max_steps,
             bindings: self.args.into_bindings()?,
+            act_as: self.user.into_request()?,
             visitor: None,
         };
         let may_miss = request.agent.is_some() && as_of.is_none();

@@ -2,6 +2,7 @@
 /** Asks goals, once or live. Asking only reads: a goal writes by a button of its own, as one transaction. */
 
 import { SynodError } from '/client/synod.js';
+import { acting } from '../acting.js';
 import { answers } from '../answers.js';
 import { completion } from '../complete.js';
 import { fill, h } from '../dom.js';
@@ -21,6 +22,7 @@ export function create(panel, api) {
   const complete = completion(field);
   const earlier = past();
   const agent = choice('Agent', () => void learn());
+  const user = acting();
   const live = h('input', { type: 'checkbox', role: 'switch' });
   const start = h('button', { type: 'submit', class: 'primary' }, 'Ask');
   const whyButton = h('button', { type: 'button', onclick: () => submit(explain) }, 'Why?');
@@ -38,11 +40,14 @@ export function create(panel, api) {
   h('label', { for: 'goal', class: 'hidden' }, 'Goal'),
   h('div', { class: 'goal' }, field, complete.element),
   h('div', { class: 'row' }, start, whyButton, stopButton, commit, h('label', { class: 'check' }, live, 'Live'), agent.element,
-    h('span', { class: 'muted hint' }, 'Enter asks, Shift+Enter begins a line, ↑ earlier goals, Tab completes')));
+    h('span', { class: 'muted hint' }, 'Enter asks, Shift+Enter begins a line, ↑ earlier goals, Tab completes')),
+  user.element);
   fill(panel, form, error.element, state, output, found.element, tree.element, more);
 
   let agents = callable([]);
   let asked = '';
+  /** The user of the last goal. @type {import('../acting.js').ActAs | undefined} */
+  let as;
   let limit = PAGE;
   /** @type {(() => void) | null} */
   let stop = null;
@@ -76,6 +81,12 @@ export function create(panel, api) {
     const goal = field.value.trim().replace(/\.$/, '');
     complete.close();
     if (!goal || commit.disabled) return;
+    try {
+      as = user.read();
+    } catch (why) {
+      error.fail(why);
+      return;
+    }
     earlier.add(goal);
     run(goal);
   }
@@ -112,7 +123,7 @@ export function create(panel, api) {
     field.setSelectionRange(at, at + 1);
   }
 
-  const target = () => (agent.select.value ? { agent: agent.select.value } : {});
+  const target = () => ({ ...(agent.select.value ? { agent: agent.select.value } : {}), ...(as && { as }) });
 
   /** @param {string} goal @param {number} most */
   function ask(goal, most) {

@@ -1,6 +1,7 @@
 // @ts-check
 /** Chooses an event or a typed export of an agent, and shows its form. */
 
+import { acting } from '../acting.js';
 import { fill, h } from '../dom.js';
 import { eventForm } from '../event-form.js';
 import { exportForm } from '../export-form.js';
@@ -13,11 +14,12 @@ export function create(panel, api) {
   const [agent, event, exported] = ['Agent', 'Event', 'Export'].map((label) => choice(label, draw));
   const typed = h('input', { type: 'text', spellcheck: false, autocapitalize: 'off', placeholder: 'deposit/2', oninput: draw });
   const other = h('label', { class: 'field' }, h('span', {}, 'Name/arity'), typed);
+  const user = acting();
   const [sending, calling] = [h('div'), h('div')];
   const empty = h('p', { class: 'empty', hidden: true }, 'No agent runs. Start one: ', h('code', {}, 'synod deploy FILE'));
   const all = h('div', { class: 'detail', hidden: true }, agent.element, h('div', { class: 'halves' },
     h('section', { class: 'card detail' }, h('h3', {}, 'Send an event'), event.element, other, sending),
-    h('section', { class: 'card detail' }, h('h3', {}, 'Call an export'), exported.element, calling)));
+    h('section', { class: 'card detail' }, h('h3', {}, 'Call an export'), exported.element, user.element, calling)));
   fill(panel, error.element, empty, all);
 
   let agents = callable([]);
@@ -50,7 +52,9 @@ export function create(panel, api) {
     exported.offer(routes.map((it) => it.predicate));
     const called = routes.find((it) => it.predicate === exported.select.value);
     exported.element.hidden = !called;
-    if (called) put(calling, [space, route, called], () => exportForm(api, chosen, called));
+    const isForUsers = !!called?.to?.includes('users');
+    user.element.hidden = !isForUsers;
+    if (called) put(calling, [space, route, called], () => exportForm(api, chosen, called, isForUsers ? user.read : undefined));
     else hint(calling, 'It has no typed export, such as :- exported(add(+title:string, -id:integer), [writes]).');
   }
 
