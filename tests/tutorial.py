@@ -50,7 +50,7 @@ SUBNETS = {"host 1": "192.0.2", "host 2": "198.51.100"}
 
 SHELL_PROMPT = re.compile(r"\[exit (\d+)\]\$ \Z")
 REPL_INPUT = re.compile(r"((?:@\d+ )?\?- )(.*)")
-FOREGROUND = re.compile(r"synod run (?!.*--detach)")
+FOREGROUND = re.compile(r"synod (dev|run (?!.*--detach))")
 PROCESS = re.compile(r"process (\d+)")
 CONTROL = re.compile(r"\x1b\[([?\d;]*)([A-Za-z])|(.)", re.DOTALL)
 

@@ -6,6 +6,8 @@ mod audit;
 mod builtins;
 mod classics;
 mod consent;
+#[cfg(feature = "web")]
+mod dev;
 mod edges;
 mod http;
 mod limits;
@@ -25,6 +27,7 @@ mod start;
 mod status;
 #[path = "../support/mod.rs"]
 mod support;
+mod testing;
 mod tools;
 mod verbs;
 mod watch;

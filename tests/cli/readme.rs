@@ -3,8 +3,8 @@
 use crate::world::{RunOutput, SYNOD, World};
 use std::path::Path;
 
-/// Commands that build Synod or need other hosts.
-const ELSEWHERE: [&str; 3] = ["cargo install", "tests/run", "synod tunnel"];
+/// Commands that build Synod or need other hosts, and the first steps, which the tutorial's test takes.
+const ELSEWHERE: [&str; 4] = ["cargo install", "tests/run", "synod tunnel", "synod dev"];
 
 #[test]
 fn the_readme_runs_as_one_script() {

@@ -98,6 +98,20 @@ export class App {
     return child;
   }
 
+  /** Starts `synod dev`. `line` waits for its next line that matches, and returns the first group. */
+  dev() {
+    const child = this.start(synod, 'dev');
+    const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    const line = async (/** @type {RegExp} */ pattern) => {
+      for (let next = await lines.next(); !next.done; next = await lines.next()) {
+        const found = pattern.exec(next.value);
+        if (found) return found[1];
+      }
+      throw new Error(`synod dev has ended before ${pattern}`);
+    };
+    return { child, line };
+  }
+
   /** @param {...string} args */
   up(...args) {
     return this.start(synod, 'up', '--config', 'synod.toml', ...args);

@@ -1,14 +1,15 @@
 // @ts-check
-/** The application on one node, behind nginx under a sub-path. */
+/** The application under `synod dev`, and then deployed on one node, behind nginx under a sub-path. */
 
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, renameSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Synod } from '../../clients/js/synod.js';
-import { App, ready, source, until } from './app.js';
-import { add, titles, visit } from './page.js';
+import { App, ready, source, stop, until } from './app.js';
+import { add, follow, titles, visit } from './page.js';
 
 const require = createRequire(import.meta.url);
 const ORIGIN = 'http://127.0.0.1:8080';
@@ -31,7 +32,46 @@ test('the application behind nginx', { timeout: 240_000 }, async (t) => {
   startNginx(app);
   await ready(BASE);
   const admin = await app.synod('web', 'token', '--role', 'admin');
-  await app.remote(BASE, admin, 'deploy', 'todo.pl');
+
+  await t.test('is developed beside the real node, with test users and the console', async (t) => {
+    const taken = createServer().listen(7700, '127.0.0.1');
+    t.after(() => void taken.close());
+    const { child, line } = app.dev();
+    const links = [await line(/^console +(.*)/), await line(/^ada +(.*)/), await line(/^bob +(.*)/)];
+    assert.equal(new URL(links[0]).port, '7701');
+    assert.match(await line(/^\[dev\] (.*)/), /version 1 of todo runs.*2 passed/);
+    const [panel, ada, bob] = await Promise.all(links.map((link) => follow(t, link)));
+    await add(ada, 'Tea');
+
+    app.edit('todo.pl', (text) => text.replace('    item(User', '    item(Usr'));
+    assert.equal(await line(/^\[dev\] (.*;.*)/), 'check failed; version 1 keeps running');
+    await bob.reload();
+    await bob.getByText('Nothing to do').waitFor();
+    const count = ':- exported(count(-n:integer), [to(users)]).\ncount(N) :- caller_claim(n, N).\n';
+    app.edit('todo.pl', (text) => text.replace('Usr', 'User') + count);
+    assert.match(await line(/^\[dev\] (.*;.*)/), /version 2 of todo runs/);
+
+    const box = (/** @type {string} */ name) => panel.getByRole('textbox', { name, exact: true });
+    await panel.getByRole('tab', { name: 'Forms' }).click();
+    await panel.getByLabel('Export').selectOption('count/1');
+    await box('As user').fill('bob');
+    await box('Claims').fill('{"n": 417}');
+    await panel.getByRole('button', { name: 'Call', exact: true }).click();
+    await panel.getByRole('cell', { name: '417' }).waitFor();
+    await panel.getByRole('tab', { name: 'Ask' }).click();
+    await box('As user').fill('bob');
+    await panel.getByLabel('Goal', { exact: true }).fill('add("Jam", [], _)');
+    await panel.getByRole('button', { name: 'Run as transaction' }).click();
+    await panel.getByRole('button', { name: 'Commit its writes?' }).click();
+    await bob.getByText('Jam', { exact: true }).waitFor();
+    assert.deepEqual([await titles(ada), await titles(bob)], [['Tea'], ['Jam']]);
+
+    const headers = { authorization: `Bearer ${new URL(links[1]).hash.slice(1)}` };
+    assert.equal((await fetch(`${BASE}/v1/rpc/todo/openapi.json`, { headers })).status, 401);
+    await stop(child, 'SIGINT');
+  });
+
+  await app.remote(BASE, admin, 'deploy');
   const jwt = (/** @type {string} */ user, valid = '1h') => app.synod('web', 'jwt', user, '--valid', valid);
 
   await t.test('passes its own tests on both engines', async () => {

@@ -8,8 +8,11 @@ import { launch, open } from '../console/browser.js';
 const browser = await launch();
 after(() => browser.close());
 
+/** @param {import('node:test').TestContext} t @param {string} link */
+export const follow = (t, link) => open(t, browser, link);
+
 /** @param {import('node:test').TestContext} t @param {string} url @param {string} token */
-export const visit = (t, url, token) => open(t, browser, `${url}/files/#${token}`);
+export const visit = (t, url, token) => follow(t, `${url}/files/#${token}`);
 
 /** @param {Page} page */
 export const titles = (page) => page.locator('li .title').allTextContents();

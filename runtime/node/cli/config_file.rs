@@ -69,7 +69,11 @@ pub(super) fn read(path: &Path) -> Result<Table, String> {
 }
 
 /// Relative paths are meant from the file's folder.
-fn arguments(flag: &Arg, value: Value, folder: &Path) -> Result<Vec<OsString>, &'static str> {
+pub(super) fn arguments(
+    flag: &Arg,
+    value: Value,
+    folder: &Path,
+) -> Result<Vec<OsString>, &'static str> {
     let name = OsString::from(format!("--{}", flag.get_long().unwrap_or_default()));
     let values = flag.get_num_args().unwrap_or_default();
     let is_path = flag

@@ -2,9 +2,11 @@
 
 use super::foreground::NodeArgs;
 use super::user::User;
+use rustix::process::{Signal, getpid, getppid, set_parent_process_death_signal};
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use synod_cli::{Failure, say};
@@ -32,7 +34,11 @@ pub(crate) fn start(
     let executable = std::env::current_exe().map_err(|error| {
         Failure::error(format!("cannot find the path of the synod executable: {error}"))
     })?;
-    let mut child = Command::new(&executable)
+    let mut command = Command::new(&executable);
+    if node.is_for_tests {
+        end_with_parent(&mut command);
+    }
+    let mut child = command
         .args(["up", "--in-background", "--data"])
         .arg(data)
         .args(node.to_args())
@@ -65,6 +71,18 @@ pub(crate) fn start(
         say(format_args!("synod: {reminder}"));
     }
     Ok(line.trim_end().to_owned())
+}
+
+/// Has the kernel send SIGTERM to a child when the thread that starts it ends, even by `kill -9`.
+pub(crate) fn end_with_parent(command: &mut Command) {
+    let parent = getpid();
+    let ask = move || {
+        set_parent_process_death_signal(Some(Signal::TERM))?;
+        // No signal comes for a parent that has ended already.
+        if getppid() == Some(parent) { Ok(()) } else { Err(rustix::io::Errno::SRCH.into()) }
+    };
+    // SAFETY: the closure makes two system calls, and neither allocates nor locks.
+    unsafe { command.pre_exec(ask) };
 }
 
 /// Moves this process to a session of its own, so that it does not end with its terminal.

@@ -17,6 +17,7 @@ const EXAMPLES: Examples = &[
     ("deploy history", &["synod deploy history todo"]),
     ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),
     ("deploy remove", &["synod deploy remove todo"]),
+    ("dev", &["synod dev", "synod dev shop.pl --reset --user eve"]),
     ("up", &["synod up --detach --node alpha"]),
     (
         "replay",

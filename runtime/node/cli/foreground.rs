@@ -97,7 +97,7 @@ pub(crate) struct NodeArgs {
     pub(super) awaits_agent: bool,
     /// Set by `synod test`.
     #[arg(long = "for-tests", hide = true)]
-    is_for_tests: bool,
+    pub(super) is_for_tests: bool,
     /// The options of deployed agents. A background process gets them whole, since its variables may be meant for `synod run`.
     #[arg(long, hide = true, value_parser = agent_options)]
     pub(super) deployed_options: Option<AgentOptions>,

@@ -10,7 +10,7 @@ const HEADINGS: &[(&str, &[&str])] = &[
     ("Send events and query facts", &["broadcast", "query", "facts", "transact", "call", "import"]),
     (
         "Write and debug programs",
-        &["new", "example", "check", "test", "repl", "why", "pending", "outcome"],
+        &["new", "dev", "example", "check", "test", "repl", "why", "pending", "outcome"],
     ),
     ("Share between nodes", &["space", "module", "publish", "subscribe", "file"]),
     ("Connect networks", &["site", "peer", "tunnel", "net", "group"]),

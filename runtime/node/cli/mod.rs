@@ -9,6 +9,7 @@ mod comparison;
 mod config_file;
 mod deploy;
 mod detach;
+mod dev;
 mod doctor;
 mod elsewhere;
 mod examples;
@@ -53,6 +54,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Verb {
     Run(Box<run::Run>),
+    Dev(Box<dev::Dev>),
     Up(Box<up::Up>),
     Deploy(deploy::Deploy),
     Replay(replay::Replay),
@@ -137,6 +139,7 @@ pub(crate) fn main() -> ExitCode {
     }
     let ended = match verb {
         Verb::Run(run) => run.run(&global),
+        Verb::Dev(dev) => block_on(dev.run(&global, command(), &matches)),
         Verb::Deploy(deploy) => block_on(deploy.run(&global)),
         Verb::Up(up) => up.run(&global),
         Verb::Replay(replay) => block_on(replay.run(&global)),

@@ -48,8 +48,13 @@ impl Project {
         Ok(Some(Self { folder: folder.to_owned(), settings }))
     }
 
+    /// Returns the path of its settings, whether that file exists or not.
+    pub(super) fn file(&self) -> PathBuf {
+        self.folder.join(FILE)
+    }
+
     fn wrong(&self, key: &str, why: &str) -> Failure {
-        Failure::in_file(&self.folder.join(FILE), format!("{key}: {why}"))
+        Failure::in_file(&self.file(), format!("{key}: {why}"))
     }
 
     fn named_program(&self) -> Result<Option<PathBuf>, Failure> {

@@ -21,6 +21,8 @@ use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.
 pub(super) const AGENT: &str = "test";
+/// How the error about a program without tests begins.
+pub(super) const NO_TESTS: &str = "no tests found";
 
 /// Run the tests of a program
 ///
@@ -40,6 +42,9 @@ A test:
 Predicates for tests:
   given(Fact)             Add a fact
   event(Event)            Have the program handle an event
+  start                   Run on(start)
+  deliver                 Have the program handle what was broadcast, in order
+  called_by(user(ada))    Set the caller for the rest of the test
   trigger(Trigger)        Call on/1 with any other trigger, such as
                           timer(clear) or message(news, beta, hello)
   expect(Goal)            Fail the test with a message if Goal fails
@@ -180,7 +185,7 @@ impl Test {
         if passed + failed == 0 {
             let tests = tests_beside(file);
             return Err(Failure::error(format!(
-                "no tests found: add `test(Name) :- Goal.` to {}",
+                "{NO_TESTS}: add `test(Name) :- Goal.` to {}",
                 tests.display()
             )));
         }
@@ -221,7 +226,11 @@ async fn ask(client: &Client, goal: String) -> Result<(Value, String), CallError
 }
 
 /// Publishes the files beside a program that it or its tests use as modules of the space. Returns what has failed.
-async fn publish_modules(client: &Client, file: &Path, engine: Option<EngineKind>) -> Vec<Failure> {
+pub(super) async fn publish_modules(
+    client: &Client,
+    file: &Path,
+    engine: Option<EngineKind>,
+) -> Vec<Failure> {
     let folder = file.parent().unwrap_or(Path::new("/"));
     let mut failures = Vec::new();
     for (name, path) in sources::modules_in(folder, &[file, &tests_beside(file)]) {

@@ -1,4 +1,4 @@
-//! `synod run --watch`: reloads the program when one of its files is saved.
+//! Notices when a file of a program is saved, for `synod run --watch` and `synod dev`.
 
 use rustix::fs::inotify::{CreateFlags, Reader, WatchFlags, add_watch, init};
 use rustix::io::Errno;
@@ -20,13 +20,22 @@ const QUIET_TIME: Duration = Duration::from_millis(100);
 /// After this time the program is loaded, even if files are still being written.
 const MAX_SAVE_TIME: Duration = Duration::from_secs(1);
 
+type Find = fn(&Path) -> BTreeSet<PathBuf>;
+
 /// The files of a program, watched by inotify(7).
 #[derive(Debug)]
 pub(crate) struct Watch {
     program: PathBuf,
     inotify: Arc<OwnedFd>,
     events: mpsc::Receiver<Result<(), Errno>>,
-    folders: BTreeSet<PathBuf>,
+    /// Finds the files of the program.
+    find: Find,
+    /// Files that are watched beside those.
+    further: Vec<PathBuf>,
+    /// Whether a file that is gone counts as changed.
+    reports_removals: bool,
+    /// Whether an event has come since the last scan. So no save is lost if a wait is cancelled.
+    is_due: bool,
     /// The contents of each file at the last scan.
     files: BTreeMap<PathBuf, blake3::Hash>,
 }
@@ -34,6 +43,16 @@ pub(crate) struct Watch {
 impl Watch {
     /// Starts to watch the files of a program.
     pub(crate) fn new(program: &Path) -> Result<Self, Failure> {
+        Self::of_project(program, sources::find, Vec::new())
+            .map(|it| Self { reports_removals: false, ..it })
+    }
+
+    /// Starts to watch files that may come and go. All paths are absolute.
+    pub(crate) fn of_project(
+        program: &Path,
+        find: Find,
+        further: Vec<PathBuf>,
+    ) -> Result<Self, Failure> {
         let fail = |error: Errno| watch_error(program, error.into());
         let inotify = Arc::new(init(CreateFlags::CLOEXEC).map_err(fail)?);
         // One event is enough: it leads to a scan of all files.
@@ -41,8 +60,17 @@ impl Watch {
         let reader = Arc::clone(&inotify);
         // The thread runs until the process ends.
         std::thread::spawn(move || read(&reader, &sender));
-        let (program, folders) = (program.to_owned(), BTreeSet::new());
-        let mut watch = Self { program, inotify, events, folders, files: BTreeMap::new() };
+        let (program, files) = (program.to_owned(), BTreeMap::new());
+        let mut watch = Self {
+            program,
+            inotify,
+            events,
+            find,
+            further,
+            reports_removals: true,
+            is_due: false,
+            files,
+        };
         watch.scan()?;
         Ok(watch)
     }
@@ -73,9 +101,12 @@ impl Watch {
     }
 
     /// Waits until the contents of files change, and returns their names.
-    async fn changed(&mut self) -> Result<Vec<String>, Failure> {
+    pub(crate) async fn changed(&mut self) -> Result<Vec<String>, Failure> {
         loop {
-            self.event().await?;
+            if !self.is_due {
+                self.event().await?;
+                self.is_due = true;
+            }
             let deadline = Instant::now() + MAX_SAVE_TIME;
             // Editors write in several steps, and may replace the file.
             loop {
@@ -104,27 +135,39 @@ impl Watch {
         }
     }
 
-    /// Reads all files, and returns the names of those whose contents have changed. Missing files are skipped: they are
-    /// being replaced, or no longer loaded.
-    fn scan(&mut self) -> Result<Vec<String>, Failure> {
+    /// Reads all files, and returns the names of those whose contents have changed.
+    pub(crate) fn scan(&mut self) -> Result<Vec<String>, Failure> {
+        self.is_due = false;
         let mut changed = Vec::new();
-        for path in sources::find(&self.program) {
-            if let Some(folder) = path.parent()
-                && !self.folders.contains(folder)
-            {
-                let writes = WatchFlags::CLOSE_WRITE | WatchFlags::MOVED_TO | WatchFlags::CREATE;
-                add_watch(&*self.inotify, folder, writes | WatchFlags::ONLYDIR)
-                    .map_err(|error| watch_error(folder, error.into()))?;
-                self.folders.insert(folder.to_owned());
-            }
-            let Ok(bytes) = std::fs::read(&path) else { continue };
-            let hash = blake3::hash(&bytes);
-            if self.files.insert(path.clone(), hash) != Some(hash) {
+        for path in (self.find)(&self.program).iter().chain(&self.further) {
+            self.watch_folder_of(path)?;
+            // Editors write to the target of a link.
+            path.canonicalize().map_or(Ok(()), |target| self.watch_folder_of(&target))?;
+            let has_changed = match std::fs::read(path).map(|bytes| blake3::hash(&bytes)) {
+                Ok(hash) => self.files.insert(path.clone(), hash) != Some(hash),
+                Err(_) => self.reports_removals && self.files.remove(path).is_some(),
+            };
+            if has_changed {
                 let name = path.file_name().unwrap_or(path.as_os_str());
                 changed.push(name.to_string_lossy().into_owned());
             }
         }
         Ok(changed)
+    }
+
+    /// Watches the nearest folder above a file that exists. Each scan does so anew, since git may have replaced the folder.
+    fn watch_folder_of(&self, file: &Path) -> Result<(), Failure> {
+        let writes = WatchFlags::CLOSE_WRITE | WatchFlags::MOVED_TO | WatchFlags::CREATE;
+        let removals = WatchFlags::DELETE | WatchFlags::MOVED_FROM | WatchFlags::MOVE_SELF;
+        for folder in file.ancestors().skip(1) {
+            match add_watch(&*self.inotify, folder, writes | removals | WatchFlags::ONLYDIR) {
+                Ok(_) => break,
+                // The program's text may name any path.
+                Err(error) if error == Errno::NOENT || !file.exists() => {}
+                Err(error) => return Err(watch_error(folder, error.into())),
+            }
+        }
+        Ok(())
     }
 }
 
@@ -148,5 +191,7 @@ fn read(inotify: &OwnedFd, events: &mpsc::Sender<Result<(), Errno>>) {
 
 fn watch_error(path: &Path, error: io::Error) -> Failure {
     let path = path.display();
-    Failure::error(format!("{path} cannot be watched: {error}; run it without --watch"))
+    Failure::error(format!(
+        "{path} cannot be watched: {error}; check its permissions, and `sysctl fs.inotify`"
+    ))
 }

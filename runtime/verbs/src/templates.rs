@@ -180,9 +180,9 @@ fn write_web(name: &str, global: &Global) -> Result<Verdict, Failure> {
         .open(format!("{name}/jwt.secret"));
     file.and_then(|mut file| writeln!(file, "{secret}")).map_err(failed)?;
     global.out().line(format_args!(
-"{name}/\n\n  cd {name}\n  synod test {name}.pl\n  synod up --config synod.toml --detach\n  synod deploy {name}.pl\n\n\
-             and open the link of a user:\n\n  echo \"$(synod web url)/files/#$(synod web jwt ada)\""
-))?;
+        "{name}/\n\n  cd {name}\n  synod dev\n\nand to deploy it:\n\n  synod up --config synod.toml --detach\n  \
+         synod deploy\n  echo \"$(synod web url)/files/#$(synod web jwt ada)\""
+    ))?;
     Ok(Verdict::Yes)
 }
 

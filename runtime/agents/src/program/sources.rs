@@ -37,6 +37,18 @@ pub fn find(program: &Path) -> BTreeSet<PathBuf> {
     found
 }
 
+/// Returns the files of [`find`], and the paths at which a new file would be loaded too.
+pub fn wanted(program: &Path) -> BTreeSet<PathBuf> {
+    let mut all = find(program);
+    for file in all.clone() {
+        let (Ok(text), Some(folder)) = (program_text(&file), file.parent()) else { continue };
+        let names = loaded(&text).into_iter().chain(module_names(&text)).take(MAX_FILES);
+        let paths = names.flat_map(|name| [folder.join(&name), folder.join(format!("{name}.pl"))]);
+        all.extend(paths.filter(|path| !path.exists()));
+    }
+    all
+}
+
 /// Returns the modules of the space that programs use and that are in a folder as `NAME.pl`, each after those that it
 /// uses itself.
 pub fn modules_in(folder: &Path, programs: &[&Path]) -> Vec<(String, PathBuf)> {
