@@ -173,18 +173,22 @@ result(Key, Result) :-
 % As `event/1`, for any trigger of `on/1`, such as `timer(Term)`.
 trigger(Trigger) :-
     host_do(test_check),
-    handler_module(Module),
+    handler_goal(Trigger, Goal),
     fresh_tables,
-    (   catch(synod:transaction(Module:on(Trigger)), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
+    (   catch(synod:transaction(Goal), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
     ;   Why = [no_handler(Trigger)]
     ),
     fresh_tables,
     (   host(has_refused, true) -> true
     ;   var(Why) -> true
     ;   ( Why = [threw(Error)|_] -> Result = threw(Error) ; Result = no ),
-        ( host(locate, explain) -> explain(tested(Result, Module:on(Trigger))) ; true ),
+        ( host(locate, explain) -> explain(tested(Result, Goal)) ; true ),
         throw(failed(Why))
     ).
+
+% Written inside of a meta-call, Scryer would run this goal in `user`, whatever the module is.
+handler_goal(Trigger, Module:on(Trigger)) :-
+    handler_module(Module).
 
 %% effect(?Effect) is nondet.
 %
@@ -249,7 +253,8 @@ checked(Goal) :-
 
 why(Ball, Why) :-
     (   Ball = failed([expected(Goal0)]) ->
-        ( Goal0 = _:Goal -> true ; Goal = Goal0 ),
+        ( Goal0 = _:Goal1 -> true ; Goal1 = Goal0 ),
+        as_written(Goal1, Goal),
         said("expected ", Goal, "", Why)
     ;   Ball = failed([undeclared(PI)]) -> said("", PI, " is used in given/1, but is neither replicated nor dynamic", Why)
     ;   Ball = failed([endless(Term)]) ->

@@ -35,6 +35,10 @@ clean_up :-
 explain(Given) :-
     synod_engine:explain(Given).
 
+% Without the modules and expansions that the loader has added.
+as_written(Expanded, Goal) :-
+    ( synod_rules:source(user, Expanded, Goal) -> true ; Goal = Expanded ).
+
 joined(Parts, Text) :-
     lists:append(Parts, Text).
 

@@ -38,6 +38,8 @@ clean_up.
 explain(Given) :-
     synod_goals:explain(Given).
 
+as_written(Goal, Goal).
+
 joined(Parts, Text) :-
     atomics_to_string(Parts, Text).
 

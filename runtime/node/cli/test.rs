@@ -12,10 +12,11 @@ use std::time::Instant;
 use synod::scratch::Files;
 use synod_agents::{choice, sources};
 use synod_api::{
-    AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, PublishRequest, RunRequest,
+    AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, ModuleText, PublishRequest,
+    RunRequest,
 };
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client,
+    CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client, encode,
 };
 use synod_verbs::{down, lines};
 
@@ -245,10 +246,15 @@ async fn publish(
     name: String,
     path: &Path,
     engine: Option<EngineKind>,
-) -> Result<Value, Failure> {
+) -> Result<(), Failure> {
     let request =
         PublishRequest { name, text: sources::bundle(path)?, engine, space: None, author: None };
-    Ok(client.post("/v1/modules", &request).await?)
+    // Under `synod dev` the node may have this text already, and each new version restarts the engines.
+    let known = client.get::<ModuleText>(&format!("/v1/modules/{}", encode(&request.name))).await;
+    if !known.is_ok_and(|it| it.text == request.text) {
+        client.post::<Value>("/v1/modules", &request).await?;
+    }
+    Ok(())
 }
 
 /// Returns the path of the file with a program's tests.

@@ -39,6 +39,7 @@ fn what_an_administrator_does_as_a_user_is_logged_repeated_and_forgotten() {
         assert_eq!(world.run(["query", "mine(X)", "--as=bob"]).code, 1);
         let proof = world.run_ok(["why", "mine(X)", ANN]);
         assert!(proof.contains("me(15)") && proof.contains("by an administrator"), "{proof}");
+        assert!(world.run_ok(["why", "add(oil)", ANN, WRITER]).contains("item(15,oil)"));
         assert!(world.run(["why", "mine(X)"]).stdout.contains("--as USER"));
         assert!(world.run_ok(["log", "show"]).contains(LOGGED));
         let line = r#"an administrator acts as the user "Ann@example.com": query"#;

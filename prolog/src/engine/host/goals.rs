@@ -257,6 +257,12 @@ impl Host {
         let called = indicators(called);
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         let Some(writer) = self.loading.access.writer_among(called) else { return Ok(()) };
+        // A proof discards its writes, which only an administrator may use to try an export.
+        if self.goals.caller.is_none()
+            && matches!(self.goals.to_explain, Some(GoalKind::Why { .. }))
+        {
+            return Ok(());
+        }
         if !self.goals.is_transaction {
             return Err(errors::permission("call", "outside_transaction", writer));
         }

@@ -240,6 +240,8 @@ impl Host {
         match (name, &trial.purpose) {
             // The node has brought the replica up to date, and both runs have to see the same.
             ("linearizable", _) if is_goal => return Ok(Reply::Done),
+            // The handler of a test runs again here without its transaction.
+            ("in_test_body", _) => return Ok(false.into()),
             ("call_close", _) if !is_goal => return Ok(Reply::Done),
             ("other_outside", _) if !is_goal => return Ok(Reply::Done),
             _ if self.is_on_tape(name, args) => {}

@@ -18,8 +18,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 
 /// Returns the command of a verb on this data folder.
-pub(super) fn command(verb: &str, data: &Path) -> Command {
-    let mut command = Command::new(synod::process::executable());
+pub(super) fn command(verb: &str, data: &Path) -> io::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
     // These variables may name the user's real node, its peers or its keys.
     for (name, _) in std::env::vars_os() {
         if name.as_encoded_bytes().starts_with(b"SYNOD_")
@@ -31,7 +31,7 @@ pub(super) fn command(verb: &str, data: &Path) -> Command {
     // In a group of its own the child gets no Ctrl-C, so that the children can be stopped in order.
     command.arg(verb).arg("--data").arg(data).stdin(Stdio::null()).process_group(0);
     end_with_parent(command.as_std_mut());
-    command
+    Ok(command)
 }
 
 /// Asks a child to end, and waits until it has.
@@ -63,7 +63,7 @@ impl Job {
         let output = File::from(memfd_create(verb, MemfdFlags::CLOEXEC)?);
         fcntl_setfl(&output, OFlags::APPEND)?;
         let (stdout, stderr) = (output.try_clone()?, output.try_clone()?);
-        let child = command(verb, data).args(args).stdout(stdout).stderr(stderr).spawn()?;
+        let child = command(verb, data)?.args(args).stdout(stdout).stderr(stderr).spawn()?;
         Ok(Self { child, output })
     }
 

@@ -65,7 +65,7 @@ impl Node {
         port: u16,
         args: &[OsString],
     ) -> Result<(), Failure> {
-        let mut command = child::command("up", &folder.data);
+        let mut command = child::command("up", &folder.data)?;
         command.args(OWN_FLAGS).args(args);
         if cfg!(feature = "web") {
             command.arg(format!("--web=127.0.0.1:{port}"));

@@ -171,8 +171,11 @@ impl Session {
     async fn deploy(&mut self) -> Result<bool, Failure> {
         let program = std::path::absolute(&self.setup.program)?;
         let engine = choice::engine_of(&program, self.setup.engine).ok();
-        for failure in publish_modules(&self.client, &program, engine).await {
+        if let Some(failure) =
+            publish_modules(&self.client, &program, engine).await.into_iter().next()
+        {
             failure.report();
+            return Ok(false);
         }
         // The check and the tests have run, and facts that a save orphans here are only test data.
         let job = self.start_job("deploy", &["--no-strict"])?;
