@@ -181,6 +181,13 @@ groups:
           summary: "Tables of facts of {{ $labels.space }} were found damaged {{ $value }} times"
           description: "The node rebuilds them from its snapshot and log. Check its disk."
 
+      - alert: SynodExportErrors
+        expr: increase(synod_export_calls_total{outcome="error"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls of an export have ended in an error"
+          description: "The console's tab Agents has the errors and their places."
+
       - alert: SynodRejoined
         expr: synod_rejoins_total > 0
         labels: {severity: warning}

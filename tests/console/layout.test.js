@@ -1,7 +1,7 @@
 // @ts-check
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { answered, node, openPage, openTab } from './shared.js';
+import { answered, goTo, node, openPage, openTab } from './shared.js';
 
 const TABS = ['Overview', 'Agents', 'Pending', 'Log', 'Facts', 'Ask', 'Forms', 'Gossip'];
 const long = 'long_'.repeat(40);
@@ -18,7 +18,7 @@ await node.ask('/v1/transact', { goal: `schedule_event(after(3600), ${long})`, a
  */
 async function eachTab(page, look) {
   for (const tab of TABS) {
-    await page.getByRole('tab', { name: tab }).click();
+    await goTo(page, tab);
     const panel = page.getByRole('tabpanel', { name: tab });
     if (tab === 'Overview') await panel.getByText('leads, this node').first().waitFor();
     if (tab === 'Agents') {

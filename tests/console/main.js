@@ -12,5 +12,6 @@ import './pending.test.js';
 import './proxy.test.js';
 import './sign-in.test.js';
 import './text.test.js';
+import './typed.test.js';
 import './whole.test.js';
 import './why.test.js';

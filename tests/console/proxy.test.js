@@ -19,6 +19,7 @@ for (const prefix of ['/tools/synod', '/console']) {
     await page.getByRole('button', { name: 'Call' }).click();
     await page.getByText('Succeeded.').waitFor();
     await page.reload();
+    await page.getByRole('button', { name: 'All tabs' }).click();
     await page.getByRole('tab', { name: 'Tunnels' }).waitFor();
     for (const tab of await page.getByRole('tab').all()) {
       await tab.click();

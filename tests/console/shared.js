@@ -32,6 +32,14 @@ after(async () => {
  */
 export const openPage = (t, path, options) => open(t, browser, node.url + path, options);
 
+/** Opens a tab, which may be folded away. @param {import('playwright-core').Page} page @param {string} name */
+export async function goTo(page, name) {
+  const tab = page.getByRole('tab', { name });
+  await page.getByRole('tab', { name: 'Overview' }).waitFor();
+  if (!await tab.isVisible()) await page.getByRole('button', { name: 'All tabs' }).click();
+  await tab.click();
+}
+
 /**
  * Signs in as the node's administrator, and goes to a tab.
  * @param {import('node:test').TestContext} t
@@ -40,7 +48,7 @@ export const openPage = (t, path, options) => open(t, browser, node.url + path, 
  */
 export async function openTab(t, tab, options) {
   const page = await openPage(t, `/#${node.run('web', 'token', '--role', 'admin')}`, options);
-  await page.getByRole('tab', { name: tab }).click();
+  await goTo(page, tab);
   return page;
 }
 
@@ -54,7 +62,7 @@ export function ownNode(t, ...args) {
 /** Like `openTab`, for such a node. @param {import('node:test').TestContext} t @param {TestNode} own @param {string} tab */
 export async function openAt(t, own, tab, url = own.url) {
   const page = await open(t, browser, `${url}/#${own.run('web', 'token', '--role', 'admin')}`);
-  await page.getByRole('tab', { name: tab }).click();
+  await goTo(page, tab);
   return page;
 }
 

@@ -1,7 +1,7 @@
 // @ts-check
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { answered, node, openTab } from './shared.js';
+import { answered, goTo, node, openTab } from './shared.js';
 
 const markup = '<img src="/none" onerror="document.title = 1"><b>bold</b>';
 
@@ -33,7 +33,7 @@ test('text of users stays text wherever it is shown', async (t) => {
   await goal.press('Enter');
   await isText('.notice');
 
-  await page.getByRole('tab', { name: 'Gossip' }).click();
+  await goTo(page, 'Gossip');
   await page.getByLabel('Topic').fill(markup);
   await page.getByRole('button', { name: 'Hear' }).click();
   await isText('.chips button');

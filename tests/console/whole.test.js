@@ -59,6 +59,7 @@ test('a member without agents shows those of the others, and their loss', async 
   await row(/^2 current from index/);
   await row(/^1 ran from index/);
   await press('far running');
+  await row(/^answer\/1 2 0 /);
   await panel.getByRole('log').getByText('no_good').first().waitFor();
   await panel.locator('.letters').getByText('no_good').waitFor();
   await press('Drop all');

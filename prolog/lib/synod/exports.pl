@@ -25,6 +25,7 @@
 % | `to(agent(Name))` | allows that agent and its instances |
 % | `to(role(Role))` | allows each `voter`, `learner` or `observer` |
 % | `to(users)` | allows holders of a [JWT](../guides/rpc.md#users), who can call nothing else |
+% | `to(webhook(Scheme, Secret))` | allows [webhooks](../guides/webhooks.md) signed with that secret; Scheme is `github`, `stripe` or `standard` |
 % | `to(anyone)` | allows every node on the network |
 % | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws beyond this time per answer, inference count or engine memory |
 % | `answers(N)` | stops after N answers |
@@ -67,7 +68,13 @@ is_caller(Who) :-
     nonvar(Who),
     (   member(Who, [members, users, anyone]) -> true
     ;   Who = agent(Name) -> atom(Name)
+    ;   functor(Who, webhook, _) -> must_be_webhook(Who)
     ;   Who = role(Role), atom(Role), member(Role, [voter, learner, observer])
+    ).
+
+must_be_webhook(Who) :-
+    (   Who = webhook(Scheme, Secret), atom(Scheme), atom(Secret), member(Scheme, [github, stripe, standard]) -> true
+    ;   throw(error(domain_error(webhook, Who), 'write webhook(Scheme, Name), with github, stripe or standard, and the name of a --secret as an atom'))
     ).
 
 exported_pi(PI, To, Limits) :-
@@ -91,6 +98,7 @@ signature_pi(Head, Name/Arity) :-
 % | Who | caller |
 % |---|---|
 % | `user(Name)` | the holder of a verified [JWT](../guides/rpc.md#users); Name is its `sub`, as an atom |
+% | `webhook(Scheme)` | the sender of a verified [webhook](../guides/webhooks.md) |
 % | `token(Id)` | the holder of a token in `synod web list` |
 % | `agent(Name)` | an agent of the space |
 % | `node(Name)` | another member's administrator |
@@ -100,7 +108,8 @@ caller(Who) :- host(caller, found(Who)).
 
 %% caller_claim(+Path, ?Value) is semidet.
 %
-% Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. Fails without a JWT. With
+% Reads a claim of the caller's JWT, like `json_get/3`: `caller_claim(role, "admin")`. A
+% [webhook](../guides/webhooks.md#who-has-sent-it) has claims too. Fails for other callers. With
 % `record(all)`, the log keeps the claims that a call has read.
 caller_claim(Path, Value) :-
     host(caller_claim(Path), found(Value)).

@@ -326,10 +326,14 @@ fn indicator(name: &str, arity: usize) -> Term {
     Term::structure("/", [Term::atom(name), Term::integer(arity as u64)])
 }
 
-/// Whether a caller is meant by `members`, `users`, `anyone`, `agent(Name)` or `role(Role)`.
+/// Whether a caller is meant by `members`, `users`, `anyone`, `agent(Name)`, `role(Role)` or `webhook(Scheme, Secret)`.
 fn is_one_of(to: &Term, caller: &Caller) -> bool {
+    if to.predicate() == Some(("webhook", 2)) {
+        return caller.role == Caller::WEBHOOK
+            && to.parts().next().is_some_and(|it| chars(it) == caller.node);
+    }
     let is_for_users = to.predicate() == Some(("users", 0));
-    if is_for_users || caller.role == Caller::USER {
+    if is_for_users || caller.is_outsider() {
         return is_for_users && caller.role == Caller::USER;
     }
     let is_member = caller.role != "stranger";

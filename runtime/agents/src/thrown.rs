@@ -2,8 +2,9 @@
 //!
 //! An `error(_, _)` carries whatever values the program was working on, which may be those of other users. So a user with a JWT
 //! gets only an id, and the agent's log gets the error with its place. Such a user can run nothing but typed calls, and each of
-//! these, live or not, on any member, ends in [`Thrown::report`].
+//! these, live or not, on any member, ends in [`Thrown::report`]. The same holds for the sender of a webhook.
 
+use crate::agent::meter::Sample;
 use crate::context::{AgentHandle, Context};
 use crate::file_names::as_original;
 use crate::goal::frames::{argument, reason_of};
@@ -34,18 +35,18 @@ pub(crate) struct Thrown {
 
 impl Thrown {
     /// Returns the error for the caller of a goal. What a user must not see is in the agent's log by then.
+    /// `destroyed` is the number of keys that were destroyed before the goal began.
     pub(crate) async fn report(
         self,
         context: &Arc<Context>,
         agent: &AgentHandle,
         goal: &Goal,
+        destroyed: u64,
     ) -> ErrorBody {
         let reason = self.term.as_deref().and_then(reason_of);
         let hint = if reason.is_some() { NEEDS_WRITES } else { "" };
-        let user = goal.context.caller.as_ref().filter(|it| it.role == Caller::USER);
-        let (Some(user), Some(outline), GoalText::Typed { name, .. }) =
-            (user, self.outline(), &goal.text)
-        else {
+        let user = goal.context.caller.as_ref().filter(|_| self.is_hidden_from(goal));
+        let (Some(user), GoalText::Typed { name, .. }) = (user, &goal.text) else {
             return self
                 .refusal()
                 .unwrap_or_else(|| error(Code::Threw, self.text + hint).because(reason));
@@ -56,21 +57,37 @@ impl Thrown {
             agent.definition.name, context.node
         );
         let exports = agent.status.routes();
-        let mut signatures = exports.routes.iter().map(|it| &it.0).filter(|it| it.name == *name);
-        let has_secret = signatures.any(|it| it.fields.iter().any(|field| field.is_secret));
-        let seal = seal_of(agent, &user.node);
+        let (has_secret, meter) =
+            (exports.has_secret(Some(name)), exports.meter_of_route(name).cloned());
+        let (outline, subjects) = (self.summary(), agent.space.subjects());
+        let seal = seal_of(agent, &user.node).filter(|_| user.role == Caller::USER);
+        let sample = Sample {
+            message: (!has_secret && !subjects.is_used())
+                .then(|| as_original(&one_line(&self.text))),
+            destroyed,
+            place: None,
+            id: Some(id.clone()),
+        };
         // Nobody could tell whose key would have to seal the values, and the user may be a subject too.
-        let what = match agent.space.subjects().is_used() {
+        let what = match subjects.is_used() {
             true => format!("{name} threw {outline}"),
+            false if user.role == Caller::WEBHOOK => {
+                let error = sample.message.as_ref().unwrap_or(&outline);
+                format!("{name}, called by webhook({}), threw {error}", user.node)
+            }
             false if has_secret => format!("{name}, called by {:?}, threw {outline}", user.node),
             false => format!("{name}, called by {:?}, threw {}", user.node, one_line(&self.text)),
         };
         let line = format!("error {id}: {what}");
         let (context, agent, goal) = (Arc::clone(context), agent.clone(), goal.clone());
-        let kind = (name.clone(), outline);
+        let kind = (name.clone(), outline.clone());
         // A task of its own, so that the line is written even if the user does not wait.
         let logged = tokio::spawn(async move {
             let place = place_of(&context, &agent, goal, self.term, kind).await;
+            if let Some(meter) = meter {
+                let place = Some(as_original(place.trim_start())).filter(|it| !it.is_empty());
+                meter.set_sample(&outline, Sample { place, ..sample });
+            }
             // The trunk would seal the line by the subjects of whichever event is being handled.
             let log = agent.log.branch();
             log.set_seal(seal);
@@ -78,6 +95,33 @@ impl Thrown {
         });
         drop(logged.await);
         ErrorBody { id: Some(id), ..error(Code::Threw, message).because(reason) }
+    }
+
+    /// Whether the caller of a goal gets only an id. A user is told the program's own terms, and a webhook only refusals.
+    pub(crate) fn is_hidden_from(&self, goal: &Goal) -> bool {
+        match goal.context.caller.as_ref().map(|it| it.role.as_str()) {
+            _ if !matches!(goal.text, GoalText::Typed { .. }) => false,
+            Some(Caller::USER) => self.outline().is_some(),
+            Some(Caller::WEBHOOK) => self.refusal().is_none(),
+            _ => false,
+        }
+    }
+
+    /// Whether the engine has turned a goal away, for who has called or how. A route checks that before any engine.
+    pub(crate) fn is_of_caller(&self, goal: &Goal) -> bool {
+        let outline = self.outline().unwrap_or_default();
+        let is_forbidden = ["remote", "outside_transaction", "combined_goals"]
+            .iter()
+            .any(|it| outline == format!("error(permission_error(call,{it},_),_)"));
+        let has_wrong_argument =
+            ["'the input ", "'the output "].iter().any(|it| self.text.contains(it));
+        !matches!(goal.text, GoalText::Typed { .. }) && (is_forbidden || has_wrong_argument)
+    }
+
+    /// Returns any thrown term without its values.
+    pub(crate) fn summary(&self) -> String {
+        let own = || self.decoded().map(|it| format!("throw({})", without_values(&it)));
+        one_line(&self.outline().or_else(own).unwrap_or_default())
     }
 
     /// Returns an `error(_, _)` without its values, or `None` for a term of the program's own.
@@ -94,7 +138,7 @@ impl Thrown {
     }
 
     /// Returns the error for `refuse/1`, whose reason is meant for the caller.
-    fn refusal(&self) -> Option<ErrorBody> {
+    pub(crate) fn refusal(&self) -> Option<ErrorBody> {
         let ball = self.decoded().filter(|it| it.functor() == Some(("refused", 1)))?;
         let why = argument(&ball, 0)?;
         let message: String = why.as_text().map_or_else(|| why.to_string(), Into::into);
@@ -136,7 +180,7 @@ fn without_values(formal: &Term) -> String {
 }
 
 /// Shortens a text to one line of the log, so that the id and the place stay together.
-fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let end = text.floor_char_boundary(MAX_ERROR_BYTES);
     text[..end].replace('\n', " ") + if end < text.len() { "…" } else { "" }
 }
@@ -162,14 +206,19 @@ async fn place_of(
         places.insert(kind, place.clone());
         return format!(" at {place}");
     }
-    let files = agent.side_engines.accepted().unwrap_or_default();
-    let export = definition(&files, &kind.0).map(|it| format!(" in {} ({it})", kind.0));
+    let export = place_of_export(agent, &kind.0).map(|it| format!(" {it}"));
     let similar = places.get(&kind).map(|it| format!("; a similar error was at {it}"));
     export.into_iter().chain(similar).collect()
 }
 
+/// Says where an export is defined, for a failure whose own place is not known.
+pub(crate) fn place_of_export(agent: &AgentHandle, name: &str) -> Option<String> {
+    let files = agent.side_engines.accepted().unwrap_or_default();
+    definition(&files, name).map(|it| format!("in {name} ({it})"))
+}
+
 /// Has an engine run a call again, without effects. Returns the place at which it throws the same error.
-async fn locate(
+pub(crate) async fn locate(
     context: &Arc<Context>,
     agent: &AgentHandle,
     call: Goal,
@@ -178,6 +227,8 @@ async fn locate(
     let mut again = Goal::call(Vec::new(), 1, call.context);
     (again.kind, again.text, again.context.is_read_only) =
         (GoalKind::Locate { thrown }, call.text, true);
+    // No caller waits for this run.
+    (again.context.deadline, again.context.depth) = (None, 0);
     let mut events = agent.solve(context, again).ok()?;
     loop {
         if let SideEvent::End { mut answers, .. } = events.recv().await? {

@@ -238,6 +238,12 @@ pub struct AgentInfo {
     /// Its permissions on this node, each as `KIND:ARGUMENT`, such as `http:api.example.com`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<String>,
+    /// The calls of its exports that this node has served.
+    #[serde(default)]
+    pub calls: u64,
+    /// How many of them have ended in an error.
+    #[serde(default)]
+    pub call_errors: u64,
     /// The number of engines that died.
     pub deaths: u64,
     /// How often its live goals were solved.
@@ -332,7 +338,7 @@ pub struct ExportInfo {
     /// What the program says about it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// Who can call it: `members`, `users`, `anyone`, `agent(NAME)` or `role(ROLE)`.
+    /// Who can call it: `members`, `users`, `anyone`, `agent(NAME)`, `role(ROLE)` or `webhook(SCHEME,SECRET)`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub to: Vec<String>,
     /// Whether it is exported with `writes`.

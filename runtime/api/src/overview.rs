@@ -59,6 +59,12 @@ pub struct AgentOverview {
     pub stalled_seconds: f64,
     /// The triggers handled per second.
     pub handled_per_s: f64,
+    /// The calls of its exports that the members within reach have served.
+    #[serde(default)]
+    pub calls: u64,
+    /// How many of them have ended in an error.
+    #[serde(default)]
+    pub call_errors: u64,
     /// The number of its dead letters.
     pub letters: u64,
     /// As in [`AgentInfo`].

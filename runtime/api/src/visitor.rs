@@ -60,4 +60,8 @@ pub enum Credential {
     User(String),
     /// That it is a member of the space, with this role.
     Member(String),
+    /// The signature of a webhook, with the delivery's claims as JSON. The node that runs the call verifies it, and takes no
+    /// other node's word for it.
+    #[serde(skip)]
+    Webhook(String),
 }

@@ -67,6 +67,8 @@ pub struct Tab {
     /// The text of its ES module, which exports `create(panel, api)`. It finds the console's own modules under
     /// `/console/`.
     pub module: &'static str,
+    /// A route that answers with a list. While that is empty the capability is unused, and its tab is folded away.
+    pub list: &'static str,
 }
 
 /// The part of a running node that a capability provides.

@@ -67,6 +67,24 @@ impl Metrics {
         let _ = writeln!(self.0, " {value}");
     }
 
+    /// Adds the samples of a histogram: how many values there are up to each bound and in all, and their sum.
+    pub fn histogram(
+        &mut self,
+        name: &str,
+        labels: &[(&str, &str)],
+        up_to: &[(f64, u64)],
+        count: u64,
+        sum: f64,
+    ) {
+        let bucket = format!("{name}_bucket");
+        let classes = up_to.iter().map(|(bound, count)| (bound.to_string(), *count));
+        for (bound, count) in classes.chain([("+Inf".to_owned(), count)]) {
+            self.value(&bucket, &[labels, &[("le", &bound)]].concat(), count as f64);
+        }
+        self.value(&format!("{name}_sum"), labels, sum);
+        self.value(&format!("{name}_count"), labels, count as f64);
+    }
+
     /// Returns the text.
     pub fn into_text(self) -> String {
         self.0

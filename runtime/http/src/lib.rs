@@ -1,7 +1,8 @@
 //! The HTTP requests that a node makes for its agents.
 //!
 //! A [`Request`] is read from terms, without I/O. A [`Client`] sends it as far as an agent's [`Grants`] allow, and
-//! returns an [`Answer`] or a [`Failure`], neither of which contains a secret of the request.
+//! returns an [`Answer`] or a [`Failure`], neither of which contains a secret of the request. [`webhook`] verifies the
+//! requests that come the other way.
 
 mod answer;
 mod arguments;
@@ -16,6 +17,7 @@ mod request;
 mod secrets;
 mod trust;
 mod tunnel;
+pub mod webhook;
 
 pub use answer::{Answer, MAX_RESPONSE_BYTES};
 pub use client::Client;
@@ -25,5 +27,5 @@ pub use grants::{Grants, check_host, covers};
 pub use proxy::{Proxies, Proxy};
 pub use request::Request;
 pub use reqwest::Url;
-pub use secrets::check_secret;
+pub use secrets::{check_secret, read_secret};
 pub use trust::tls;

@@ -18,6 +18,11 @@ pub fn check_secret(name: &str, file: &str) -> Result<(), String> {
     read(file).map(drop).map_err(|why| format!("the secret {name}: {file}: {why}"))
 }
 
+/// Reads the file of a secret. The error never quotes the secret.
+pub async fn read_secret(file: String) -> io::Result<String> {
+    tokio::task::spawn_blocking(move || read(&file)).await.map_err(io::Error::other).flatten()
+}
+
 fn read(file: &str) -> io::Result<String> {
     let refuse = |why: &str| Err(io::Error::other(why));
     let metadata = fs::metadata(file)?;
@@ -156,9 +161,8 @@ async fn value_of(name: &str, files: &BTreeMap<String, String>) -> Result<String
         let text = format!("the agent has no secret {name}: run it with --secret {name}=@FILE");
         return Err(Failure::not_allowed(&text));
     };
-    let value = tokio::task::spawn_blocking(move || read(&file)).await;
     // The file may be in the middle of a rotation.
-    value.map_err(io::Error::other).flatten().map_err(|why| {
+    read_secret(file).await.map_err(|why| {
         let args = [Term::atom(name), Term::string(why.to_string())];
         Failure::transient(Term::structure("unreadable_secret", args))
     })

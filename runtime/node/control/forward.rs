@@ -8,7 +8,7 @@ use axum::body::Body;
 use axum::extract::{FromRequestParts, Path, Query, Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, Uri};
+use axum::http::{HeaderMap, HeaderValue, Method, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -31,6 +31,8 @@ pub(super) struct Head {
     accept: Option<HeaderValue>,
     pub(super) key: Option<HeaderValue>,
     pub(super) visitor: Option<Visitor>,
+    /// Further headers that the route needs.
+    pub(super) headers: HeaderMap,
     is_forwarded: bool,
 }
 
@@ -54,6 +56,7 @@ impl<S: Sync> FromRequestParts<S> for Head {
             accept: headers.get(ACCEPT).cloned(),
             key: headers.get(IDEMPOTENCY_KEY).cloned(),
             visitor: extensions.get().cloned(),
+            headers: HeaderMap::new(),
             is_forwarded: extensions.get::<Forwarded>().is_some(),
         })
     }
@@ -157,6 +160,7 @@ impl Head {
                 .body(Body::from(body.clone()))
                 .ok()?;
             request.headers_mut().extend(self.accept.clone().map(|it| (ACCEPT, it)));
+            request.headers_mut().extend(self.headers.clone());
             if let Some(key) = &self.key {
                 request.headers_mut().insert(IDEMPOTENCY_KEY, key.clone());
             }

@@ -24,6 +24,8 @@ const MAX_WAITING: usize = 4096;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes of the goals of clients over the network. These wait in the queue for goals, and so do not count as requests.
 const MAX_GOAL_BYTES: usize = 256 << 20;
+/// The paths of webhooks begin so. Anybody can send to them, so all together have the share of one caller.
+const WEBHOOKS: &str = "/v1/webhooks/";
 /// What a goal counts for at least, in bytes.
 const MIN_GOAL_BYTES: usize = 8 << 10;
 /// Maximum number of clients that wait for events: gossip, changes, a reply or an agent's log. They are mostly idle, so they do
@@ -124,7 +126,9 @@ impl Slot {
 fn goal_bytes(request: &Request) -> Option<usize> {
     let path = request.uri().path();
     let is_goal = matches!(path, "/v1/query" | "/v1/transact" | "/v1/live" | "/v1/why")
-        || ["/v1/rpc/", "/v1/goals/", "/pengine/"].iter().any(|start| path.starts_with(start));
+        || [WEBHOOKS, "/v1/rpc/", "/v1/goals/", "/pengine/"]
+            .iter()
+            .any(|start| path.starts_with(start));
     let announced = || request.headers().get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
     let known = || usize::try_from(request.body().size_hint().upper()?).ok();
     is_goal.then(|| {
@@ -140,7 +144,10 @@ pub(super) async fn admit(
 ) -> Result<Response, ApiError> {
     let visitor = request.extensions().get::<Visitor>();
     let is_user = visitor.is_some_and(|it| matches!(it.credential, Credential::User(_)));
-    let name = visitor.map(|it| it.name.clone());
+    let name = match request.uri().path().starts_with(WEBHOOKS) {
+        true => Some(WEBHOOKS.to_owned()),
+        false => visitor.map(|it| it.name.clone()),
+    };
     let held = match slots.goals.as_ref().zip(goal_bytes(&request)) {
         Some((goals, bytes)) => {
             let why =

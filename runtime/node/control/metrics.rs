@@ -3,14 +3,14 @@
 //! Names follow its conventions: a unit at the end, `_total` for counters. Counters start at 0 with the node, those of
 //! an agent with its run.
 
+use crate::node::Node;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{
     AgentInfo, AgentOverview, GoalsInfo, MemberOverview, NetInfo, Overview, SpaceInfo, Status,
 };
-use synod_capability::{Kind, Metric, Metrics, Part};
+use synod_capability::{Kind, Metric, Metrics};
 
 /// The format's media type.
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -205,11 +205,11 @@ fn whole(out: &mut Metrics, spaces: &[Overview]) {
     });
 }
 
-pub(super) fn response(status: &Status, is_ready: bool, parts: &[Arc<dyn Part>]) -> Response {
-    ([(header::CONTENT_TYPE, TEXT)], text(status, is_ready, parts)).into_response()
+pub(super) fn response(status: &Status, is_ready: bool, node: &Node) -> Response {
+    ([(header::CONTENT_TYPE, TEXT)], text(status, is_ready, node)).into_response()
 }
 
-fn text(status: &Status, is_ready: bool, parts: &[Arc<dyn Part>]) -> String {
+fn text(status: &Status, is_ready: bool, node: &Node) -> String {
     let mut out = Metrics::default();
     out.head("synod_info", Kind::Gauge, "The node and its version.");
     out.value("synod_info", &[("node", &status.node), ("version", &status.version)], 1.0);
@@ -243,8 +243,40 @@ fn text(status: &Status, is_ready: bool, parts: &[Arc<dyn Part>]) -> String {
     });
     fallbacks(&mut out, &status.agents);
     whole(&mut out, &status.whole);
-    parts.iter().for_each(|part| part.write_metrics(&mut out));
+    exports(&mut out, node);
+    node.parts.iter().for_each(|part| part.write_metrics(&mut out));
     out.into_text()
+}
+
+/// Adds the calls of exports that this node has served. Counts of 0 are there too, so that `increase` sees the first error.
+fn exports(out: &mut Metrics, node: &Node) {
+    let spaces = node.spaces.all();
+    let reports: Vec<_> =
+        spaces.values().map(|it| (it.name(), node.agents.calls(it, None, None))).collect();
+    let mut all = Vec::new();
+    for (space, report) in &reports {
+        let exports = report.exports.iter();
+        all.extend(
+            exports.map(|it| {
+                ([("space", *space), ("agent", &*it.agent), ("export", &*it.export)], it)
+            }),
+        );
+    }
+    if all.is_empty() {
+        return;
+    }
+    let name = "synod_export_calls_total";
+    out.head(name, Kind::Counter, "Calls of an export, by how they ended.");
+    for (labels, calls) in &all {
+        for (outcome, count) in &calls.outcomes {
+            out.value(name, &[labels, &[("outcome", &**outcome)][..]].concat(), *count as f64);
+        }
+    }
+    let name = "synod_export_call_seconds";
+    out.head(name, Kind::Histogram, "Time of the calls that were not rejected.");
+    for (labels, calls) in &all {
+        out.histogram(name, labels, &calls.up_to, calls.timed, calls.seconds);
+    }
 }
 
 /// Adds what has sent handlers and goals to Scryer.
@@ -266,13 +298,7 @@ fn writes(out: &mut Metrics, spaces: &[SpaceInfo]) {
     let name = "synod_space_write_seconds";
     out.head(name, Kind::Histogram, "Time from a proposal of this node until it was applied here.");
     for SpaceInfo { name: space, writes, .. } in spaces {
-        let bucket = format!("{name}_bucket");
-        for (bound, count) in &writes.up_to {
-            out.value(&bucket, &[("space", space), ("le", &bound.to_string())], *count as f64);
-        }
-        out.value(&bucket, &[("space", space), ("le", "+Inf")], writes.count as f64);
-        out.value(&format!("{name}_sum"), &[("space", space)], writes.seconds);
-        out.value(&format!("{name}_count"), &[("space", space)], writes.count as f64);
+        out.histogram(name, &[("space", space)], &writes.up_to, writes.count, writes.seconds);
     }
     let name = "synod_space_member_lag_entries";
     if spaces.iter().any(|space| !space.followers.is_empty()) {

@@ -11,6 +11,7 @@
 mod agents;
 mod bindings;
 mod broadcast;
+mod calls;
 mod cbor;
 mod deploy;
 mod facts;
@@ -38,6 +39,7 @@ mod rpc_document;
 mod socket;
 mod spaces;
 mod streaming;
+mod webhooks;
 mod why;
 
 use crate::node::Node;

@@ -61,6 +61,8 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(agents::router(&node))
         .merge(super::deploy::router())
         .merge(super::rpc::router())
+        .merge(super::webhooks::router())
+        .merge(super::calls::router())
         .merge(log::router())
         .merge(facts::router())
         .merge(super::import::router())
@@ -141,7 +143,7 @@ async fn prometheus(State(node): State<Node>) -> Response {
     let status = async { overview::complete(&node, status::status(&node).await).await };
     let ready = tokio::time::timeout(metrics::READY_TIMEOUT, readiness::ready(&node));
     let (status, ready) = tokio::join!(status, ready);
-    metrics::response(&status, ready.is_ok_and(|it| it.ready), &node.parts)
+    metrics::response(&status, ready.is_ok_and(|it| it.ready), &node)
 }
 
 async fn shutdown(State(node): State<Node>) -> Json<Value> {

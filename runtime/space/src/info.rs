@@ -28,7 +28,8 @@ impl Space {
                 [state.kb().predicates().len(), state.agents().len(), state.modules().len()];
             let imports = synod_core::kb::Indicator::new(synod_store::past::IMPORTS, 5);
             let len = |of| state.kb().predicate(&of).map_or(0, |it| it.len());
-            let own = [synod_core::agenda::predicate(), synod_core::receipt::predicate(), imports];
+            let [calls, deliveries] = synod_core::receipt::Kind::ALL.map(|it| it.predicate());
+            let own = [synod_core::agenda::predicate(), calls, deliveries, imports];
             let own: usize =
                 own.into_iter().chain(Registry::ALL.map(Registry::predicate)).map(len).sum();
             (

@@ -150,12 +150,27 @@ fn print(out: &mut Out, status: &synod_api::Status, tunnels: &[Value]) -> Result
         out.line("")?;
     }
     agents(&status.agents).print(out)?;
+    calls(out, &status.agents)?;
     fallbacks(out, &status.agents)?;
     if !tunnels.is_empty() {
         out.line("")?;
     }
     status_tunnels::table(tunnels).print(out)?;
     status.whole.iter().filter(|it| it.members.len() > 1).try_for_each(|it| whole(out, it))
+}
+
+/// Prints the calls of exports, since the table counts only handlers.
+fn calls(out: &mut Out, agents: &[AgentInfo]) -> Result<(), Failure> {
+    let mut called = agents.iter().filter(|it| it.calls > 0).peekable();
+    if called.peek().is_some() {
+        out.line("\ncalls of exports on this node (`synod console` has the details):")?;
+    }
+    called.try_for_each(|it| {
+        out.line(format!(
+            "  {}: {}, of which {} ended in an error",
+            it.name, it.calls, it.call_errors
+        ))
+    })
 }
 
 /// Prints the most frequent reasons for which Scryer has run handlers and goals.

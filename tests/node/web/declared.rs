@@ -81,6 +81,8 @@ fn no_route_lets_a_token_for_one_space_into_another() {
         body["space"] = json!("foreign");
         let (status, answer) = door.ask(&token, &format!("{route}?space=foreign{query}"), &body);
         let is_kept_out = match status {
+            // A token is of no use at a route for signed requests.
+            401 => operation["x-role"].is_null(),
             403 => answer["message"] == "the token is for the space local only",
             404 => {
                 route.ends_with("/more") || answer.to_string().contains("which the token is for")

@@ -183,7 +183,8 @@ fn copies_of_a_request_commit_once_and_get_one_answer() {
 fn a_wrong_signature_keeps_a_program_from_loading() {
     let door = Door::open();
     for (declared, text) in [
-        ("p(+a:text)", "+name:Type"),
+        ("p(+a:text)", "text is no type"),
+        ("p(a:atom)", "+name:Type"),
         ("p/1, [to(users)]", "only typed"),
         ("[p(+a:atom), p(-a:atom)]", "one signature"),
     ] {

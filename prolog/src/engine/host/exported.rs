@@ -38,6 +38,7 @@ impl Host {
                 ],
             )
         };
+        let has_webhook = items(to).iter().any(|it| it.predicate() == Some(("webhook", 2)));
         match &signature {
             Some(new) if access.signatures.iter().any(|it| it.name == name && **it != *new) => {
                 return Err(wrong(
@@ -48,6 +49,14 @@ impl Host {
                 return Err(wrong(
                     "users can call only typed exports, such as add(+title:string, -id:integer)",
                 ));
+            }
+            None if has_webhook => {
+                return Err(wrong(
+                    "a webhook needs a signature with the fields of its body, such as paid(+type:atom, +data:json)",
+                ));
+            }
+            _ if has_webhook && !items(limits).contains(&Term::atom("writes")) => {
+                return Err(wrong("a webhook is a transaction: add the option writes"));
             }
             _ => {}
         }
@@ -117,6 +126,7 @@ impl Host {
             (_, None) => Some(Term::atom("local")),
             (_, Some(Caller { agent, node, role, .. })) => match role.as_str() {
                 Caller::USER | Caller::ADMIN => named("user", node),
+                Caller::WEBHOOK => named("webhook", node),
                 Caller::VISITOR => named("token", node).filter(|_| !node.is_empty()),
                 // Nobody vouches for its names.
                 "stranger" => Some(Term::atom("stranger")),
@@ -126,10 +136,12 @@ impl Host {
         }
     }
 
-    /// Whether the caller is a user, and so has claims.
-    pub(super) fn has_user(&self) -> bool {
+    /// Whether the caller is a user or a webhook, and so has claims.
+    pub(super) fn has_claims(&self) -> bool {
         self.run.recorded.is_none()
-            && self.who_calls().is_some_and(|who| who.predicate() == Some(("user", 1)))
+            && self
+                .who_calls()
+                .is_some_and(|who| matches!(who.predicate(), Some(("user" | "webhook", 1))))
     }
 
     /// Returns `found(Who)` or `none`.

@@ -171,7 +171,7 @@ impl Host {
         let goal =
             Term::decode_spelled(goal).map_err(|e| errors::system(format!("the goal: {e}")))?;
         let goal = self.spelled_call(goal);
-        if matches!(kind, GoalKind::Part { .. }) {
+        if matches!(kind, GoalKind::Part { .. } | GoalKind::Locate { .. }) {
             return Ok(self.single_call(goal, Term::EMPTY, kind));
         }
         // Whoever imports something asks whether it is there.

@@ -147,7 +147,7 @@ impl Host {
     /// Does the work of [`Host::request`].
     pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
         // A handler never has claims.
-        let is_known = name == "caller_claim" && !self.has_user();
+        let is_known = name == "caller_claim" && !self.has_claims();
         let Some(key) = key_of(name, args).filter(|_| !is_known) else {
             return self.carry_out_now(name, args);
         };

@@ -1,11 +1,16 @@
 //! What an agent's program exports.
 
+use super::meter::Meter;
+use super::webhooks::senders;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use synod_api::{Credential, ExportInfo, FieldInfo, Visitor};
 use synod_json::{Field, Signature};
 use synod_prolog::frame::Export;
 use synod_term::Term;
+
+/// The most exports of one agent whose calls are measured. Each adds 25 series to the metrics.
+const MAX_METERS: usize = 512;
 
 /// The declarations of a program.
 #[derive(Debug, Default)]
@@ -13,6 +18,10 @@ pub(crate) struct Exports {
     pub(crate) infos: Vec<ExportInfo>,
     /// The typed ones, each with all that is declared of its predicate.
     pub(crate) routes: Vec<(Signature, ExportInfo)>,
+    /// One for each exported predicate.
+    pub(crate) meters: Vec<Arc<Meter>>,
+    /// The turn of the calls that run again only for the list of failures. Each that waits has a clone.
+    pub(crate) sampling: Arc<tokio::sync::Mutex<()>>,
     /// Held while a call runs again to find where it has thrown, so that many errors at once occupy only one engine.
     pub(crate) locating: tokio::sync::Mutex<()>,
     /// Where errors were last found, by the export's name and the error without its values.
@@ -20,7 +29,8 @@ pub(crate) struct Exports {
 }
 
 impl Exports {
-    pub(super) fn of(exports: Vec<Export>) -> Self {
+    /// `before` are the exports of the program that this one replaces.
+    pub(super) fn of(exports: Vec<Export>, before: &Self) -> Self {
         let field = |it: &Field| FieldInfo {
             name: it.column.name.clone(),
             input: it.is_input,
@@ -36,6 +46,14 @@ impl Exports {
             if all.routes.iter().all(|it| it.1.predicate != info.predicate) {
                 all.routes.extend(signature.map(|it| (it, info.clone())));
             }
+            let is_its = |it: &&Arc<Meter>| it.predicate == info.predicate;
+            // `exported([])` declares true/0.
+            let is_new = info.predicate != "true/0" && !all.meters.iter().any(|it| is_its(&it));
+            if is_new && all.meters.len() < MAX_METERS {
+                let kept = before.meters.iter().find(is_its).inspect(|it| it.expire_samples());
+                all.meters
+                    .push(kept.cloned().unwrap_or_else(|| Meter::new(&info.predicate).into()));
+            }
             all.infos.push(info);
         }
         for (_, route) in &mut all.routes {
@@ -45,6 +63,32 @@ impl Exports {
         }
         all
     }
+
+    pub(crate) fn route(&self, name: &str) -> Option<&(Signature, ExportInfo)> {
+        self.routes.iter().find(|it| it.0.name == name)
+    }
+
+    pub(crate) fn meter(&self, (name, arity): (&str, usize)) -> Option<&Arc<Meter>> {
+        self.meters.iter().find(|it| it.arity == arity && it.name == name)
+    }
+
+    pub(crate) fn meter_of_route(&self, name: &str) -> Option<&Arc<Meter>> {
+        self.meter((name, self.route(name)?.0.fields.len()))
+    }
+
+    /// Whether a typed export has a secret input. Without a name: whether any has.
+    pub(crate) fn has_secret(&self, name: Option<&str>) -> bool {
+        let meant = self.routes.iter().filter(|it| name.is_none_or(|name| it.0.name == name));
+        meant.flat_map(|it| &it.0.fields).any(|it| it.is_secret)
+    }
+
+    /// Returns the numbers of all calls and of all errors.
+    pub(crate) fn totals(&self) -> (u64, u64) {
+        self.meters
+            .iter()
+            .map(|it| it.totals())
+            .fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1))
+    }
 }
 
 /// Whether a client may use a route. The engine checks it again.
@@ -53,6 +97,9 @@ pub(crate) fn is_open_to(route: &ExportInfo, visitor: Option<&Visitor>) -> bool 
     match visitor.map(|it| &it.credential) {
         None => true,
         Some(Credential::User(_) | Credential::Acted(_)) => has("users"),
+        Some(Credential::Webhook(_)) => {
+            senders(&route.to).any(|it| visitor.is_some_and(|by| by.name == it.scheme.name()))
+        }
         Some(Credential::Member(role)) if has(&format!("role({role})")) => true,
         Some(_) => has("members") || has("anyone"),
     }

@@ -3,6 +3,7 @@
 pub(crate) mod conversations;
 pub(crate) mod exports;
 pub(crate) mod mailbox;
+pub(crate) mod meter;
 pub(crate) mod missed;
 pub(crate) mod modules;
 pub(crate) mod multicast;
@@ -11,3 +12,4 @@ pub(crate) mod partitions;
 pub(crate) mod request;
 pub(crate) mod status;
 pub(crate) mod udp_group;
+pub(crate) mod webhooks;

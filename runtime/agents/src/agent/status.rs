@@ -264,7 +264,8 @@ impl Status {
     }
 
     pub(crate) fn set_exports(&self, exports: Vec<Export>) {
-        *lock(&self.exports) = Arc::new(Exports::of(exports));
+        let mut present = lock(&self.exports);
+        *present = Arc::new(Exports::of(exports, &present));
     }
 
     /// Whether nodes that share no space with this one may call some predicates.

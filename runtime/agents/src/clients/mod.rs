@@ -5,3 +5,4 @@ pub(crate) mod predicates;
 pub(crate) mod rpc;
 pub(crate) mod term_goal;
 pub(crate) mod udp;
+pub(crate) mod webhook;

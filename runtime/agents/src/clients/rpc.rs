@@ -2,16 +2,18 @@
 
 use super::goals::Goals;
 use crate::agent::exports::is_open_to;
+use crate::agent::meter::{Outcome, Via};
 use crate::context::AgentHandle;
 use crate::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
 use crate::side::swapped;
 use crate::side::{kept, switch};
 use crate::subscriptions::goal::Asked;
 use crate::thrown::Thrown;
-use crate::{live, stopping};
+use crate::{live, metering, stopping};
 use data_encoding::BASE64_NOPAD;
+use std::time::Instant;
 use synod_api::{Code, Credential, ErrorBody, ExportInfo, LiveEvent, Reason, Visitor, error};
-use synod_core::receipt::Receipt;
+use synod_core::receipt::{Kind, Receipt};
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
@@ -36,6 +38,15 @@ pub struct Rpc {
     pub visitor: Option<Visitor>,
 }
 
+impl Rpc {
+    fn is_webhook(&self) -> bool {
+        self.visitor.as_ref().is_some_and(|it| matches!(it.credential, Credential::Webhook(_)))
+    }
+}
+
+/// Whether a call writes and its encoded goal, or what is wrong with the call.
+type Checked = Result<(bool, Vec<u8>), ErrorBody>;
+
 /// What a call has come to.
 #[derive(Debug, Default)]
 pub struct Answered {
@@ -49,8 +60,14 @@ pub struct Answered {
 
 /// Why a call has ended before its last answer.
 enum Unanswered {
-    Threw(Thrown),
+    Threw(Thrown, Box<Goal>),
     Failed(ErrorBody),
+}
+
+impl From<ErrorBody> for Unanswered {
+    fn from(why: ErrorBody) -> Self {
+        Self::Failed(why)
+    }
 }
 
 impl Unanswered {
@@ -63,23 +80,47 @@ impl Unanswered {
 impl Goals {
     /// Solves a call on facts that include all acknowledged writes, so that a client may change members between two.
     pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
-        let (agent, writes, term) = match (self.checked(&rpc).await, &rpc.key) {
+        let began = Instant::now();
+        let (agent, checked) = self.checked(&rpc).await?;
+        let via = if rpc.is_webhook() { Via::Webhook } else { Via::Route };
+        let call = metering::begin_route(&agent, &rpc.name, via, began);
+        match self.answer(&agent, rpc, checked).await {
+            Ok(done) => {
+                call.end(if done.answers.is_empty() { Outcome::NoAnswer } else { Outcome::Ok });
+                Ok(done)
+            }
+            Err(Unanswered::Failed(why)) => {
+                metering::failed(&agent, &call, &why);
+                Err(why)
+            }
+            Err(Unanswered::Threw(thrown, goal)) => {
+                metering::threw(&self.context, &agent, &goal, &call, &thrown);
+                // Boxed, since every call would otherwise be moved with room for it.
+                Err(Box::pin(thrown.report(&self.context, &agent, &goal, call.destroyed)).await)
+            }
+        }
+    }
+
+    async fn answer(
+        &self,
+        agent: &AgentHandle,
+        rpc: Rpc,
+        checked: Checked,
+    ) -> Result<Answered, Unanswered> {
+        let (writes, term) = match (checked, &rpc.key) {
             // It may have been right for the version that has committed it.
             (Err(why), Some(key)) if matches!(why.code, Code::BadRequest | Code::NotFound) => {
-                let space = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?.space;
-                return replayed(&space, Some(&receipt(&rpc, key, &[])))
-                    .await
-                    .and_then(Result::ok)
-                    .ok_or(why);
+                let earlier = replayed(&agent.space, Some(&receipt(&rpc, key, &[]))).await;
+                return Ok(earlier.and_then(Result::ok).ok_or(why)?);
             }
             (checked, _) => checked?,
         };
-        crate::acting::log(&self.context, &agent, rpc.visitor.as_ref(), &rpc.name).await;
+        crate::acting::log(&self.context, agent, rpc.visitor.as_ref(), &rpc.name).await;
         let receipt = rpc.key.as_ref().filter(|_| writes).map(|key| receipt(&rpc, key, &term));
         if !writes {
             catch_up(&agent.space).await?;
         } else if let Some(earlier) = replayed(&agent.space, receipt.as_ref()).await {
-            return earlier;
+            return Ok(earlier?);
         }
         let context = GoalContext { is_read_only: !writes, ..context_of(rpc.visitor) };
         let goal = Goal {
@@ -88,31 +129,30 @@ impl Goals {
             receipt: receipt.clone(),
             ..Goal::call(Vec::new(), CHUNK, context)
         };
-        let ended = match collect(&agent, agent.solve(&self.context, goal.clone())?).await {
+        let ended = match collect(agent, &goal, agent.solve(&self.context, goal.clone())?).await {
             Ok(done) if !done.answers.is_empty() => return Ok(done),
-            Err(why) if self.context.is_stopping() && !why.is_passing() => return Err(stopping()),
+            Err(why) if self.context.is_stopping() && !why.is_passing() => {
+                return Err(stopping().into());
+            }
             other => other,
         };
         // A copy of it may have been committed meanwhile, and be the reason.
-        match (replayed(&agent.space, receipt.as_ref()).await, ended) {
-            (Some(earlier), _) => earlier,
-            (None, Ok(done)) => Ok(done),
-            (None, Err(Unanswered::Failed(why))) => Err(why),
-            (None, Err(Unanswered::Threw(thrown))) => {
-                // Boxed, since every call would otherwise be moved with room for it.
-                Err(Box::pin(thrown.report(&self.context, &agent, &goal)).await)
-            }
-        }
+        replayed(&agent.space, receipt.as_ref()).await.map_or(ended, |earlier| Ok(earlier?))
     }
 
     /// Returns the answers of a call, and then how they change. The text of each is its JSON.
     pub async fn live_rpc(&self, rpc: Rpc) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
-        let (agent, writes, _) = self.checked(&rpc).await?;
-        if writes {
-            return Err(error(
+        let (agent, checked) = self.checked(&rpc).await?;
+        let refusal = || {
+            error(
                 Code::BadRequest,
                 format!("{} writes: follow an export that only reads", rpc.name),
-            ));
+            )
+        };
+        if let Some(why) = checked.map_or_else(Some, |(writes, _)| writes.then(refusal)) {
+            let call = metering::begin_route(&agent, &rpc.name, Via::Live, Instant::now());
+            metering::failed(&agent, &call, &why);
+            return Err(why);
         }
         live::follow(&self.context, &agent, Asked::Typed(rpc.name, rpc.body), rpc.visitor, None)
             .await
@@ -131,7 +171,7 @@ impl Goals {
         Ok(open.map(|(signature, info)| (signature.name.clone(), info.clone())).collect())
     }
 
-    fn loaded_agent(
+    pub(super) fn loaded_agent(
         &self,
         name: &str,
         visitor: Option<&Visitor>,
@@ -155,22 +195,22 @@ impl Goals {
         }
     }
 
-    /// Returns the agent of a call, whether it writes, and its encoded goal.
-    async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, bool, Vec<u8>), ErrorBody> {
+    /// Returns the agent of a call, and what its program says to the call.
+    async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, Checked), ErrorBody> {
         swapped::wait(&self.context, &rpc.agent).await;
         let agent = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?;
-        let (writes, term) = match check(&agent, rpc) {
-            Ok(checked) => checked,
+        let checked = match check(&agent, rpc) {
+            Ok(checked) => Ok(checked),
             // It may be right for the version that is being loaded.
-            Err(_) => switch::wait_for_program(&agent).await.and_then(|()| check(&agent, rpc))?,
+            Err(_) => switch::wait_for_program(&agent).await.and_then(|()| check(&agent, rpc)),
         };
-        Ok((agent, writes, term))
+        Ok((agent, checked))
     }
 }
 
-fn check(agent: &AgentHandle, rpc: &Rpc) -> Result<(bool, Vec<u8>), ErrorBody> {
+fn check(agent: &AgentHandle, rpc: &Rpc) -> Checked {
     let (exports, Rpc { agent: of, name, visitor, .. }) = (agent.status.routes(), rpc);
-    let Some((signature, route)) = exports.routes.iter().find(|it| it.0.name == *name) else {
+    let Some((signature, route)) = exports.route(name) else {
         let text =
             format!("{of} has no typed export {name}: GET /v1/rpc/{of}/openapi.json lists them");
         return Err(error(Code::NotFound, text));
@@ -184,6 +224,12 @@ fn check(agent: &AgentHandle, rpc: &Rpc) -> Result<(bool, Vec<u8>), ErrorBody> {
     if route.writes && visitor.as_ref().is_some_and(|it| !it.may_write) {
         let text = format!("{name} writes, and takes a token with the role write");
         return Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)));
+    }
+    if rpc.is_webhook() && agent.space.level() < Kind::Delivery.level() {
+        return Err(error(
+            Code::Busy,
+            "webhooks need feature level 3: upgrade all members of the space",
+        ));
     }
     let goal = signature.goal(&rpc.body).map_err(|why| error(Code::BadRequest, why))?;
     Ok((route.writes, goal.encode().map_err(|e| error(Code::TooLarge, e.to_string()))?))
@@ -201,6 +247,9 @@ fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
         Some(Visitor { credential: Credential::Acted(_), name, .. }) => ("acted", name.as_str()),
         Some(Visitor { credential: Credential::User(_), name, .. }) => ("user", name.as_str()),
         Some(Visitor { credential: Credential::Token, name, .. }) => ("token", name.as_str()),
+        Some(Visitor { credential: Credential::Webhook(_), name, .. }) => {
+            ("webhook", name.as_str())
+        }
         _ => ("admin", ""),
     };
     let mut hasher = blake3::Hasher::new();
@@ -208,12 +257,17 @@ fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
         hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
     }
     let key = BASE64_NOPAD.encode(&hasher.finalize().as_bytes()[..18]);
+    if rpc.is_webhook() {
+        // The key alone tells a repeat: Stripe's retries have other bodies.
+        return Receipt { kind: Kind::Delivery, key, request: 0, answer: String::new() };
+    }
     // A repeat has the same inputs or, if a new version takes others, the same text.
     let halves = [
         hasher.clone().update(goal).finalize(),
         hasher.update(rpc.name.as_bytes()).update(rpc.body.as_bytes()).finalize(),
     ];
     Receipt {
+        kind: Kind::Call,
         key,
         request: i64::from_be_bytes(std::array::from_fn(|n| halves[n / 4].as_bytes()[n])),
         answer: String::new(),
@@ -222,8 +276,11 @@ fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
 
 /// Returns what a caller is told whose key was committed before.
 async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answered, ErrorBody>> {
-    let key = asked?.key.clone();
-    let (receipt, index) = space.read_state_mut(move |state| state.receipt(&key)).await??;
+    let (kind, key) = (asked?.kind, asked?.key.clone());
+    let (receipt, index) = space.read_state_mut(move |state| state.receipt(kind, &key)).await??;
+    if kind == Kind::Delivery {
+        return Some(Ok(Answered { answers: vec!["{}".to_owned()], index, is_replayed: true }));
+    }
     if !(receipt.request ^ asked?.request).to_be_bytes().chunks(4).any(|half| half == [0; 4]) {
         return Some(Err(error(
             Code::BadRequest,
@@ -245,6 +302,7 @@ async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answe
 
 async fn collect(
     agent: &AgentHandle,
+    goal: &Goal,
     mut events: mpsc::Receiver<SideEvent>,
 ) -> Result<Answered, Unanswered> {
     let (mut all, mut bytes) = (Answered::default(), 0);
@@ -262,7 +320,7 @@ async fn collect(
                 }
                 SideEvent::More => continue,
                 SideEvent::Threw { text, term } => {
-                    return Err(Unanswered::Threw(Thrown { text, term }));
+                    return Err(Unanswered::Threw(Thrown { text, term }, Box::new(goal.clone())));
                 }
                 SideEvent::Failed(why) => return Err(Unanswered::Failed(why)),
             };

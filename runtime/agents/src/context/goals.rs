@@ -1,6 +1,7 @@
 //! The state machine for the goals of all agents, and what stands behind its numbers. `side` drives it.
 
 use super::AgentHandle;
+use crate::agent::meter::Call;
 use crate::engine::side_engines::SideEngines;
 use crate::goal::{Goal, SideEvent};
 use std::collections::BTreeMap;
@@ -30,6 +31,8 @@ pub(crate) struct GoalState {
 pub(crate) struct Client {
     pub(crate) agent: AgentHandle,
     pub(crate) goal: Goal,
+    /// Set if the goal is measured as a call of exports.
+    pub(crate) call: Option<Call>,
     pub(crate) events: mpsc::Sender<SideEvent>,
     /// Dropping it ends the task that watches whether the client leaves.
     pub(crate) _watched: oneshot::Sender<()>,

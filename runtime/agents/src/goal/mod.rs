@@ -126,6 +126,7 @@ fn caller_of(visitor: Visitor) -> Caller {
         Credential::Acted(claims) => (Caller::ADMIN.to_owned(), claims),
         Credential::Token => (Caller::VISITOR.to_owned(), String::new()),
         Credential::User(claims) => (Caller::USER.to_owned(), claims),
+        Credential::Webhook(claims) => (Caller::WEBHOOK.to_owned(), claims),
         Credential::Member(role) => (role, String::new()),
     };
     Caller { agent: String::new(), node: visitor.name, role, claims, is_acted }

@@ -27,6 +27,7 @@ pub(crate) async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let (known, index, version) = look.await.unwrap_or_default();
     let run_state = shown_state(agent);
     let (handled, failed, deaths) = agent.status.counts();
+    let (calls, call_errors) = agent.status.routes().totals();
     let letters = known.as_ref().map_or(0, |known| known.letters.len() as u64);
     let kept = known.iter().flat_map(|known| known.letters.values());
     let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
@@ -96,6 +97,8 @@ pub(crate) async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         failed,
         skipped: agent.status.skipped(),
         lag_seconds: agent.status.lag_seconds(index, Instant::now()),
+        calls,
+        call_errors,
         deaths,
         version,
         grants: granted_by(&context.options_of(agent)).iter().map(ToString::to_string).collect(),

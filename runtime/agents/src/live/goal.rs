@@ -154,6 +154,7 @@ impl LiveGoal {
             Goal { kind: GoalKind::Live, text, ..Goal::call(Vec::new(), MAX_CHUNK, asked) };
         goal.report_reads(Arc::clone(reads));
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
+        let destroyed = agent.space.subjects().destroyed();
         let mut events = match agent.solve(context, goal.clone()) {
             Ok(events) => events,
             Err(why) => return failed(why),
@@ -167,7 +168,15 @@ impl LiveGoal {
                 Some(SideEvent::Threw { text, term }) => {
                     let why = match self.name.goal {
                         Asked::Typed(..) => {
-                            report_once(Thrown { text, term }, logged, context, &agent, &goal).await
+                            report_once(
+                                Thrown { text, term },
+                                logged,
+                                context,
+                                &agent,
+                                &goal,
+                                destroyed,
+                            )
+                            .await
                         }
                         _ => error(Code::Threw, text),
                     };
@@ -204,12 +213,13 @@ async fn report_once(
     context: &Arc<Context>,
     agent: &AgentHandle,
     goal: &Goal,
+    destroyed: u64,
 ) -> ErrorBody {
     let outline = thrown.outline();
     if let Some((_, why)) = logged.as_ref().filter(|it| outline.as_ref() == Some(&it.0)) {
         return why.clone();
     }
-    let why = thrown.report(context, agent, goal).await;
+    let why = thrown.report(context, agent, goal, destroyed).await;
     *logged = outline.filter(|_| why.id.is_some()).map(|it| (it, why.clone()));
     why
 }

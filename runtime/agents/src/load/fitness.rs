@@ -13,8 +13,9 @@ pub(crate) async fn lacks(
     handle: &AgentHandle,
     loaded: &Loaded,
 ) -> Option<String> {
-    if loaded.needs.is_declared {
-        return lacks_declared(context, handle, loaded);
+    let lacking = lacks_declared(context, handle, loaded);
+    if loaded.needs.is_declared || lacking.is_some() {
+        return lacking;
     }
     // It may use any folder that it was given, also at its first start, when nothing was claimed yet.
     let absent = absent_folder(&context.options_with(handle, loaded.program));
@@ -39,10 +40,12 @@ pub(crate) async fn lacks_as_claimed(
 
 /// Returns what an agent would need with a program.
 pub(crate) async fn needs(context: &Context, handle: &AgentHandle, loaded: &Loaded) -> Vec<Need> {
-    match loaded.needs.is_declared {
-        true => loaded.needs.all.clone(),
-        false => claimed_needs(context, handle).await,
+    let mut all = loaded.needs.certain.clone();
+    if !loaded.needs.is_declared {
+        let claimed = claimed_needs(context, handle).await;
+        all.extend(claimed.into_iter().filter(|it| !loaded.needs.certain.contains(it)));
     }
+    all
 }
 
 async fn claimed_needs(context: &Context, handle: &AgentHandle) -> Vec<Need> {
@@ -90,8 +93,7 @@ pub(crate) async fn check_requested(
 }
 
 fn lacks_declared(context: &Context, handle: &AgentHandle, loaded: &Loaded) -> Option<String> {
-    let needs = Some(&loaded.needs).filter(|it| it.is_declared)?;
-    explain(context, handle, loaded.program, &needs.all)
+    explain(context, handle, loaded.program, &loaded.needs.certain)
 }
 
 /// Neither a toplevel, a rebuild nor a test does the agent's work.

@@ -9,6 +9,7 @@ mod regroup;
 mod source;
 pub(crate) mod subjects;
 
+use crate::agent::webhooks::secrets_of;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::dialects::{has_dialects, key_rule_of};
@@ -369,7 +370,7 @@ async fn load_once(
                 } => {
                     handle.log.output(&output);
                     let needs = match Needs::of(needs.as_deref(), options) {
-                        Ok(needs) => needs,
+                        Ok(needs) => needs.with_secrets(secrets_of(&exports)),
                         Err(why) => {
                             let problem = warning(&definition.program.display().to_string(), why);
                             let problem = Problem { severity: "error".to_owned(), ..problem };

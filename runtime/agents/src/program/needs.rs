@@ -24,6 +24,8 @@ pub(crate) struct Needs {
     pub(crate) all: Vec<Need>,
     /// Whether the program says so. Otherwise these are the permissions with which it was loaded.
     pub(crate) is_declared: bool,
+    /// Those that the program is known to need: the declared ones, and the secrets of its webhooks.
+    pub(crate) certain: Vec<Need>,
 }
 
 impl Need {
@@ -123,7 +125,19 @@ impl Needs {
         all.iter().filter(|_| declared.is_some()).try_for_each(Need::check)?;
         all.sort();
         all.dedup();
-        Ok(Self { all, is_declared: declared.is_some() })
+        let certain = declared.map(|_| all.clone()).unwrap_or_default();
+        Ok(Self { all, is_declared: declared.is_some(), certain })
+    }
+
+    /// Adds secrets that the program names outside of `needs/1`.
+    pub(crate) fn with_secrets(mut self, names: impl Iterator<Item = String>) -> Self {
+        let secrets: Vec<_> = names.map(Need::Secret).collect();
+        for needs in [&mut self.all, &mut self.certain] {
+            needs.extend_from_slice(&secrets);
+            needs.sort();
+            needs.dedup();
+        }
+        self
     }
 }
 

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::context::goals::{Client, GoalState};
 use crate::goal::SideEvent;
 use crate::goal::clock::{instant_of, now};
+use crate::metering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_agent_core::goals::{self, Action, GoalId, Input};
@@ -115,9 +116,13 @@ fn carry_out(context: &Arc<Context>, state: &mut GoalState) {
             }
             Action::Close(id, why) => {
                 if let (Some(client), Some(why)) = (state.clients.remove(&id), why) {
-                    tokio::spawn(
-                        async move { drop(client.events.send(SideEvent::Failed(why)).await) },
-                    );
+                    tokio::spawn(async move {
+                        client
+                            .call
+                            .iter()
+                            .for_each(|call| metering::failed(&client.agent, call, &why));
+                        drop(client.events.send(SideEvent::Failed(why)).await);
+                    });
                 }
             }
             Action::EndEngine(id) => {

@@ -6,7 +6,7 @@ use data_encoding::BASE64_NOPAD;
 use synod_api::Once;
 use synod_core::command::{KeptAnswer, MAX_ANSWER_BYTES};
 use synod_core::level::Level;
-use synod_core::receipt::Receipt;
+use synod_core::receipt::{Kind, Receipt};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{Answer, Binding};
 use synod_space::Space;
@@ -38,7 +38,15 @@ impl Senders {
         }
         let mut answers = stored(space, answers, destroyed);
         for (n, receipt) in self.receipts.iter().enumerate() {
-            let answer = || answers.get(n).map(|it| BASE64_NOPAD.encode(it)).unwrap_or_default();
+            // The sender of a webhook gets no answers.
+            let is_told = receipt.as_ref().is_some_and(|it| it.kind == Kind::Call);
+            let answer = || {
+                answers
+                    .get(n)
+                    .filter(|_| is_told)
+                    .map(|it| BASE64_NOPAD.encode(it))
+                    .unwrap_or_default()
+            };
             draft.ops.extend(receipt.clone().map(|it| Receipt { answer: answer(), ..it }.note()));
         }
         answers.truncate(self.numbers.len());

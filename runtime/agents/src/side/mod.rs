@@ -19,6 +19,7 @@ use crate::context::goals::Client;
 use crate::context::{AgentHandle, Context};
 use crate::goal::{Goal, SideEvent};
 use crate::load::beginning::all_speak;
+use crate::metering;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_agent_core::goals::{self, Input};
@@ -52,6 +53,7 @@ async fn attend(
     goal: Goal,
     events: mpsc::Sender<SideEvent>,
 ) {
+    let call = metering::begin(&agent, &goal);
     let label = tokio::select! {
         biased;
         reached = reach_index(&mut agent, &context, &goal) => reached,
@@ -59,11 +61,14 @@ async fn attend(
     };
     let label = match label {
         Ok(label) => label,
-        Err(last) => return drop(events.send(*last).await),
+        Err(last) => {
+            metering::observe(&context, &agent, &goal, call.as_ref(), &last);
+            return drop(events.send(*last).await);
+        }
     };
     let (asked, (watched, closed)) =
         (described(&context, &agent, &goal, label), oneshot::channel());
-    let client = Client { agent, goal, events: events.clone(), _watched: watched };
+    let client = Client { agent, goal, call, events: events.clone(), _watched: watched };
     let id = driver::submit(&context, client, asked);
     tokio::select! {
         biased;

@@ -9,7 +9,7 @@ use crate::errors::resource_error;
 use crate::goal::frames::{past_error, problems, read_only_error, reading};
 use crate::goal::reads::Sources;
 use crate::goal::{Goal, SideEvent};
-use crate::{ask, effects};
+use crate::{ask, effects, metering};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -294,10 +294,12 @@ fn outcome_of(reply: Reply, version: u64, agent: &AgentHandle, goal: &Goal) -> O
     }
 }
 
-async fn tell(context: &Context, client: Option<&Arc<Client>>, event: SideEvent) {
+async fn tell(context: &Arc<Context>, client: Option<&Arc<Client>>, event: SideEvent) {
     let Some(client) = client else { return };
+    let event = unavailable::explained(context, client, event);
+    metering::observe(context, &client.agent, &client.goal, client.call.as_ref(), &event);
     // If the receiver is gone, the state machine hears of it from the goal's task.
-    drop(client.events.send(unavailable::explained(context, client, event)).await);
+    drop(client.events.send(event).await);
 }
 
 /// Waits until a client asks for more answers, if it does that. Returns false if it is gone.

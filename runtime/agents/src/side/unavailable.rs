@@ -55,6 +55,5 @@ fn thrown(context: &Context, space: &Space, ball: &[u8]) -> Option<ErrorBody> {
 /// Whether the paths and the text of a program are kept from a goal's client: a user, or a visitor whose token is for one space
 /// or agent.
 fn is_outsider(Goal { context, .. }: &Goal) -> bool {
-    context.rights.scope().is_some()
-        || context.caller.as_ref().is_some_and(|it| it.role == Caller::USER)
+    context.rights.scope().is_some() || context.caller.as_ref().is_some_and(Caller::is_outsider)
 }

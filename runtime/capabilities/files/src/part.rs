@@ -67,7 +67,12 @@ impl Part for Files {
     }
 
     fn tabs(&self) -> &'static [Tab] {
-        &[Tab { id: "files", title: "Files", module: include_str!("../console/files.js") }]
+        &[Tab {
+            id: "files",
+            title: "Files",
+            module: include_str!("../console/files.js"),
+            list: "/v1/files",
+        }]
     }
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {

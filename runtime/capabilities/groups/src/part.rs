@@ -53,7 +53,12 @@ impl Part for Registered {
     }
 
     fn tabs(&self) -> &'static [Tab] {
-        &[Tab { id: "groups", title: "Groups", module: include_str!("../console/groups.js") }]
+        &[Tab {
+            id: "groups",
+            title: "Groups",
+            module: include_str!("../console/groups.js"),
+            list: "/v1/groups",
+        }]
     }
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {

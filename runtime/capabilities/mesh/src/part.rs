@@ -61,7 +61,12 @@ impl Part for Networks {
     }
 
     fn tabs(&self) -> &'static [Tab] {
-        &[Tab { id: "networks", title: "Networks", module: include_str!("../console/networks.js") }]
+        &[Tab {
+            id: "networks",
+            title: "Networks",
+            module: include_str!("../console/networks.js"),
+            list: "/v1/networks",
+        }]
     }
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {

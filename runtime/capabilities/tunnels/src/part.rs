@@ -40,7 +40,12 @@ impl Part for Tunnels {
     }
 
     fn tabs(&self) -> &'static [Tab] {
-        &[Tab { id: "tunnels", title: "Tunnels", module: include_str!("../console/tunnels.js") }]
+        &[Tab {
+            id: "tunnels",
+            title: "Tunnels",
+            module: include_str!("../console/tunnels.js"),
+            list: "/v1/tunnels",
+        }]
     }
 
     fn routes(self: Arc<Self>, host: Arc<dyn Host>) -> Routes {

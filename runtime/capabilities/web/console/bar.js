@@ -1,13 +1,16 @@
 // @ts-check
-/** The bar with the tabs. Arrow keys go from one to the next. */
+/** The bar with the tabs. Arrow keys go from one to the next. Those of unused capabilities are behind a button. */
 
 import { h } from './dom.js';
+import { repeated } from './parts.js';
 import { TABS } from './tabs/list.js';
 
 /** @typedef {import('./tabs/list.js').Tab} Tab */
 
 /** How long until a view that is missing is asked for again, in milliseconds. */
 const RETRY = 1000;
+/** How often it is asked whether capabilities have come into use, in milliseconds. */
+const PROBE = 10_000;
 
 /**
  * @param {import('./link.js').Link} api
@@ -23,11 +26,32 @@ export function tabs(api) {
   const panels = TABS.map(({ id }) =>
     h('section', { role: 'tabpanel', id: `panel-${id}`, 'aria-labelledby': `tab-${id}`, hidden: true }));
 
+  /** The tabs that are in use, or were opened. */
+  const shown = new Set(TABS.filter((it) => !it.isUsed).map((it) => it.id));
+  let isUnfolded = false;
+  const more = h('button', { type: 'button', class: 'quiet', onclick: () => {
+    isUnfolded = !isUnfolded;
+    fold();
+  } });
+
+  function fold() {
+    TABS.forEach(({ id }, i) => (buttons[i].hidden = !isUnfolded && !shown.has(id)));
+    [more.textContent, more.hidden] = [isUnfolded ? 'Fewer tabs' : 'All tabs', shown.size === TABS.length];
+  }
+
+  // A token that may not ask has no use for the tab either.
+  repeated(PROBE, async () => {
+    await Promise.allSettled(TABS.map(async ({ id, isUsed }) => shown.has(id) || (await isUsed?.(api) && shown.add(id))));
+    fold();
+  }).show();
+
   /** @param {string} id */
   async function open(id) {
     if (id === current) return;
     const last = made.get(current);
     current = id;
+    shown.add(id);
+    fold();
     TABS.forEach((tab, i) => {
       const isOpen = tab.id === id;
       buttons[i].setAttribute('aria-selected', String(isOpen));
@@ -56,11 +80,12 @@ export function tabs(api) {
 
   /** @param {KeyboardEvent} event */
   function move(event) {
-    const at = buttons.indexOf(/** @type {HTMLButtonElement} */ (document.activeElement));
-    const to = { ArrowRight: at + 1, ArrowLeft: at - 1, Home: 0, End: buttons.length - 1 }[event.key];
+    const visible = buttons.filter((it) => !it.hidden);
+    const at = visible.indexOf(/** @type {HTMLButtonElement} */ (document.activeElement));
+    const to = { ArrowRight: at + 1, ArrowLeft: at - 1, Home: 0, End: visible.length - 1 }[event.key];
     if (at < 0 || to === undefined) return;
     event.preventDefault();
-    const button = buttons[(to + buttons.length) % buttons.length];
+    const button = visible[(to + visible.length) % visible.length];
     button.focus();
     button.click();
   }
@@ -68,7 +93,7 @@ export function tabs(api) {
   const wanted = location.hash.slice(2);
   void open(TABS.some(({ id }) => id === wanted) ? wanted : TABS[0].id);
   return {
-    bar: h('div', { class: 'tabs', role: 'tablist', 'aria-label': 'Views', onkeydown: move }, ...buttons),
+    bar: h('div', { class: 'tabs' }, h('div', { role: 'tablist', 'aria-label': 'Views', onkeydown: move }, ...buttons), more),
     panels: h('main', {}, ...panels),
   };
 }

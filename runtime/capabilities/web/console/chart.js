@@ -1,5 +1,5 @@
 // @ts-check
-/** A small chart of what happened in the last two minutes. */
+/** Small charts: lines of what happened in the last two minutes, and bars that fit into a table. */
 
 import { fill, h, svg } from './dom.js';
 
@@ -62,4 +62,19 @@ function path(points, top) {
     text += `${isFirst ? 'M' : 'L'}${x.toFixed(1)} ${y.toFixed(1)}`;
   });
   return text;
+}
+
+/**
+ * @param {number[]} values
+ * @param {(top: number) => string} format names the highest value
+ * @param {number[]} [bad] the part of each value that is marked
+ */
+export function bars(values, format, bad = []) {
+  const top = Math.max(...values);
+  // One error among a million calls is still to be seen.
+  const outline = (/** @type {number[]} */ all) => all.map((it, i) => (it > 0 ? `M${i} 1h1v${-Math.max(0.1, it / top).toFixed(2)}h-1z` : '')).join('');
+  return h('span', { class: 'bars' },
+    svg('svg', { viewBox: `0 0 ${values.length} 1`, preserveAspectRatio: 'none', 'aria-hidden': 'true' },
+      svg('path', { d: outline(values) }), svg('path', { d: outline(bad), class: 'bad' })),
+    top > 0 && h('span', { class: 'muted', title: 'the highest bar' }, format(top)));
 }

@@ -6,32 +6,15 @@ import { unique } from '/client/synod/json.js';
 import { queryFor } from './acting.js';
 import { cellOfJson } from './cells.js';
 import { h } from './dom.js';
-import { field, form, textBox } from './form.js';
+import { form } from './form.js';
+import { fieldsOf, inputFor, objectOf } from './inputs.js';
 import { sheet } from './sheet.js';
 import { functor, itemsOf, membersOf } from './syntax.js';
 
 const PATIENCE = 60_000;
-/** @type {Record<string, string>} */
-const EXAMPLES = { integer: '7', number: '2.5', array: '[1, 2] or ["a", "b"]', json: '{"a": 1}' };
 
 /** The keys of writes that have not been seen to commit, by their requests. @type {Map<string, string>} */
 const keys = new Map();
-
-/** @param {import('./whole.js').Field} input */
-function argument({ name, type, schema }) {
-  const options = schema.type === 'boolean' ? ['false', 'true'] : schema.enum;
-  const example = EXAMPLES[schema.type ?? 'json'];
-  const control = options ? h('select', {}, ...options.map((value) => h('option', { value }, value))) : textBox(example);
-  return field(name, control, h('code', { class: 'muted' }, type), (text) => {
-    if (schema.type === 'string') return JSON.stringify(text);
-    try {
-      JSON.parse(text);
-    } catch {
-      throw new Error(`Expected ${type}, written like ${example}.`);
-    }
-    return text.trim();
-  });
-}
 
 /** Returns the answers as text. @param {import('./link.js').Link} api @param {string} path @param {string} body @param {boolean} writes */
 async function call(api, path, body, writes) {
@@ -57,14 +40,14 @@ async function call(api, path, body, writes) {
  */
 export function exportForm(api, { route }, { predicate, about, writes = false, fields = [] }, readUser) {
   const { name } = functor(predicate);
-  const inputs = fields.filter((it) => it.input).map(argument);
+  const inputs = fields.filter((it) => it.input).map(inputFor);
   const outputs = fields.filter((it) => !it.input).map((it) => it.name);
   const table = sheet('Answers', 'answer');
 
   /** @param {string[]} values */
   async function send(values) {
     table.clear();
-    const body = `{${values.map((value, i) => `${JSON.stringify(inputs[i].name)}:${value}`).join(',')}}`;
+    const body = objectOf(inputs.map((it) => it.name), values);
     const as = readUser?.();
     const path = `/v1/rpc/${encodeURIComponent(route)}/${encodeURIComponent(name)}${queryFor(as)}`;
     const answers = await call(api, path, body, writes).catch(blame);
@@ -78,7 +61,7 @@ export function exportForm(api, { route }, { predicate, about, writes = false, f
 
   /** The node begins the message about a wrong input with its name. @param {any} why */
   function blame(why) {
-    const input = inputs.find((it) => [':', '[', ' is missing'].some((after) => why.message.startsWith(it.name + after)));
+    const input = inputs.flatMap(fieldsOf).find((it) => [':', '[', ' is missing'].some((after) => why.message.startsWith(it.name + after)));
     if (why.status !== 400 || !input) throw why;
     input.mark(why.message);
     return null;

@@ -6,14 +6,15 @@ import { h, sync } from './dom.js';
 import { number } from './format.js';
 import { notice } from './parts.js';
 import { patternOf } from './syntax.js';
+import { isInternal } from './whole.js';
 
 const PAGE = 200;
 const AGAIN = 1000;
 
 /** @typedef {{space: string, at: number, isNow: boolean}} Place */
 
-/** @param {import('./link.js').Link} api */
-export function facts(api) {
+/** @param {import('./link.js').Link} api @param {() => boolean} showsInternal */
+export function facts(api, showsInternal) {
   const error = notice();
   const about = h('span', { class: 'muted' });
   const pattern = h('input', { type: 'text', spellcheck: false, autocapitalize: 'off', placeholder: 'account(alice, _)', onchange: () => reload() });
@@ -95,6 +96,7 @@ export function facts(api) {
       const read = [];
       const cancel = api.follow({ path }, {
         event: (fact) => {
+          if (!pattern.value && !showsInternal() && isInternal(fact.term)) return;
           if (read.length < limit) read.push(fact);
           else {
             cancel();

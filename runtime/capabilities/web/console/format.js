@@ -26,6 +26,9 @@ export function duration(seconds) {
   return `${Math.floor(seconds / 86_400)} d ${Math.floor((seconds % 86_400) / 3600)} h`;
 }
 
+/** @param {number} seconds */
+export const latency = (seconds) => (seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : `${number(seconds)} s`);
+
 /** @param {number} n @param {number} [width] */
 const padded = (n, width = 2) => String(n).padStart(width, '0');
 

@@ -75,12 +75,13 @@ export class Link extends EventTarget {
 
   /**
    * Follows a stream. Returns what ends it.
-   * @param {{path: string, body?: unknown}} request
+   * @param {{path: string, body?: unknown, isExact?: boolean}} request with `isExact`, large integers arrive as BigInt
    * @param {Listener} listener
    * @param {boolean} [isKept] whether it begins again after the node was away
    */
-  follow({ path, body }, listener, isKept = true) {
+  follow({ path, body, isExact }, listener, isKept = true) {
     const [request, task] = [requestOf(path, body), new AbortController()];
+    if (isExact) [request.json, request.body] = [JSON.stringify(body), undefined];
     const { signal } = task;
     const warn = (/** @type {SynodError} */ { code }) => this.#noteCutOff(task, code !== 'connected');
     let attempts = 0;

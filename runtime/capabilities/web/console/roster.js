@@ -28,6 +28,8 @@ export function roster() {
     Standbys: (it) => it.standby.join(', ') || NONE,
     Version: (it) => String(it.version ?? NONE),
     Lag: (it) => number(it.lag),
+    Calls: (it) => number(it.calls ?? 0),
+    'Call errors': (it) => number(it.call_errors ?? 0),
   });
   for (const it of [members, agents]) it.element.classList.add('wide');
   const element = h('div', { class: 'detail', hidden: true }, members.element, agents.element);

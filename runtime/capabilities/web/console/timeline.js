@@ -4,6 +4,7 @@
 import { callFilter, callText } from './calls.js';
 import { h, sync } from './dom.js';
 import { number, time } from './format.js';
+import { isInternal } from './whole.js';
 
 const PAGE = 50;
 /** So many are shown before the rest of the page is read, since commands can be large. */
@@ -261,7 +262,7 @@ function shortened(command) {
 function effectsOf({ effects = [], calls = [], isCut }) {
   const last = isCut ? effects[effects.length - 1].n : Infinity;
   const parts = [
-    ...effects.map(({ n, what, term }) => ({ n, part: h('code', { class: what }, term) })),
+    ...effects.map(({ n, what, functor, term }) => ({ n, part: h('code', { class: what !== 'emit' && isInternal(functor) ? `${what} internal` : what }, term) })),
     ...calls.filter(({ from }) => from <= last).map((call) => ({ n: call.to, part: h('span', { class: 'muted' }, callText(call)) })),
   ];
   return parts.sort((a, b) => a.n - b.n).map(({ part }) => part);

@@ -4,7 +4,8 @@
 import { atom } from './syntax.js';
 
 /** @typedef {import('./link.js').Link} Link */
-/** @typedef {{name: string, input: boolean, type: string, schema: {type?: string, enum?: string[]}}} Field */
+/** @typedef {{type?: string, format?: string, enum?: (string | null)[], nullable?: boolean, default?: unknown, items?: Schema, properties?: Record<string, Schema>}} Schema */
+/** @typedef {{name: string, input: boolean, type: string, schema: Schema}} Field */
 /** @typedef {{predicate: string, about?: string, to?: string[], writes?: boolean, fields?: Field[]}} Export */
 /**
  * @typedef {object} Agent
@@ -17,6 +18,8 @@ import { atom } from './syntax.js';
  * @property {number} lag
  * @property {number} handled_per_s
  * @property {number} letters
+ * @property {number} [calls]
+ * @property {number} [call_errors]
  * @property {number | null} [version]
  * @property {string} [why]
  * @property {string[]} [events]
@@ -47,6 +50,9 @@ export function callable(agents) {
   for (const it of alive.length > 0 ? alive : agents) if (it.here || !named.has(it.route)) named.set(it.route, it);
   return named;
 }
+
+/** Whether a predicate is one of Synod's own. @param {string} functor as Prolog writes it */
+export const isInternal = (functor) => /^'?\$/.test(functor);
 
 /**
  * Tells the replicated predicates of each agent as soon as it answers: one that is slow or gone hides no others.

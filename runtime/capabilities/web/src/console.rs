@@ -41,10 +41,12 @@ const FILES: &[(&str, &str)] = &[
     file!("deployments.js"),
     file!("dom.js"),
     file!("event-form.js"),
+    file!("export-calls.js"),
     file!("export-form.js"),
     file!("facts.js"),
     file!("form.js"),
     file!("format.js"),
+    file!("inputs.js"),
     file!("letters.js"),
     file!("lines.js"),
     file!("link.js"),
@@ -89,7 +91,10 @@ pub(crate) fn router(tabs: Vec<Tab>) -> Router {
 
 /// Returns the page, which names the tabs that are added.
 fn index(tabs: &[Tab]) -> String {
-    let tabs: Vec<_> = tabs.iter().map(|tab| json!({ "id": tab.id, "title": tab.title })).collect();
+    let tabs: Vec<_> = tabs
+        .iter()
+        .map(|tab| json!({ "id": tab.id, "title": tab.title, "list": tab.list }))
+        .collect();
     let tabs = Value::from(tabs).to_string().replace('&', "&amp;").replace('"', "&quot;");
     let place = "<meta name=\"tabs\" content=\"";
     INDEX.replace(place, &format!("{place}{tabs}"))
@@ -134,7 +139,7 @@ mod tests {
     #[test]
     fn every_module_that_is_imported_is_served_and_all_are_small() {
         let size: usize = FILES.iter().map(|(_, text)| text.len()).sum();
-        assert!(size + INDEX.len() <= 150 << 10, "{size}");
+        assert!(size + INDEX.len() <= 180 << 10, "{size}");
         let is_served = |name: &str| FILES.iter().any(|(known, _)| *known == name);
         for (name, text) in FILES.iter().filter(|(name, _)| name.ends_with(".js")) {
             let folder = Path::new(name).parent().unwrap();
@@ -145,7 +150,7 @@ mod tests {
                 assert!(is_served(&path) || MODULES.iter().any(is_client), "{name} imports {path}");
             }
         }
-        let added = Tab { id: "more", title: "\"More\"", module: "" };
+        let added = Tab { id: "more", title: "\"More\"", module: "", list: "/v1/more" };
         let text = index(&[added]);
         assert!(text.contains("&quot;title&quot;:&quot;\\&quot;More\\&quot;&quot;"), "{text}");
         for link in INDEX.split("=\"./console/").skip(1) {

@@ -72,6 +72,8 @@ pub enum Reach {
 pub enum Access {
     /// Everybody: a page, which asks for a token itself.
     Open,
+    /// Everybody, without a token: the route verifies the signature of each request.
+    Signed,
     /// The holders of tokens with at least this role and reach.
     Token(Role, Reach),
 }

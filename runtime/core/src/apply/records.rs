@@ -3,8 +3,7 @@
 use super::{Refusal, State};
 use crate::command::Op;
 use crate::kb::{End, FACT_OVERHEAD, Fact, Indicator, Position};
-use crate::level::Level;
-use crate::receipt::{self, KEPT_MICROS, MAX_RECEIPTS, RECEIPT, Receipt};
+use crate::receipt::{KEPT_MICROS, Kind, MAX_RECEIPTS, Receipt};
 use crate::registry::{Entry, Registry, fence_in, short};
 use bytes::Bytes;
 use synod_term::{Term, shape};
@@ -14,10 +13,12 @@ const MAX_EXPIRED: usize = 8;
 
 impl State {
     /// Returns the receipt with a key, and the index of its commit.
-    pub fn receipt(&mut self, key: &str) -> Option<(Receipt, u64)> {
-        let goal =
-            Term::structure(RECEIPT, [Term::atom(key), Term::Var(0), Term::Var(1), Term::Var(2)]);
-        let predicate = receipt::predicate();
+    pub fn receipt(&mut self, kind: Kind, key: &str) -> Option<(Receipt, u64)> {
+        let goal = Term::structure(
+            kind.functor(),
+            [Term::atom(key), Term::Var(0), Term::Var(1), Term::Var(2)],
+        );
+        let predicate = kind.predicate();
         self.kb.index(&predicate);
         let plan = self.kb.prepare(&predicate, &goal.encode().ok()?);
         let all = self.kb.predicate(&predicate)?;
@@ -30,12 +31,15 @@ impl State {
         let Op::Note { note } = op else {
             let (name, arity) = op.written()?;
             let of = (name, arity as usize);
-            let since = if of == (RECEIPT, 4) { Level::SECOND } else { Registry::of(of)?.level() };
+            let since = match Kind::of(name).filter(|_| arity == 4) {
+                Some(kind) => kind.level(),
+                None => Registry::of(of)?.level(),
+            };
             return (self.level() >= since).then_some(Refusal::Malformed);
         };
         let predicate = shape::predicate(note)?;
-        if predicate == (RECEIPT, 3) {
-            return self.receipt(&Receipt::of(note)?.key).map(|_| Refusal::OutOfWindow);
+        if let Some(kind) = self.receipt_kind(predicate) {
+            return self.receipt(kind, &Receipt::of(note)?.key).map(|_| Refusal::OutOfWindow);
         }
         let (registry, is_stale) = match Registry::of(predicate) {
             Some(registry) => {
@@ -56,8 +60,8 @@ impl State {
 
     pub(super) fn follow_record(&mut self, id: Position, note: &Bytes) -> Option<()> {
         let predicate = shape::predicate(note)?;
-        if predicate == (RECEIPT, 3) {
-            return self.add_receipt(id, note);
+        if let Some(kind) = self.receipt_kind(predicate) {
+            return self.add_receipt(kind, id, note);
         }
         let (registry, change) = (Registry::of(predicate)?, Entry::of(note)?);
         if let Some((order, _)) = registry.place_of(&self.kb, &change.key) {
@@ -69,11 +73,16 @@ impl State {
         Some(())
     }
 
-    fn add_receipt(&mut self, id: Position, note: &[u8]) -> Option<()> {
+    /// Returns the kind of receipt that a note adds. Below their level, some members would pass over the notes of deliveries.
+    fn receipt_kind(&self, (name, arity): (&str, usize)) -> Option<Kind> {
+        Kind::of(name).filter(|it| arity == 3 && (*it == Kind::Call || self.level() >= it.level()))
+    }
+
+    fn add_receipt(&mut self, kind: Kind, id: Position, note: &[u8]) -> Option<()> {
         let Term::Compound(name, mut args) = Term::decode(note).ok()? else { return None };
         args.push(Term::integer(self.time));
         let (predicate, bytes) =
-            (receipt::predicate(), Bytes::from(Term::Compound(name, args).encode().ok()?));
+            (kind.predicate(), Bytes::from(Term::Compound(name, args).encode().ok()?));
         self.asserted_bytes += FACT_OVERHEAD + bytes.len();
         self.kb.assert(&predicate, End::Last, Fact { id, bytes });
         for _ in 0..MAX_EXPIRED {
@@ -83,7 +92,8 @@ impl State {
                 break;
             };
             if all.len() <= MAX_RECEIPTS
-                && self.time.saturating_sub(time.unsigned_abs()) <= KEPT_MICROS
+                && (kind == Kind::Delivery
+                    || self.time.saturating_sub(time.unsigned_abs()) <= KEPT_MICROS)
             {
                 break;
             }

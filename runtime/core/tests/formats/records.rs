@@ -4,7 +4,7 @@ use synod_core::apply::{Outcome, Refusal, State};
 use synod_core::command::{Admit, Claim, Command, IssueTicket, Mode, Op, Origin, Transaction};
 use synod_core::kb::End;
 use synod_core::level::Level;
-use synod_core::receipt::{KEPT_MICROS, Receipt};
+use synod_core::receipt::{KEPT_MICROS, Kind, Receipt};
 use synod_core::registry::{Entry, Registry, fence};
 
 fn state() -> State {
@@ -28,7 +28,7 @@ fn write(state: &mut State, time: u64, op: Op) -> Option<Refusal> {
 #[test]
 fn a_key_commits_once_for_a_day() {
     let (state, note) = (&mut state(), |key: &str| {
-        Receipt { key: key.into(), request: 1, answer: String::new() }.note()
+        Receipt { kind: Kind::Call, key: key.into(), request: 1, answer: String::new() }.note()
     });
     let steps = [
         (0, "a"),
@@ -43,6 +43,25 @@ fn a_key_commits_once_for_a_day() {
         steps.map(|(time, key)| write(state, time, note(key)).is_none()),
         [true, false, true, false, true, true, false]
     );
+}
+
+#[test]
+fn a_delivery_commits_once_also_after_years() {
+    let (state, later) = (&mut state(), 1000 * KEPT_MICROS);
+    let note = |kind, key: &str| {
+        Receipt { kind, key: key.into(), request: 0, answer: String::new() }.note()
+    };
+    write(state, 0, note(Kind::Delivery, "a"));
+    assert_eq!(state.receipt(Kind::Delivery, "a"), None, "as in a release with level 2");
+    state.apply(0, &Command::Raise { level: Level::THIRD, last_id: 0 }.encode());
+    let steps = [
+        (0, Kind::Delivery, "a"),
+        (later, Kind::Call, "a"),
+        (later, Kind::Delivery, "b"),
+        (later, Kind::Delivery, "a"),
+    ];
+    let committed = steps.map(|(time, kind, key)| write(state, time, note(kind, key)).is_none());
+    assert_eq!(committed, [true, true, true, false]);
 }
 
 #[test]

@@ -153,11 +153,11 @@ wire_struct! {
     pub struct Caller {
         /// The agent; empty if it is a client of another node, or not known.
         pub agent: String,
-        /// The node, the id of a token, or a user's name.
+        /// The node, the id of a token, a user's name, or the scheme of a webhook.
         pub node: String,
-        /// A user's claims, as a JSON object; otherwise empty.
+        /// The claims of a user or a webhook, as a JSON object; otherwise empty.
         pub claims: String,
-        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`], or [`Caller::USER`].
+        /// The node's role in the space: `voter`, `learner`, `observer` or `stranger`. Or [`Caller::VISITOR`], [`Caller::USER`] or [`Caller::WEBHOOK`].
         pub role: String,
         /// Whether an administrator acts as the user.
         pub is_acted: bool,
@@ -174,9 +174,17 @@ impl Caller {
     /// The role of the holder of a JWT.
     pub const USER: &str = "user";
 
+    /// The role of a sender whose signature the node has verified.
+    pub const WEBHOOK: &str = "webhook";
+
+    /// Whether it is a user or a webhook, who reach only what is exported to them by name, and learn nothing of errors.
+    pub fn is_outsider(&self) -> bool {
+        self.role == Self::USER || self.role == Self::WEBHOOK
+    }
+
     /// Whether it has one of these roles.
     pub fn is_visitor(&self) -> bool {
-        self.role == Self::VISITOR || self.role == Self::USER
+        self.role == Self::VISITOR || self.is_outsider()
     }
 }
 

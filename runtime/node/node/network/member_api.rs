@@ -131,7 +131,8 @@ impl MemberApi {
         mut request: Request<Incoming>,
     ) -> Option<Response> {
         let api = lock(&self.api).clone()?;
-        let Access::Token(Role::Read | Role::Ask | Role::Write, Reach::Agent | Reach::Space) =
+        let (Access::Signed
+        | Access::Token(Role::Read | Role::Ask | Role::Write, Reach::Agent | Reach::Space)) =
             api.0.of(request.method(), request.uri().path())
         else {
             return None;

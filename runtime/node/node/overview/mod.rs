@@ -8,11 +8,13 @@ use axum::body::{Body, to_bytes};
 use axum::http::Request;
 use futures_util::future::join_all;
 use report::{Report, overview};
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 use synod_agents::agents_in;
 use synod_agents::placement::missing_grants;
-use synod_api::{Deployed, MemberOverview, Status};
+use synod_api::{CallReport, Deployed, MemberOverview, Status, Visitor};
 use synod_bridge::PeerId;
+use synod_cli::encode;
 use synod_core::apply::{Member, MemberRole};
 use synod_net::{Net, Place};
 use synod_space::Space;
@@ -86,6 +88,30 @@ pub(crate) async fn add_missing_grants(
     }
 }
 
+/// Adds the calls that the other members have served.
+pub(crate) async fn add_calls(
+    node: &Node,
+    space: &Space,
+    agent: Option<&str>,
+    by: Option<&Visitor>,
+    all: &mut CallReport,
+) {
+    let query = agent.map(|it| format!("?agent={}", encode(it))).unwrap_or_default();
+    let (path, membership) = (format!("/v1/calls{query}"), space.membership());
+    let others: Vec<_> =
+        membership.members().values().filter(|it| it.node != node.spaces.folder.name).collect();
+    let answers = join_all(others.iter().map(async |member| {
+        let net = node.network.joined().filter(|net| net.reaches(&member.peer, &space.id()))?;
+        timeout(ANSWER_TIMEOUT, get(node, net, space, member, &path, by)).await.ok()?
+    }));
+    for (answer, member) in answers.await.into_iter().zip(&others) {
+        match answer {
+            Some(report) => all.add(report),
+            None => all.missing.push(member.node.clone()),
+        }
+    }
+}
+
 async fn report(node: &Node, space: &Space, member: &Member, own: &Status) -> Report {
     let role = match member.part {
         MemberRole::Voter => "voter",
@@ -111,8 +137,19 @@ async fn report(node: &Node, space: &Space, member: &Member, own: &Status) -> Re
 }
 
 async fn ask(node: &Node, net: &Net, space: &Space, member: &Member) -> Option<Status> {
+    get(node, net, space, member, "/v1/status", None).await
+}
+
+async fn get<T: DeserializeOwned>(
+    node: &Node,
+    net: &Net,
+    space: &Space,
+    member: &Member,
+    path: &str,
+    by: Option<&Visitor>,
+) -> Option<T> {
     let place = Place { peer: PeerId::from_bytes(&member.peer).ok()?, node: member.node.clone() };
-    let request = Request::get("/v1/status").body(Body::empty()).ok()?;
-    let response = node.network.member_api.ask(net, space, &place, None, request).await?.ok()?;
+    let request = Request::get(path).body(Body::empty()).ok()?;
+    let response = node.network.member_api.ask(net, space, &place, by, request).await?.ok()?;
     serde_json::from_slice(&to_bytes(response.into_body(), MAX_STATUS_BYTES).await.ok()?).ok()
 }

@@ -121,6 +121,10 @@ fn placed(mut agent: AgentOverview, reports: &[Report]) -> Option<AgentOverview>
             && it.version == agent.version
             && !it.why.as_ref().is_some_and(|why| why.ends_with("another program"))
     };
+    for (_, copy) in &copies {
+        agent.calls = agent.calls.saturating_add(copy.calls);
+        agent.call_errors = agent.call_errors.saturating_add(copy.call_errors);
+    }
     agent.standby = copies
         .iter()
         .filter(|(node, it)| agent.node.as_ref() != Some(node) && is_ready(it))

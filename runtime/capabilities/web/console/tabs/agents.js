@@ -1,8 +1,9 @@
 // @ts-check
-/** The agents of all members, and of one of them the log, the letters and the deployments. */
+/** The agents of all members, and of one of them the calls, the log, the letters and the deployments. */
 
 import { deployments } from '../deployments.js';
 import { fill, h, sync } from '../dom.js';
+import { exportCalls } from '../export-calls.js';
 import { bytes, compact, counted } from '../format.js';
 import { lines } from '../lines.js';
 import { letters } from '../letters.js';
@@ -22,10 +23,11 @@ export function create(panel, api) {
   const title = h('h2', {});
   const about = h('p', { class: 'muted program' });
   const log = lines('Log');
+  const calls = exportCalls(api);
   const box = letters(api);
   const history = deployments(api);
   const remark = h('p', { class: 'muted' });
-  const detail = h('div', { class: 'detail', hidden: true }, title, about, remark, log.element, box.element, history.element);
+  const detail = h('div', { class: 'detail', hidden: true }, title, about, remark, calls.element, log.element, box.element, history.element);
   fill(panel, error.element, empty, h('div', { class: 'split' }, list, detail));
 
   /** @type {Agent[]} */
@@ -45,6 +47,7 @@ export function create(panel, api) {
     title.textContent = agent.name;
     about.textContent = describe(agent);
     history.choose(agent);
+    calls.choose(agent);
     // Requests name neither a node nor a space, so a namesake could answer in its place.
     const isReached = !!agent.here || (!!agent.node && !agents.some((it) => it !== agent && it.route === agent.route));
     log.element.hidden = box.element.hidden = !isReached;
@@ -80,7 +83,7 @@ export function create(panel, api) {
     try {
       agents = agentsIn(await api.ask(STATUS));
       draw();
-      if (agents.length > 0) await Promise.all([box.load(), history.load()]);
+      if (agents.length > 0) await Promise.all([calls.load(), box.load(), history.load()]);
       error.clear();
     } catch (why) {
       error.fail(why);
@@ -105,17 +108,18 @@ function update(element, agent) {
   state.textContent = agent.state;
   const texts = [`lag ${compact(agent.lag ?? 0)}`, `${compact(agent.handled_per_s ?? 0)}/s`];
   if (agent.node) texts.unshift(`on ${agent.node}`);
+  if (agent.calls) texts.push(counted(agent.calls, 'call'), counted(agent.call_errors ?? 0, 'error'));
   if (agent.letters) texts.push(counted(agent.letters, 'letter'));
   numbers.textContent = texts.join(' · ');
 }
 
 /** @param {Agent} agent */
-function describe({ space, node, standby, version, why, here }) {
+function describe({ space, node, standby, version, why, here, calls, call_errors: errors = 0 }) {
   const texts = [`space ${space}`, `held by ${node ?? 'nobody'}`, standby.length > 0 && `stands by on ${standby.join(', ')}`,
-    version ? `version ${version}` : here?.program, why];
+    version ? `version ${version}` : here?.program, why, calls && `${counted(calls, 'call')}, ${compact(errors)} with an error`];
   if (here) {
     texts.push(`on this node: ${here.state}`, here.engine && `engine ${here.engine}`,
-      `${compact(here.handled ?? 0)} handled`, `${compact(here.failed ?? 0)} failed`,
+      `${counted(here.handled ?? 0, 'handler')} run, ${compact(here.failed ?? 0)} failed`,
       here.memory && bytes(here.memory), here.deaths && counted(here.deaths, 'death'),
       here.catching_up && `catching up, ${Math.round((here.catching_up.done ?? 0) * 100)} %`, here.why !== why && here.why);
   }

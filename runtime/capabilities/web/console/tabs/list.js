@@ -5,9 +5,9 @@ import * as overview from './overview.js';
 
 /** @typedef {{show?: () => void, hide?: () => void}} Tab */
 /** @typedef {{create: (panel: HTMLElement, api: import('../link.js').Link) => Tab}} TabModule */
-/** @typedef {{id: string, title: string, load: () => Promise<TabModule>}} Entry */
+/** A tab with `isUsed` is folded away until that says yes. @typedef {{id: string, title: string, isUsed?: (api: import('../link.js').Link) => Promise<boolean>, load: () => Promise<TabModule>}} Entry */
 
-/** Those that the node's capabilities add, as its page says. @type {{id: string, title: string}[]} */
+/** Those that the node's capabilities add, as its page says. @type {{id: string, title: string, list: string}[]} */
 const added = JSON.parse(document.querySelector('meta[name=tabs]')?.getAttribute('content') || '[]');
 
 /** @type {Entry[]} */
@@ -19,6 +19,7 @@ export const TABS = [
   { id: 'facts', title: 'Facts', load: () => import('./facts.js') },
   { id: 'ask', title: 'Ask', load: () => import('./ask.js') },
   { id: 'forms', title: 'Forms', load: () => import('./forms.js') },
-  { id: 'gossip', title: 'Gossip', load: () => import('./gossip.js') },
-  ...added.map(({ id, title }) => ({ id, title, load: () => import(`./${id}.js`) })),
+  // Topics leave no trace that would tell of their use.
+  { id: 'gossip', title: 'Gossip', isUsed: async () => false, load: () => import('./gossip.js') },
+  ...added.map(/** @returns {Entry} */ ({ id, title, list }) => ({ id, title, isUsed: async (api) => (await api.ask(list)).length > 0, load: () => import(`./${id}.js`) })),
 ];

@@ -6,7 +6,7 @@ import { facts } from '../facts.js';
 import { time } from '../format.js';
 import { choice, notice, repeated } from '../parts.js';
 import { timeline } from '../timeline.js';
-import { predicates } from '../whole.js';
+import { isInternal, predicates } from '../whole.js';
 
 /** How long the slider rests until the facts are read. */
 const REST = 200;
@@ -29,10 +29,17 @@ export function create(panel, api) {
   const typed = h('input', { type: 'text', spellcheck: false, autocomplete: 'off', placeholder: 'index or time', size: 22 });
   const now = h('button', { type: 'button', onclick: () => go(last) }, 'Now');
   const when = h('output', { class: 'muted' });
+  const internal = h('input', { type: 'checkbox', onchange: () => {
+    panel.classList.toggle('with-internal', internal.checked);
+    offerKnown();
+    drawn = '';
+    void refresh();
+  } });
   const form = h('form', { class: 'row', onsubmit: (/** @type {Event} */ event) => {
     event.preventDefault();
     void find(typed.value.trim());
-  } }, spaces.element, h('label', { class: 'field' }, h('span', {}, 'As of'), typed), h('button', { type: 'submit' }, 'Go'), now, when);
+  } }, spaces.element, h('label', { class: 'field' }, h('span', {}, 'As of'), typed), h('button', { type: 'submit' }, 'Go'), now, when,
+  h('label', { class: 'check buttons' }, internal, 'Internal'));
   const log = timeline(api, (index) => go(index), (why) => {
     // The next look at the space tries again.
     drawn = '';
@@ -42,7 +49,7 @@ export function create(panel, api) {
     learn(changes.map(({ functor }) => functor));
     tell();
   });
-  const shown = facts(api);
+  const shown = facts(api, () => internal.checked);
   fill(panel, error.element, h('div', { class: 'card' }, form, wrong.element, slider), h('div', { class: 'halves' }, log.element, shown.element));
 
   let space = '';
@@ -120,8 +127,13 @@ export function create(panel, api) {
     const before = known.size;
     for (const functor of functors) if (known.size < MOST_PREDICATES) known.add(functor);
     if (known.size === before) return;
-    shown.offer([...known]);
-    isOffered();
+    offerKnown();
+  }
+
+  function offerKnown() {
+    const functors = [...known].filter((it) => internal.checked || !isInternal(it));
+    shown.offer(functors);
+    if (functors.length > 0) isOffered();
   }
 
   /** Offers the predicates of the space: those of its newest commands, and those of its agents, who may answer late. */
