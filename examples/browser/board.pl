@@ -2,6 +2,7 @@
 % in the same order.
 :- use_module(library(synod)).
 
+% synod:ignore each tab keeps its own
 :- dynamic task/4.              % Id, Column, Who, Text
 
 column(1, "To do").

@@ -1,7 +1,9 @@
 % A chat room. Each page that is open runs this program, and keeps the last lines.
 :- use_module(library(synod)).
 
+% synod:ignore each tab keeps its own
 :- dynamic line/3.              % Position, Who, Text
+% synod:ignore each tab keeps its own
 :- dynamic typing/1.            % Who
 
 on(start) :- retractall(typing(_)), subscribe(typing).

@@ -20,10 +20,10 @@ pub(crate) fn explained(ball: &Term) -> Option<(String, Culprit)> {
         ("declaration", Term::Atom(hint), _) => ("declaration of", hint.to_string()),
         ("typed_argument", Term::Atom(hint), _) => ("argument", hint.to_string()),
         ("typed_export" | "route_name", Term::Atom(hint), _) => ("export", hint.to_string()),
+        ("agent_option", ..) => ("option", "`synod help language` lists those of agent/1".into()),
         ("export_option", ..) => (
             "option",
-            "use to(Who), writes or a limit, as `synod help language` lists them for exported/2"
-                .into(),
+            "`synod help language` lists those of exported/2, such as to(users) and writes".into(),
         ),
         ("predicate_indicator", _, Some(directive @ ("exported" | "replicated"))) => {
             let name = if matches!(part, Term::Atom(_)) { &shown } else { "name" };

@@ -127,11 +127,11 @@ fn messages_name_the_files_of_the_user_and_not_their_copies() {
             assert!(wanted.iter().all(|it| text.contains(*it)), "{engine}: {wanted:?} in {ran:?}");
             assert!(!text.contains("/agents/"), "{engine}: {ran:?}");
         };
-        let (of_module, as_given) = ("\nrates.pl:2:1: warning", format!("\n{shop}:3:1: warning"));
+        let (of_module, as_given) = ("\nrates.pl:2:6: warning", format!("\n{shop}:3:3: warning"));
         world.run_ok(["module", "publish", "rates", &rates, "--engine", engine]);
         prints(&["deploy", &shop, "--engine", engine], &[&as_given, of_module]);
-        prints(&["agent", "restart", "shop"], &["\nshop.pl:3:1: warning", of_module]);
-        prints(&["agent", "logs", "shop"], &[" shop.pl:3:1: ", " rates.pl:2:1: "]);
+        prints(&["agent", "restart", "shop"], &["\nshop.pl:3:3: warning", of_module]);
+        prints(&["agent", "logs", "shop"], &[" shop.pl:3:3: ", " rates.pl:2:6: "]);
         prints(&["test", &shop, "--engine", engine], &[of_module, "in check/0 (rates.pl:3)"]);
         prints(&["test", &halting, "--engine", engine], &["/halting.pl: warning: the program"]);
         node.down();

@@ -92,6 +92,7 @@ p :- rate(_), balance(_), §balanse(_).\n:- initialization(halt).\n"
 fn a_wrong_declaration_is_told_in_a_sentence() {
     for engine in engines("a_wrong_declaration_is_told_in_a_sentence") {
         for (text, wanted) in [
+            (":- agent([one, §record(maybe)]).", "the option record(maybe) is not valid"),
             (":- replicated(§p).", "give the arity, as in p/0"),
             (":- exported([q//0,\n §logout], [writes]).", "as in logout/0"),
             (
@@ -121,7 +122,11 @@ fn the_examples_have_no_problems() {
         if path.is_dir() && !name.ends_with("node_modules") {
             open.extend(path.read_dir().unwrap().map(|it| it.unwrap().path()));
         } else if name.ends_with(".pl") && !name.ends_with("_test.pl") {
-            let ran = world.run(["check", name]);
+            // Browser tabs and the stock sender run on SWI-Prolog without saying so.
+            let is_for_swi =
+                ["/browser/", "/page/", "/sender.pl"].iter().any(|it| name.contains(it));
+            let ran =
+                world.run(["check", name, "--engine", if is_for_swi { "swi" } else { "scryer" }]);
             let lacks_engine = ran.code == 2 && !has_swi("the_examples_have_no_problems");
             assert!(ran.code == 0 || lacks_engine, "{ran:?}");
         }

@@ -41,11 +41,8 @@ fn mistakes_are_stopped(engine: &str) {
     for (right, wrong, message) in MISTAKES {
         let text = starter.replacen(right, wrong, 1);
         let before = &text[..text.find('§').unwrap_or_else(|| panic!("no {right}"))];
-        let mut place = format!("todo.pl:{}:", before.lines().count());
-        // The readers differ in where they give up.
-        if message != "yntax error" {
-            place += &format!("{}:", before.lines().last().unwrap().len() + 1);
-        }
+        let column = before.lines().last().unwrap().len() + 1;
+        let place = format!("todo.pl:{}:{column}:", before.lines().count());
         let ran = deploy(&text);
         let is_told = ran.stderr.lines().any(|it| it.starts_with(&place) && it.contains(message));
         assert!(ran.code == 2 && is_told, "{wrong} at {place} {ran:?}");

@@ -2,6 +2,7 @@
 :- use_module(library(synod)).
 
 :- replicated(account/2).       % Name, Balance: written by bank.pl on the nodes
+% synod:ignore each tab keeps its own
 :- dynamic asked/3.             % Position, By, Text
 
 on(event(Position, By, open(Name))) :- note(Position, By, "an account for ~w", [Name]).

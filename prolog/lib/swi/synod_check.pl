@@ -119,7 +119,7 @@ surprise(Module, Clause, 'this is a fact, not a directive, so it does not restri
     member(Fact, [exported(PIs), exported(PIs, _)]),
     current_predicate(_, Module:Fact),
     clause(Module:Fact, true, Clause),
-    once(( sub_term(PI, PIs), subsumes_term(_/_, PI) )).
+    once(( sub_term(PI, PIs), ( subsumes_term(_/_, PI) ; subsumes_term(_:_, PI) ) )).
 
 is_meant_to_last(Name) :-
     is_replicated(Name, _).

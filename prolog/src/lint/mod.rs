@@ -6,6 +6,7 @@
 
 mod activities;
 mod goals;
+mod names;
 mod outline;
 pub(crate) mod places;
 mod program;
@@ -23,7 +24,14 @@ use program::{Program, Source};
 pub fn findings(files: &[(String, String)], declared: &Declared) -> Vec<Finding> {
     let sources = Source::all(files);
     let program = Program::new(&sources, declared);
-    let rules = [types::check, writes::check_targets, writes::check_exports, activities::check];
+    let rules = [
+        types::check,
+        writes::check_targets,
+        writes::check_exports,
+        writes::check_dynamic,
+        activities::check,
+        names::check,
+    ];
     rules.iter().flat_map(|rule| rule(&program)).collect()
 }
 

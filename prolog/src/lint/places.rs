@@ -21,6 +21,8 @@ pub(crate) enum Culprit {
     Variable(String),
     /// The term with this text, whatever its variables, parentheses and layout are.
     Term(String),
+    /// The first token, for a reader that names the layout before it.
+    Token,
 }
 
 impl Culprit {
@@ -37,10 +39,17 @@ impl Culprit {
         self.among(&tokens_through(text, text.find('\n').unwrap_or(text.len())))
     }
 
+    /// Whether a line has the `Name/Arity` of the predicate that this write is to.
+    pub(crate) fn is_declared_in(&self, line: &str) -> bool {
+        let Self::Write(name, arity) = self else { return false };
+        tails(&tokens(line)).any(|it| indicator(it) == Some((name, *arity)))
+    }
+
     fn among(&self, all: Part<'_>) -> Option<usize> {
         let first =
             |is_it: &dyn Fn(Part<'_>) -> bool| tails(all).find(|it| is_it(it)).map(|it| it[0].at);
         match self {
+            Self::Token => first(&|_| true),
             Self::Variable(name) => {
                 let single = clauses(all).find_map(|clause| {
                     let mut found = clause.iter().filter(|it| it.text == name);

@@ -51,6 +51,10 @@ fn a_mistake_is_found_at_its_place() {
             ":- exported(§get(-n:number)). get(N) :- q(N). q(N) :- q(N), retract(item(N, _, _)).",
             "`writes`",
         ),
+        ("get(N) :- assertz(item(§N, \"\", [])).", "N is unbound"),
+        (":- exported(p/0). :- dynamic §seen/1. p :- assertz(seen(1)).", "not replicated"),
+        ("p :- caller(§usr(_)).", "did you mean user/1?"),
+        (":- migration(§due, item/2, item/3). due(_).", "needs a rule"),
         ("p :- §start_activity(pya(1), true, []).", "the result"),
         ("p :- §start_activity(mail, true, []).", "the failure"),
     ] {

@@ -29,11 +29,14 @@ pub(super) fn check(program: &Program<'_>) -> Vec<Finding> {
     let mut found = Vec::new();
     for rule in program.checked() {
         let mut bound = BTreeMap::new();
+        let head = rule.clause.head.iter().flat_map(|it| arguments(program, rule, it));
+        let outputs: Vec<_> =
+            head.filter(|it| it.role == "output").map(|it| it.argument[0].at).collect();
         let goals = rule.clause.head.iter().chain(&rule.goals);
         for typed in goals.flat_map(|goal| arguments(program, rule, goal)) {
             let wrong = match typed.argument {
                 [variable] if variable.is_variable() => {
-                    unbound(rule, typed).or_else(|| conflict(typed, &mut bound))
+                    unbound(rule, typed, &outputs).or_else(|| conflict(typed, &mut bound))
                 }
                 value => program.term(value).and_then(|value| constant(typed, &value)),
             };
@@ -77,12 +80,13 @@ fn constant(typed: Typed<'_>, value: &Term) -> Option<String> {
     Some(format!("{} takes {expected:#}, not {found:.60}{hint}", typed.describe(&path)))
 }
 
-/// Describes a variable that occurs for the first time in an asserted fact.
-fn unbound(rule: &Rule<'_>, typed: Typed<'_>) -> Option<String> {
+/// Describes a variable that occurs for the first time in an asserted fact. The head's `outputs`, given by their offsets,
+/// bind nothing.
+fn unbound(rule: &Rule<'_>, typed: Typed<'_>, outputs: &[usize]) -> Option<String> {
     let name = typed.argument[0].text;
     let mut before = rule.clause.tokens.iter().take_while(|it| it.at < typed.goal.at);
     let is_stored = typed.goal.how == Use::Asserts && typed.role == "column";
-    (is_stored && (name == "_" || before.all(|it| it.text != name)))
+    (is_stored && (name == "_" || before.all(|it| it.text != name || outputs.contains(&it.at))))
         .then(|| format!("{} needs a value, but {name} is unbound here", typed.describe("")))
 }
 

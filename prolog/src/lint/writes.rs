@@ -49,6 +49,24 @@ pub(super) fn check_targets(program: &Program<'_>) -> Vec<Finding> {
     warnings.collect()
 }
 
+/// Finds dynamic predicates that a program with only exports asserts. The loaders report those of a program with handlers.
+pub(super) fn check_dynamic(program: &Program<'_>) -> Vec<Finding> {
+    let directives = |name| program.checked().filter(move |it| it.clause.directive() == Some(name));
+    if program.is_own(("on", 1)) || directives("exported").next().is_none() {
+        return Vec::new();
+    }
+    let assertions =
+        program.goals().filter(|(rule, it)| it.how == Use::Asserts && rule.clause.head.is_some());
+    let asserted: BTreeSet<_> = assertions.map(|(_, it)| it.key()).collect();
+    let lost = asserted.intersection(&program.dynamic).filter(|it| !program.is_replicated(**it));
+    let warnings = lost.filter_map(|key| {
+        let (source, at) = directives("dynamic")
+            .find_map(|it| Some((it.source, mention(it.clause.body, *key)?)))?;
+        source.warn(at, near::undeclared(key.0, key.1 as u32, &program.declared.replicated))
+    });
+    warnings.collect()
+}
+
 /// Finds typed exports that write without the option `writes`.
 pub(super) fn check_exports(program: &Program<'_>) -> Vec<Finding> {
     let mut rules = BTreeMap::<_, Vec<_>>::new();

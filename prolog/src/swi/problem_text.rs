@@ -17,6 +17,7 @@ pub(super) fn placed(what: &Term) -> (String, Option<Culprit>) {
         (Some((kind, _)), [name, arity, _]) => {
             arity_of(arity).ok().map(|n| Culprit::of(kind, chars(name), n))
         }
+        _ if text.starts_with("Syntax error") => Some(Culprit::Token),
         // As in "Singleton variable in branch: X".
         _ if text.starts_with("Singleton") => {
             text.rsplit(' ').next().map(|it| Culprit::Variable(it.to_owned()))

@@ -57,17 +57,17 @@ fn errors_name_their_clause_and_their_cause() {
         ("b(_) :- 3.\nc.", (2, 1), "3 cannot be called"),
         (
             "b(X) :- X is foo.\n\nc.",
-            (2, 1),
+            (2, 14),
             "foo is not a number: a variable begins with a capital letter",
         ),
         (
             "b.\nc(X) :- X is 1 + bar(2).\n:- initialization(b).",
-            (3, 1),
+            (3, 18),
             "bar/1 is not an arithmetic function",
         ),
         (
             ":- use_module(library(swi)).\nb(X) :- X is cot(1).\nb(X) :- X is bar(2).\nb(1).\nc.",
-            (4, 1),
+            (4, 14),
             "bar/1 is not an arithmetic function",
         ),
         ("b :- c, .", (2, 9), "a term is missing before the full stop"),

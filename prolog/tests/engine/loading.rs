@@ -384,11 +384,6 @@ fn what_the_loader_stops_at_is_told_by_name() {
             ":- replicated(append/1).\n:- replicated(write/1).",
             "error(permission_error(modify,static_procedure,write/1),replicated/1)",
         ),
-        (":- agent(some).", "error(domain_error(agent_option,some),agent/1)"),
-        (
-            ":- agent([one, record(maybe)]).",
-            "error(domain_error(agent_option,record(maybe)),agent/1)",
-        ),
     ] {
         let lines = program.matches('\n').count() as u32;
         let program = format!(":- use_module(library(synod)).\n{program}\nq(1).\n");

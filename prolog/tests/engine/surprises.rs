@@ -31,7 +31,7 @@ fn each_switch_of_the_dialect_is_a_warning_at_its_cause() {
         ("p(X) :- X is msb(4)/2.", (2, 14), "the call of msb/1"),
         ("p :- format(\"a\", []).", (2, 6), "the call of format/2"),
         ("p(X) :- char_type(X, space).", (2, 9), "the call of char_type/2"),
-        (":- use_module(library(dcg/basics)).", (2, 1), "library(dcg/basics)"),
+        (":- use_module(library(dcg/basics)).", (2, 23), "library(dcg/basics)"),
     ] {
         let found = warnings(&format!("first(X) :- between(1, 2, X).\n{clause}\n"));
         let [(line, column, text)] = found.as_slice() else { panic!("{clause}: {found:?}") };

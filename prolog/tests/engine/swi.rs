@@ -257,7 +257,7 @@ fn problems_have_their_lines() {
         (":- use_module(library(broadcast)).", "except([broadcast/1])"),
         (":- assertz(p(1)).", "on(start)"),
         (":- initialization(throw(oops)).", "threw oops"),
-        (":- agent(sometimes).", "agent_option"),
+        (":- agent(sometimes).", "the option sometimes is not valid"),
         (":- invariant(i, (p(X), own(X))).", "own/1, which is dynamic"),
     ] {
         has(problems(&format!("{FACTS}{text}\n")), wanted);

@@ -46,6 +46,15 @@ impl Texts {
             && self.read(&problem.file).is_some_and(|(_, lines)| lines.contains(&problem.line))
     }
 
+    /// One loader reports lost changes at the declaration, and the other at a write. A comment on the first serves both.
+    fn ignores_declaration(&self, file: &str, culprit: &Culprit) -> bool {
+        self.read(file).is_some_and(|(text, ignored)| {
+            text.lines()
+                .zip(1..)
+                .any(|(line, n)| ignored.contains(&n) && culprit.is_declared_in(line))
+        })
+    }
+
     fn place(&self, problem: &Problem, culprit: &Culprit) -> Option<(u32, u32)> {
         let (text, _) = self.read(&problem.file)?;
         let clause = offset_of(text, problem.line, problem.column)?;
@@ -56,10 +65,16 @@ impl Texts {
 impl Host {
     /// Adds a problem that a loader has reported at the beginning of a clause, at the place of its culprit.
     pub(crate) fn add_problem_about(&mut self, mut problem: Problem, culprit: Option<Culprit>) {
-        if let Some(culprit) = culprit.filter(|_| self.takes_problems())
-            && let Some(place) = self.loading.texts.place(&problem, &culprit)
-        {
-            (problem.line, problem.column) = place;
+        if let Some(culprit) = culprit.filter(|_| self.takes_problems()) {
+            let texts = &self.loading.texts;
+            if problem.severity == Severity::Warning
+                && texts.ignores_declaration(&problem.file, &culprit)
+            {
+                return;
+            }
+            if let Some(place) = texts.place(&problem, &culprit) {
+                (problem.line, problem.column) = place;
+            }
         }
         self.add_problem(problem);
     }

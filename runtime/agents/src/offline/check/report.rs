@@ -29,8 +29,10 @@ impl Checked<'_> {
             let mut found = lint::findings(&load.files, declared);
             found.extend(self.hidden_calls(load.files.clone(), declared)?);
             for Finding { file, line, column, text } in found {
-                let is_told =
-                    |it: &Problem| (&it.file, it.line, it.column) == (&file, line, column);
+                let is_told = |it: &Problem| {
+                    (&it.file, it.line, it.column) == (&file, line, column)
+                        || it.text == text && text.contains(NOT_REPLICATED)
+                };
                 if !load.problems.iter().any(is_told) {
                     load.problems.push(Problem {
                         severity: "warning".to_owned(),
@@ -61,7 +63,7 @@ impl Checked<'_> {
             return Ok(first);
         }
         let mut second = self.load(&variants::without_scripts(&self.texts()))?;
-        if second.declared.is_none() && second.problems.is_empty() {
+        if second.declared.is_none() && second.problems.iter().all(|it| it.severity != "error") {
             let text = "the program halts while it loads, so it cannot be checked".to_owned();
             second.problems.push(warning(&self.program.display().to_string(), text));
         }
@@ -90,11 +92,17 @@ impl Checked<'_> {
 
 impl Report {
     fn of(Load { mut problems, unknown, declared, .. }: Load) -> Self {
-        let lacks_module = declared.is_some_and(|it| it.is_partial);
-        problems.retain(|Problem { text, .. }| {
+        // A clause or a declaration may be missing only because of an error, or may come from an import.
+        let lacks_declarations = declared.is_none_or(|it| it.is_partial);
+        let lacks_clauses = lacks_declarations || !unknown.is_empty();
+        let errors = problems.iter().filter(|it| it.severity == "error");
+        let errors: Vec<_> = errors.map(|it| (it.file.clone(), it.line)).collect();
+        problems.retain(|Problem { severity, file, line, text, .. }| {
             let is_undefined = text.starts_with(UNKNOWN_PROCEDURE) || text.ends_with(NO_CLAUSES);
-            let may_be_imported = is_undefined || lacks_module && text.contains(NOT_REPLICATED);
-            unknown.is_empty() || !may_be_imported
+            let is_doubtful = lacks_clauses && is_undefined
+                || lacks_declarations && text.contains(NOT_REPLICATED)
+                || errors.iter().any(|it| (&it.0, &it.1) == (file, line));
+            severity == "error" || !is_doubtful
         });
         problems.sort_by_cached_key(|it| (it.file.clone(), it.line, it.column));
         problems.dedup();
