@@ -16,7 +16,9 @@ pub(crate) fn explained(ball: &Term) -> Option<(String, Culprit)> {
     };
     let shown = format!("{part:#}");
     let (what, hint) = match (&**kind, context, arguments(context).first().map(chars).as_deref()) {
-        ("column" | "annotation" | "predicate", Term::Atom(hint), _) => (&**kind, hint.to_string()),
+        ("column" | "annotation" | "predicate" | "webhook", Term::Atom(hint), _) => {
+            (&**kind, hint.to_string())
+        }
         ("declaration", Term::Atom(hint), _) => ("declaration of", hint.to_string()),
         ("typed_argument", Term::Atom(hint), _) => ("argument", hint.to_string()),
         ("typed_export" | "route_name", Term::Atom(hint), _) => ("export", hint.to_string()),

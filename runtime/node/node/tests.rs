@@ -76,6 +76,7 @@ async fn codes(node: &Node) -> Vec<(&'static str, String)> {
             step: None,
             bindings: BTreeMap::new(),
             visitor: None,
+            act_as: None,
         };
         code(running::solve(spaces, agents, kind, goal).await.err())
     };
