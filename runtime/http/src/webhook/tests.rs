@@ -109,7 +109,7 @@ proptest! {
         header in "(t=|v1=|v1,|sha256=|1614265330|[, =é]|[0-9a-f]{0,64}){0,8}",
     ) {
         for example in examples() {
-            prop_assert!(example.rejection(|it| *at.get_mut(&mut it.body) ^= 1 << bit).is_some());
+            prop_assert!(example.rejection(|it| *at.get_mut(&mut it.body) ^= 1_u8 << bit).is_some());
             prop_assert!(example.rejection(|it| it.headers[0].1.clone_from(&header)).is_some());
         }
     }
