@@ -1,11 +1,12 @@
 //! A file for `synod import` has the same facts and errors when it is saved as UTF-16, and a fact that was printed is
 //! not imported as another.
 //!
-//! The first line of the input is the value of `--term`, if it is one. The rest is the file.
+//! The first line of the input is the value of `--term` or a declaration, if it is one. The rest is the file.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 #[path = "../../runtime/verbs/src/rows/mod.rs"]
 #[allow(dead_code, unused_imports)]
@@ -16,7 +17,11 @@ use rows::{Decimal, Format, Hints, ReadError, Row, Shape, Source, Table, read_cl
 fuzz_target!(|bytes: &[u8]| {
     let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
     let (Some(first), Some(file)) = (parts.next(), parts.next()) else { return };
-    let shape = Shape::parse(&String::from_utf8_lossy(first)).ok();
+    let first = String::from_utf8_lossy(first);
+    let shape = Shape::parse(&first).ok().or_else(|| {
+        let relation = synod_json::Relation::of(&text::read(&first, Dialect::Scryer).ok()?).ok()?;
+        Some(Shape::Declared(rows::Declared::new(relation.record)))
+    });
     let decimal = [None, Some(Decimal::Point), Some(Decimal::Comma)][bytes.len() % 3];
     let has_header = !bytes.len().is_multiple_of(4);
     let hints = |format| Some(Hints { format, shape: shape.as_ref(), decimal, has_header });

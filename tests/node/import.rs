@@ -32,7 +32,7 @@ fn refused(world: &World, args: &[&str], why: &[&str]) {
     assert!(ran.code == 2 && why.iter().all(|it| ran.stderr.contains(it)), "{ran:?}");
 }
 
-/// Sends the first 300 facts as the command does, and waits until some are committed. The request stays open.
+/// Sends the first 300 facts as the command does, again if they are there, and waits until some are committed. The request stays open.
 fn begin(world: &World, text: &str) -> UnixStream {
     let read = |line| synod_term::text::read(line, synod_term::text::Dialect::Scryer).unwrap();
     let all: Vec<_> = text.lines().map(|line| Term::encode(&read(line)).unwrap()).collect();
@@ -41,11 +41,13 @@ fn begin(world: &World, text: &str) -> UnixStream {
         body.array(2).uint(1).bytes(fact);
     }
     let mut socket = UnixStream::connect(synod::api::socket_path(&world.data).unwrap()).unwrap();
-    let path = format!("/v1/import?id={}&count={}", &id[..32], all.len());
+    let copies = || facts(world, text.lines().next().unwrap()).lines().count();
+    let before = copies();
+    let path = format!("/v1/import?id={}&count={}&again={}", &id[..32], all.len(), before > 0);
     write!(socket, "POST {path} HTTP/1.1\r\nHost: synod\r\nContent-Length: 9999999\r\n\r\n")
         .unwrap();
     socket.write_all(body.as_slice()).unwrap();
-    wait_for("the first facts", || !facts(world, text.lines().next().unwrap()).is_empty());
+    wait_for("the first facts", || copies() > before);
     socket
 }
 
@@ -85,12 +87,44 @@ fn a_file_that_has_grown_adds_only_its_new_facts() {
         assert_eq!(import(&world, &[&world.program("n.pl", &text(count))]), (added, count - added));
     }
     // The head of a file passes for another, which must not be taken for the one that has grown.
-    assert_eq!(import(&world, &[&world.program("n.pl", &text(1))]), (1, 0));
+    assert_eq!(import(&world, &[&world.program("n.pl", &text(1))]), (0, 1));
     assert_eq!(import(&world, &[&world.program("n.pl", &text(601))]), (1, 600));
     let changed = world.program("n.pl", &text(700).replace("(300)", "(a)"));
     refused(&world, &["import", &changed], &["its 601 facts", "twice", "--again"]);
-    assert!(facts(&world, "n/1") == text(600) + "n(0).\nn(600).\n");
+    assert!(facts(&world, "n/1") == text(601));
     assert_eq!(import(&world, &[&changed, "--again"]), (700, 0));
+}
+
+#[test]
+fn an_import_goes_by_the_facts_that_the_space_has() {
+    let world = World::new();
+    let _node = world.up_with("a", &format!("{LIBRARY}:- replicated(item/2).\n"));
+    let file = |text: String| world.program("items.pl", &text);
+    assert_eq!(import(&world, &[&file(items(0..300))]), (300, 0));
+    assert_eq!(import(&world, &[&file(items((0..300).rev()))]), (0, 300));
+    assert_eq!(import(&world, &[&file(items((0..9).chain((9..300).rev())))]), (0, 300));
+    assert_eq!(import(&world, &[&file(items([7, 7, 500].into_iter()))]), (2, 1));
+    for count in [300, 301] {
+        world.run_ok(["transact", "retractall(item(_, _))"]);
+        assert_eq!(import(&world, &[&file(items(0..count))]), (count as u64, 0));
+    }
+    world.run_ok(["transact", "retract(item(5, _))"]);
+    let grown = file(items(0..302));
+    refused(&world, &["import", &grown], &["no longer has 1", "--only-new"]);
+    assert_eq!(import(&world, &[&grown, "--only-new"]), (1, 301));
+    assert_eq!(import(&world, &[&grown, "--update", "--by=1"]), (1, 0));
+    assert_eq!(import(&world, &[&grown, "--replace"]), (0, 0));
+    assert!(facts(&world, "item") == items(0..302));
+}
+
+#[test]
+fn an_interrupted_second_import_goes_on_although_the_space_has_its_facts() {
+    let (world, text) = (World::new(), items(0..400));
+    let (_node, file) = (world.up(&[]), world.program("items.pl", &text));
+    import(&world, &[&file]);
+    drop(begin(&world, &text));
+    import(&world, &[&file]);
+    assert!(facts(&world, "item/2") == text.repeat(2));
 }
 
 #[test]

@@ -67,6 +67,7 @@ mod hosts;
 mod http;
 mod ids;
 mod import;
+mod import_revisions;
 mod invariants;
 #[cfg(feature = "tunnels")]
 mod ipv6;

@@ -254,8 +254,10 @@ fn past_writes_are_carried_over_whole_or_not_at_all() {
         let what = if text.starts_with('+') { What::Assertz } else { What::Retract };
         PastWrite { what, fact: encoded(&text[1..]) }
     };
-    let writes =
-        |text: &str| Trigger::PastWrites { writes: text.split_whitespace().map(write).collect() };
+    let writes = |text: &str| Trigger::PastWrites {
+        writes: text.split_whitespace().map(write).collect(),
+        is_part: false,
+    };
     let handler = "on(event(_, _, N)) :- setup_call_cleanup(true, true, true), add(N).\n";
     let mut node = start(&[handler], Options::agent());
     node.handle(vec![

@@ -67,8 +67,9 @@ pub use context::deployed::Accept;
 pub use context::folders::{DEPLOYED_FOLDER, detached_since};
 pub use draft::{Committed, commit_draft};
 pub use effects::topics::Topics;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 pub use http::check_node_grants;
-pub use import::import;
 pub use letters::Letters;
 pub use lifecycle::drain::Drained;
 pub use lifecycle::in_space::{Presence, agents_in};
@@ -170,6 +171,16 @@ impl Agents {
     /// Has senders that wait for a reply wait for an agent that is about to be run, until the result is dropped.
     pub fn expect_agent(&self, run: &RunRequest) -> Arc<Expected> {
         self.context.expected.add(&name_of(run), None, 0)
+    }
+
+    /// Adds, replaces or updates the facts of a body.
+    pub fn import<'a>(
+        &'a self,
+        space: &'a synod_space::Space,
+        query: synod_api::ImportQuery,
+        body: BoxStream<'static, bytes::Bytes>,
+    ) -> BoxFuture<'a, Result<synod_api::ImportedFacts, ErrorBody>> {
+        Box::pin(import::import(&self.context, space, query, body))
     }
 
     /// Returns the permissions that this node gives to deployed agents.

@@ -1,12 +1,16 @@
 //! The columns of a space's predicates, for those who show or import facts.
 
 use crate::stopping;
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use synod_api::{ColumnInfo, ErrorBody, RelationInfo};
+use synod_core::invariant::{Definition, stored};
 use synod_core::kb::{Indicator, Kb};
+pub use synod_json::Record;
 use synod_json::{Column, Relation};
-use synod_prolog::invariant::relation::{in_space, predicate};
+use synod_prolog::invariant::relation::{self, in_space, predicate};
 use synod_space::Space;
+use synod_term::{Term, shape};
 
 /// Returns the newest declaration of each predicate that has columns, with its agent. The older ones bind writers as well.
 pub fn of(kb: &Kb) -> BTreeMap<Indicator, (String, Relation)> {
@@ -17,6 +21,19 @@ pub fn of(kb: &Kb) -> BTreeMap<Indicator, (String, Relation)> {
 pub async fn list(space: &Space) -> Result<Vec<RelationInfo>, ErrorBody> {
     let all = space.read_state(|state| of(state.kb())).await.ok_or_else(stopping)?;
     Ok(all.into_values().map(info).collect())
+}
+
+/// Returns the columns of one predicate. Each read of facts asks for them, so no other invariant is decoded.
+pub fn columns_of(kb: &Kb, of: &Indicator) -> Option<Record> {
+    let name = Some((&*of.name, of.arity as usize));
+    let own = stored(kb)
+        .filter(|(_, it)| shape::argument(&it.bytes, 2).and_then(shape::predicate) == name);
+    own.filter_map(|(_, it)| relation::of(&Definition::of(&it.bytes)?)).last().map(|it| it.record)
+}
+
+/// Returns a fact as a JSON object. A `Value` would lose the order of the columns, and the digits of large integers.
+pub fn object_of(record: &Record, fact: &Term) -> Option<Box<RawValue>> {
+    RawValue::from_string(synod_json::to_text(&record.write(fact, false)?).ok()?).ok()
 }
 
 fn info((agent, relation): (String, Relation)) -> RelationInfo {

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 /// A query of the facts that match a pattern.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -55,6 +56,10 @@ pub struct FactInfo {
     pub text: String,
     /// Its arguments as JSON, in the same form as the bindings of an answer.
     pub args: Vec<Value>,
+    /// If its predicate is declared with columns: an object with their values, as typed calls have them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<serde_json::Map<String, Value>>")]
+    pub columns: Option<Box<RawValue>>,
 }
 
 /// A request to forget a subject.

@@ -19,6 +19,28 @@ pub struct ImportQuery {
     /// Whether only to check them against the invariants.
     #[serde(default)]
     pub check: bool,
+    /// What becomes of the facts that the space has.
+    #[serde(default)]
+    pub mode: ImportMode,
+    /// For `update`: the numbers of the arguments by which facts are found, as in `1,2`.
+    pub key: Option<String>,
+    /// For `replace` and `update`: a predicate that is meant even if the body has no fact of it, as in `item/3`.
+    pub predicate: Option<String>,
+}
+
+/// How an import treats the facts that a space has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ImportMode {
+    /// Adds the facts that no earlier import of this body has added, whatever has become of the others.
+    #[default]
+    New,
+    /// Adds the facts that the space lacks.
+    Missing,
+    /// Gives the predicates of the body exactly its facts, in one step.
+    Replace,
+    /// Has each fact take the place of the one with its key, in one step. An argument that is a variable keeps its value.
+    Update,
 }
 
 crate::names_space!(ImportQuery);
@@ -28,11 +50,25 @@ crate::names_space!(ImportQuery);
 pub struct ImportedFacts {
     /// How many facts it has added.
     pub added: u64,
-    /// How many an earlier import had added.
+    /// How many an earlier import had added, or the space had.
     pub skipped: u64,
     /// An index at which the space has all of them.
     pub index: u64,
     /// What may be a mistake.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The further counts of a replacement or an update.
+    #[serde(flatten)]
+    pub revised: Option<RevisedFacts>,
+}
+
+/// What has become of the facts from before a replacement or an update.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RevisedFacts {
+    /// How many have got other values.
+    pub updated: u64,
+    /// How many are gone.
+    pub removed: u64,
+    /// How many were as the import has them.
+    pub unchanged: u64,
 }

@@ -1,4 +1,4 @@
-//! The route that adds facts in bulk.
+//! The route that writes facts in bulk.
 
 use super::handler::Reply;
 use crate::node::Node;
@@ -25,5 +25,5 @@ async fn import(
     let space = node.spaces.get(query.space.as_deref())?;
     // A body that breaks off is one with too few facts.
     let chunks = body.into_data_stream().scan((), |(), chunk| ready(chunk.ok()));
-    Ok(Json(synod_agents::import(&space, query, chunks.boxed()).await?))
+    Ok(Json(node.agents.import(&space, query, chunks.boxed()).await?))
 }

@@ -45,7 +45,8 @@ impl History {
             }
             let Some((stamp, command)) = self.commands.next_command()? else { return Ok(None) };
             let index = self.state.index();
-            let Ok(applied) = catch_damage(|| self.state.apply(stamp, &command)) else {
+            let Ok(applied) = catch_damage(|| self.state.apply_with_replacements(stamp, &command))
+            else {
                 // The damaged tables are discarded, so this begins with a snapshot.
                 *self = Self::open(&self.past, Arc::clone(&self.subjects), self.after.max(index))?;
                 continue;

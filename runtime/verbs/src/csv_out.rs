@@ -8,6 +8,7 @@ use clap::Args;
 use std::io::{BufReader, Read};
 use synod_api::Answer;
 use synod_cli::{Client, Failure, Global, Out, units};
+use synod_json::Record;
 use synod_term::Term;
 use synod_term::text::{self, Dialect, PieceKind, Pieces};
 
@@ -53,7 +54,14 @@ impl CsvArgs {
         // A token may not be allowed to ask. Telling more terms apart is never wrong.
         let has_spellings = !matches!(swi_terms::refusal(client, space).await, Ok(Some(_)));
         let style = Style { has_comma: self.decimal_comma, has_spellings };
-        Ok(Some(Sheet { style, has_bom: self.bom, columns, spool: Spool::new()?, rows: 0 }))
+        Ok(Some(Sheet {
+            style,
+            has_bom: self.bom,
+            columns,
+            record: None,
+            spool: Spool::new()?,
+            rows: 0,
+        }))
     }
 }
 
@@ -89,14 +97,24 @@ pub(crate) struct Sheet {
     style: Style,
     has_bom: bool,
     columns: Vec<SheetColumn>,
+    /// The declaration of its facts.
+    record: Option<Record>,
     /// Each cell is its length and its encoded value.
     spool: Spool,
     rows: u64,
 }
 
 impl Sheet {
+    /// Gives the columns the names and types of a declaration.
+    pub(crate) fn declare(&mut self, record: &Record) {
+        self.columns = record.columns.iter().map(SheetColumn::declared).collect();
+        self.record = Some(record.clone());
+    }
+
     pub(crate) fn add_fact(&mut self, text: &str) -> Result<(), Failure> {
-        match Some(read(text)?).filter(Term::is_data) {
+        let mut fact = read(text)?;
+        self.record.iter().for_each(|it| it.spell(&mut fact));
+        match Some(fact).filter(Term::is_data) {
             Some(Term::Compound(_, args)) => {
                 self.add(&args.into_iter().map(Some).collect::<Vec<_>>())
             }

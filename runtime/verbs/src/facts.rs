@@ -2,10 +2,13 @@
 
 use super::csv_out::{CsvArgs, arguments};
 use super::last_index::LastIndex;
+use super::schema::Schema;
 use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::{Code, Facts as Found, FactsRequest};
 use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units};
+use synod_term::Term;
+use synod_term::text::{self, Dialect};
 
 /// Print the facts that match a pattern
 ///
@@ -15,7 +18,7 @@ use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units}
 /// The read is linearizable: it sees every write that was acknowledged earlier on any node, unless you pass --local.
 #[derive(Debug, Args)]
 pub(crate) struct Facts {
-    /// Pattern such as 'account(alice, _)', or NAME/ARITY for all facts of a replicated predicate
+    /// Pattern such as 'account(alice, _)', or NAME or NAME/ARITY for all facts of a replicated predicate
     pattern: String,
     #[command(flatten)]
     space: SpaceArg,
@@ -33,8 +36,9 @@ pub(crate) struct Facts {
 impl Facts {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
-        let mut last_index = LastIndex::load(global, &self.space.find(&client).await?);
-        let request = FactsRequest {
+        let space = self.space.find(&client).await?;
+        let mut last_index = LastIndex::load(global, &space);
+        let mut request = FactsRequest {
             pattern: self.pattern,
             space: self.space.space.clone(),
             limit: self.limit,
@@ -45,9 +49,19 @@ impl Facts {
         };
         let (mut found, mut rest) =
             read(&client, &request).await.map_err(|e| e.in_text(&request.pattern))?;
+        if let Some(pattern) = by_name(&client, &space.name, &request.pattern, &found).await? {
+            request.pattern = pattern;
+            (found, rest) = read(&client, &request).await?;
+        }
         last_index.update_by_read(found.index, found.stale_ms.is_some());
         let columns = || arguments(&request.pattern);
         let mut sheet = self.table.sheet(global, &client, &self.space, columns).await?;
+        if let Some(sheet) = &mut sheet
+            && let Some(relation) =
+                Schema::of(&client, &space.name).await?.find(&request.pattern)?
+        {
+            sheet.declare(&relation.record);
+        }
         let verdict = if found.facts.is_empty() { Verdict::No } else { Verdict::Yes };
         let (mut out, mut left) = (global.out(), self.limit.unwrap_or(u64::MAX));
         loop {
@@ -80,6 +94,28 @@ impl Facts {
         }
         Ok(verdict)
     }
+}
+
+/// Returns the `NAME/ARITY` that a bare name stands for, if the space has no `NAME/0`.
+async fn by_name(
+    client: &Client,
+    space: &str,
+    pattern: &str,
+    found: &Found,
+) -> Result<Option<String>, Failure> {
+    let (Ok(Term::Atom(name)), false) = (text::read(pattern, Dialect::Scryer), found.is_known)
+    else {
+        return Ok(None);
+    };
+    let declared = Schema::of(client, space).await?.find(pattern)?.map(|it| it.arity());
+    let mut known = found
+        .similar
+        .iter()
+        .filter_map(|it| it.strip_prefix(&*name)?.strip_prefix('/')?.parse().ok());
+    let arity = declared.or_else(|| known.next().filter(|_| known.next().is_none()));
+    Ok(arity.map(|n| {
+        Term::structure("/", [Term::Atom(name.clone()), Term::integer(n as u64)]).to_string()
+    }))
 }
 
 /// Returns the first facts, and a stream of the others if one reply cannot have all that are wanted.

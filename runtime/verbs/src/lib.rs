@@ -35,6 +35,7 @@ mod rebuild;
 mod recover;
 mod repl;
 mod rows;
+mod schema;
 mod space_arg;
 mod spaces;
 mod spool;

@@ -80,7 +80,9 @@ pub(super) fn restock(round: &mut Round<'_>) -> Checked {
     if facts.is_empty() {
         return Ok(());
     }
-    eventually(|| round.must(0, &["import", &path, "--space", SHOP]).map(drop))
+    let args = ["import", &path, "--space", SHOP, "--only-new"];
+    // After an attempt whose answer was lost, the tills may have sold some of the items.
+    round.must(0, &args[..4]).or_else(|_| eventually(|| round.must(0, &args))).map(drop)
 }
 
 impl Till {

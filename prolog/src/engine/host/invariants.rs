@@ -64,7 +64,7 @@ impl Host {
                 );
             }
         }
-        self.facts.check(since)
+        if self.is_part_of_past_writes() { Ok(()) } else { self.facts.check(since) }
     }
 
     /// Adds to the replica what new invariants read and the program does not declare.

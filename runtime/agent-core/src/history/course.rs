@@ -51,7 +51,7 @@ impl Step {
     /// Drops writes that cannot be brought into the program's shape.
     pub fn give_up(&mut self, trigger: &mut Trigger) {
         (self.reasons, self.due) = (vec![(Reason::Reshaped, predicates_in(trigger))], Vec::new());
-        *trigger = Trigger::PastWrites { writes: Vec::new() };
+        *trigger = Trigger::PastWrites { writes: Vec::new(), is_part: false };
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod course;
 mod goals;
+mod parts;
 mod progress;
 mod reader;
 mod run;

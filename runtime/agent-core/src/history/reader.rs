@@ -1,9 +1,9 @@
 //! Applies the commands of a log, and finds the runs in each.
 
-use super::goals;
 use super::run::{Run, notes_in, taken_by, timed};
 use super::tally::Reason;
 use super::waiting::{Slot, Waiting};
+use super::{goals, parts};
 use crate::letters::UNRECORDED;
 use crate::partitions::Router;
 use crate::selection::{Watches, trigger_of};
@@ -110,7 +110,8 @@ impl History {
 
     /// Applies the next command; `stamp` is that of its batch.
     pub fn apply(&mut self, stamp: u64, bytes: &Bytes) -> Commit {
-        let applied = self.state.apply(stamp, bytes);
+        let applied = self.state.apply_with_replacements(stamp, bytes);
+        let parts = applied.change.as_ref().filter(|_| applied.is_break).map(parts::ends_in);
         let (index, time) = (applied.index, applied.time);
         let change = applied.change.map(|change| self.open(change));
         let mut commit = Commit { index, time, change, ..Commit::default() };
@@ -120,7 +121,10 @@ impl History {
         if let Some(handled) = command.as_ref().and_then(|it| self.handled_by(it)) {
             self.add_handlers(&mut commit, &handled);
         } else if let Some(change) = &commit.change {
-            commit.runs = goals::runs_in(change, &self.agent);
+            commit.runs = match parts {
+                Some(ends) => parts::runs_in(change, &ends),
+                None => goals::runs_in(change, &self.agent),
+            };
         }
         if self.subjects.as_ref().is_none_or(|it| it.keys.is_missing()) {
             let reasons = commit.runs.iter_mut().flat_map(|run| &mut run.carried);
@@ -280,7 +284,7 @@ impl History {
 
     /// Drops the retractions of forgotten facts, which nobody has added again. Returns whether the run still matters.
     fn drop_forgotten(&self, run: &mut Run) -> bool {
-        let Trigger::PastWrites { writes } = &mut run.trigger else { return true };
+        let Trigger::PastWrites { writes, .. } = &mut run.trigger else { return true };
         if let Some(subjects) = &self.subjects {
             writes.retain(|it| subjects.open(&it.fact) != Opened::Forgotten);
         }

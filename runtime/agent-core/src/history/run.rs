@@ -45,7 +45,7 @@ impl Run {
             Some(PastWrite { what, fact: fact.to_vec() })
         };
         let writes = change.effects[effects.clone()].iter().filter_map(write).collect();
-        Self { n, trigger: Trigger::PastWrites { writes }, carried, effects }
+        Self { n, trigger: Trigger::PastWrites { writes, is_part: false }, carried, effects }
     }
 
     /// Returns the events that it has broadcast in the change of its command, if it is a call.
@@ -61,7 +61,7 @@ impl Run {
 
     /// Drops the writes to other predicates. Returns whether anything is left to do.
     pub fn keep_writes(&mut self, is_wanted: impl Fn(&Indicator) -> bool) -> bool {
-        let Trigger::PastWrites { writes } = &mut self.trigger else { return true };
+        let Trigger::PastWrites { writes, .. } = &mut self.trigger else { return true };
         writes.retain(|it| Indicator::of(&it.fact).is_some_and(|of| is_wanted(&of)));
         !writes.is_empty()
     }
@@ -86,7 +86,7 @@ pub(crate) fn predicates_in(trigger: &Trigger) -> BTreeSet<String> {
 }
 
 pub(super) fn written_by(trigger: &Trigger) -> BTreeSet<Indicator> {
-    let Trigger::PastWrites { writes } = trigger else { return BTreeSet::new() };
+    let Trigger::PastWrites { writes, .. } = trigger else { return BTreeSet::new() };
     writes.iter().filter_map(|it| Indicator::of(&it.fact)).collect()
 }
 

@@ -185,7 +185,7 @@ fn texts(steps: &[(Trigger, Step)]) -> Vec<String> {
         Trigger::Event { term, .. }
         | Trigger::PastHandler { term, .. }
         | Trigger::PastCall { goal: term, .. } => text_of(term),
-        Trigger::PastWrites { writes } => writes.iter().map(|it| text_of(&it.fact)).collect(),
+        Trigger::PastWrites { writes, .. } => writes.iter().map(|it| text_of(&it.fact)).collect(),
         other => panic!("{other:?}"),
     };
     steps.iter().map(text).collect()

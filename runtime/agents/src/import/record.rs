@@ -11,6 +11,8 @@ use synod_term::{Term, shape};
 
 /// The most imports that a space remembers. A further one replaces the oldest.
 const MAX_RECORDS: usize = 100_000;
+/// Stands before the hash of an unfinished import that adds its facts once more.
+const AGAIN: char = '+';
 
 #[derive(Clone, Debug)]
 pub(super) struct Record {
@@ -21,6 +23,8 @@ pub(super) struct Record {
     pub(super) hash: String,
     pub(super) done: u64,
     pub(super) count: u64,
+    /// Whether the rest of the facts is to be added even if the space has equal ones.
+    pub(super) is_again: bool,
     /// Where it was written, once it is.
     pub(super) index: u64,
 }
@@ -58,7 +62,8 @@ impl Record {
             [Atom(id), Atom(start), Atom(hash), Integer(done), Integer(count)] => Some(Self {
                 id: id.to_string(),
                 start: start.to_string(),
-                hash: hash.to_string(),
+                hash: hash.trim_start_matches(AGAIN).to_owned(),
+                is_again: hash.starts_with(AGAIN),
                 done: (*done).try_into().ok()?,
                 count: (*count).try_into().ok()?,
                 index: fact.id.index,
@@ -67,7 +72,10 @@ impl Record {
         }
     }
 
-    pub(super) fn assertion(self) -> Op {
+    pub(super) fn assertion(mut self) -> Op {
+        if self.is_again && !self.is_done() {
+            self.hash.insert(0, AGAIN);
+        }
         let [id, start, hash] = [self.id, self.start, self.hash].map(Term::atom);
         let args = [id, start, hash, Term::integer(self.done), Term::integer(self.count)];
         let fact = Term::structure(IMPORTS, args).encode().unwrap_or_default();

@@ -1,5 +1,6 @@
 //! The body of an import: a CBOR sequence of `[line: uint, fact: bstr]`.
 
+use super::present::Present;
 use crate::staging::Row;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
@@ -28,12 +29,25 @@ pub(super) struct Rows {
     hasher: blake3::Hasher,
     /// Those of all rows so far.
     pub(super) predicates: BTreeSet<Indicator>,
+    /// The facts with which rows are compared, if they are, and how many of the rows ahead have been.
+    pub(super) present: Option<Present>,
+    compared: usize,
 }
 
 impl Rows {
     pub(super) fn new(body: BoxStream<'static, Bytes>, count: u64) -> Self {
         let (received, ahead, hasher, predicates) = Default::default();
-        Self { body, received, ahead, count, position: 0, hasher, predicates }
+        Self {
+            body,
+            received,
+            ahead,
+            count,
+            position: 0,
+            hasher,
+            predicates,
+            present: None,
+            compared: 0,
+        }
     }
 
     /// Returns the next rows, up to the one with which they reach a size.
@@ -45,6 +59,10 @@ impl Rows {
             }
             bytes += ROW_BYTES + self.ahead[len].fact.len();
             len += 1;
+        }
+        if let Some(present) = self.present.as_mut().filter(|_| self.compared < len) {
+            present.mark(&mut self.ahead[self.compared..len]).await?;
+            self.compared = len;
         }
         Ok(&self.ahead[..len])
     }
@@ -60,10 +78,12 @@ impl Rows {
         self.hasher.clone().update(&facts.concat()).clone()
     }
 
-    pub(super) fn pass(&mut self, len: usize) {
+    /// Returns how many of the rows are not known to be in the space.
+    pub(super) fn pass(&mut self, len: usize) -> u64 {
         self.hasher = self.hasher_with(len);
-        self.ahead.drain(..len);
         self.position += len as u64;
+        self.compared = self.compared.saturating_sub(len);
+        self.ahead.drain(..len).filter(|row| !row.is_present).count() as u64
     }
 
     async fn receive(&mut self) -> Result<(), ErrorBody> {
@@ -87,7 +107,7 @@ impl Rows {
             };
             let predicate =
                 self.predicate(fact).map_err(|why| bad(format!("line {line}: {why}")))?;
-            self.ahead.push(Row { line, predicate, fact: rest.slice_ref(fact) });
+            self.ahead.push(Row { line, predicate, fact: rest.slice_ref(fact), is_present: false });
             rest.advance(r.position());
         }
     }

@@ -1,9 +1,16 @@
-//! Why facts cannot be imported after a migration.
+//! Why facts cannot be imported after a migration, and which ones no program would see.
 
+use crate::stopping;
 use std::collections::BTreeSet;
+use synod_api::ErrorBody;
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::migration::applied;
+use synod_core::similar::similar;
+use synod_space::Space;
+
+/// The most predicates that warnings of one kind name.
+pub(super) const MAX_NAMED: usize = 10;
 
 /// No program would see facts of a predicate that a migration has replaced.
 pub(super) fn replaced(state: &State, of: &Indicator, line: u64) -> Option<String> {
@@ -28,4 +35,41 @@ pub(super) fn overtaken(
          them as a file of their own",
         last.from, last.name
     ))
+}
+
+/// A migration after the index `began` may have given the values of a file another meaning.
+pub(super) fn migrated_since(state: &State, of: &Indicator, began: u64) -> Option<String> {
+    let (last, _) = applied(state.kb(), of).pop().filter(|it| it.1 > began)?;
+    Some(format!(
+        "{of} has just been migrated by {}: check that the file has the new shape",
+        last.name
+    ))
+}
+
+/// Names the predicates that no program would see.
+pub(super) async fn warnings(
+    space: &Space,
+    predicates: &BTreeSet<Indicator>,
+    has_lost_spellings: bool,
+) -> Result<Vec<String>, ErrorBody> {
+    let look = space.read_state(|state| {
+        let all = state.agents().values().flat_map(|agent| &agent.declared);
+        all.map(|it| it.predicate.clone()).collect::<BTreeSet<_>>()
+    });
+    let declared = look.await.ok_or_else(stopping)?;
+    let known: Vec<_> = declared.iter().map(|of| (of.name.to_string(), of.arity)).collect();
+    let mut warnings = Vec::new();
+    for of in predicates.difference(&declared).take(MAX_NAMED) {
+        let meant = match similar(&of.name, of.arity, &known).as_slice() {
+            [] => String::new(),
+            found => format!("; did you mean {}?", found.join(" or ")),
+        };
+        warnings.push(format!("no program of the space declares {of} as replicated yet{meant}"));
+    }
+    if has_lost_spellings && (space.wants_spellings() || !warnings.is_empty()) {
+        let text = "terms such as [a,b] and \"\" are stored in normal form, as \"ab\" and []: only a space with an \
+                    agent on SWI-Prolog and feature level 2 keeps them apart";
+        warnings.push(text.to_owned());
+    }
+    Ok(warnings)
 }

@@ -18,7 +18,7 @@ pub(crate) async fn convert(
 ) {
     let mut rules = Rules::new(context, rebuild, loaded);
     for (trigger, step) in steps.iter_mut().filter(|(_, step)| !step.due.is_empty()) {
-        let Trigger::PastWrites { writes } = trigger else { continue };
+        let Trigger::PastWrites { writes, .. } = trigger else { continue };
         match converted(&mut rules, &step.due, writes).await {
             Some(new) => *writes = new,
             None => step.give_up(trigger),

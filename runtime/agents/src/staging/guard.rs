@@ -1,13 +1,15 @@
 //! Checks the facts of an import against the invariants, as an engine does: on a replica of what these read.
 
+use super::batches::MAX_FACTS;
 use super::replica;
 use crate::stopping;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_api::json::text_of;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Effect;
 use synod_core::invariant::{Definition, STORED, stored};
-use synod_core::kb::{End, Fact, Indicator, Kb, Position, key};
+use synod_core::kb::{End, Fact, Indicator, Kb, Position, catch_damage, key};
 use synod_core::transaction::{View, Written};
 use synod_prolog::invariant::Checker;
 use synod_space::Space;
@@ -23,6 +25,15 @@ const MAX_ADDED: usize = 4_000_000;
 pub(crate) struct Row {
     pub(crate) line: u64,
     pub(crate) predicate: Indicator,
+    pub(crate) fact: Bytes,
+    /// Whether the space has the fact already, so that the row writes nothing.
+    pub(crate) is_present: bool,
+}
+
+/// A fact of a space, as programs see it.
+pub(crate) struct Old {
+    pub(crate) predicate: Indicator,
+    pub(crate) order: i64,
     pub(crate) fact: Bytes,
 }
 
@@ -158,35 +169,61 @@ impl Guard {
                     Err((culprit, _)) => len = culprit,
                 }
             }
-            let (line, why) = (rows[first].line, why.parts().next().unwrap_or(&why).to_string());
-            let how = "correct the facts, or put those first that others need";
-            Err(error(Code::Refused, format!("line {line}: {why:.1000}: {how}")))
+            let how = match why.parts().flat_map(Term::parts).next().and_then(Term::predicate) {
+                Some(("unique", 1)) => "correct the facts, or say --update or --replace",
+                _ => "correct the facts, or put those first that others need",
+            };
+            let (line, why) = (rows[first].line, violation(&why));
+            Err(error(Code::Refused, format!("line {line}: {why}: {how}")))
         })
         .await?
+    }
+
+    /// Checks the result of one step that retracts and asserts any number of facts. Blocks.
+    pub(crate) fn admit_whole(&mut self, old: &[Old], rows: &[Row]) -> Result<(), ErrorBody> {
+        let (mut written, mut lines) = (Vec::new(), Vec::new());
+        for row in rows.iter().filter(|it| self.predicates.contains(&it.predicate)).cloned() {
+            let new = Fact { id: Position::default(), bytes: row.fact.clone() };
+            self.kb.assert(&row.predicate, End::Last, new);
+            written.push(Written { predicate: row.predicate, fact: row.fact, is_added: true });
+            lines.push(row.line);
+        }
+        for it in old.iter().filter(|it| self.predicates.contains(&it.predicate)) {
+            self.kb.retract(&it.predicate, it.order);
+            written.push(Written {
+                predicate: it.predicate.clone(),
+                fact: it.fact.clone(),
+                is_added: false,
+            });
+        }
+        let mut reads = BTreeSet::new();
+        // The steps of one check are bounded.
+        for (n, part) in written.chunks(MAX_FACTS).enumerate() {
+            self.find_culprit(part).map_err(|(place, why)| {
+                let cause = match lines.get(n * MAX_FACTS + place) {
+                    Some(line) => format!("line {line}"),
+                    None => format!("without {:.200}", text_of(&part[place].fact)),
+                };
+                error(Code::Refused, format!("{cause}: {}", violation(&why)))
+            })?;
+            reads.append(&mut self.reads);
+        }
+        self.reads = reads;
+        Ok(())
     }
 
     /// Fails with the place of the first row that has a part in a violation, and the error.
     fn try_all(&mut self, rows: &[Row], keeps: bool) -> Result<(), (usize, Term)> {
         let (mut written, mut places) = (Vec::new(), Vec::new());
-        for (place, Row { predicate, fact, .. }) in rows.iter().cloned().enumerate() {
-            if self.predicates.contains(&predicate) {
+        for (place, Row { predicate, fact, is_present, .. }) in rows.iter().cloned().enumerate() {
+            if !is_present && self.predicates.contains(&predicate) {
                 // In a view they would lack the indexes that scans lead to.
                 let new = Fact { id: Position::default(), bytes: fact.clone() };
                 places.push((place, self.kb.assert(&predicate, End::Last, new)));
                 written.push(Written { predicate, fact, is_added: true });
             }
         }
-        let checked = self.check(&written).map_err(|mut why| {
-            let (mut from, mut to) = (0, written.len());
-            while to - from > 1 {
-                let middle = from.midpoint(to);
-                match self.check(&written[from..middle]) {
-                    Ok(()) => from = middle,
-                    Err(earlier) => (to, why) = (middle, earlier),
-                }
-            }
-            (places[from].0, why)
-        });
+        let checked = self.find_culprit(&written).map_err(|(n, why)| (places[n].0, why));
         if keeps && checked.is_ok() {
             self.added += written.len();
         } else {
@@ -195,6 +232,21 @@ impl Guard {
             }
         }
         checked
+    }
+
+    /// Fails with the place of the first write that has a part in a violation, and the error.
+    fn find_culprit(&mut self, written: &[Written]) -> Result<(), (usize, Term)> {
+        self.check(written).map_err(|mut why| {
+            let (mut from, mut to) = (0, written.len());
+            while to - from > 1 {
+                let middle = from.midpoint(to);
+                match self.check(&written[from..middle]) {
+                    Ok(()) => from = middle,
+                    Err(earlier) => (to, why) = (middle, earlier),
+                }
+            }
+            (from, why)
+        })
     }
 
     fn check(&mut self, written: &[Written]) -> Result<(), Term> {
@@ -206,8 +258,21 @@ impl Guard {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+/// Returns the text of a check's error, with the name of the column whose value is wrong.
+fn violation(error: &Term) -> String {
+    let place = error.parts().nth(1).filter(|it| it.predicate() == Some(("column", 2)));
+    let column = place.and_then(|it| it.parts().nth(1)).map(|name| format!("{name}: "));
+    format!(
+        "{}{:.1000}",
+        column.unwrap_or_default(),
+        error.parts().next().unwrap_or(error).to_string()
+    )
+}
+
+/// Does long work on stored facts.
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ErrorBody> {
-    tokio::task::spawn_blocking(work).await.map_err(|_| stopping())
+    let done = tokio::task::spawn_blocking(|| catch_damage(work)).await.map_err(|_| stopping())?;
+    done.map_err(|damage| error(Code::Rebuilding, damage.to_string()))
 }

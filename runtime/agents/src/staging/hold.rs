@@ -20,10 +20,11 @@ impl Hold {
         Self::wanting(space, Wanted::default())
     }
 
-    /// The same for somebody who writes predicates, and so has to wait for older holds on these.
-    pub(crate) fn for_writer(space: &Space, written: &BTreeSet<Indicator>) -> Self {
-        let writes = written.iter().map(|of| key::whole(of).0).take(MAX_RESERVED_KEYS).collect();
-        Self::wanting(space, Wanted { writes, ..Wanted::default() })
+    /// Says which predicates its owner writes, who so has to wait for older holds on these.
+    pub(crate) fn writing(mut self, written: &BTreeSet<Indicator>) -> Self {
+        let room = MAX_RESERVED_KEYS - self.wanted.writes.len();
+        self.wanted.writes.extend(written.iter().map(|of| key::whole(of).0).take(room));
+        self
     }
 
     pub(super) fn wanting(space: &Space, wanted: Wanted) -> Self {

@@ -6,7 +6,7 @@
 //! 3. One [`exchange`] puts the facts in place, once they have passed the [check] of the invariants.
 //! 4. The old facts are then on the stage, until that is cleared.
 //!
-//! An import only adds facts, and resumes where it was interrupted. So its batches go straight to their place, and a
+//! An import that only adds facts resumes where it was interrupted. So its batches go straight to their place, and a
 //! [`Guard`] checks each of them.
 
 pub(crate) mod batches;
@@ -20,7 +20,7 @@ mod stage;
 mod watch;
 
 pub(crate) use exchanging::{Plan, Unexchanged, exchange};
-pub(crate) use guard::{Guard, Row};
+pub(crate) use guard::{Guard, Old, Row, blocking};
 pub(crate) use hold::Hold;
 pub(crate) use stage::{Pair, Stage};
 pub(crate) use watch::{Watch, disturbed};

@@ -46,8 +46,13 @@ impl Watch {
         Some(self.0.get(of)?.map_or(0, |(len, ..)| len))
     }
 
+    /// Fails if a predicate has changed.
+    pub(crate) async fn confirm(&self, space: &Space) -> Result<(), ErrorBody> {
+        self.draft(space, Vec::new()).await?.map(drop).map_err(disturbed)
+    }
+
     /// Returns a draft that commits only while the predicates are unchanged. The inner error is one that has changed.
-    pub(super) async fn draft(
+    pub(crate) async fn draft(
         &self,
         space: &Space,
         ops: Vec<Op>,

@@ -41,7 +41,7 @@ pub(super) fn run(
     let (mut found, mut cause) = (None, None);
     while let Some((stamp, bytes)) = commands.next_command()? {
         state.skip_changes(state.index() + 1 != at.index);
-        let applied = state.apply(stamp, &bytes);
+        let applied = state.apply_with_replacements(stamp, &bytes);
         if let Some(mut change) = applied.change {
             subjects.open_change(&mut change);
             cause = Some(change);
@@ -99,7 +99,7 @@ impl Batch {
     pub(super) fn writes(&self) -> Vec<PastWrite> {
         let Some(change) = &self.commit.change else { return Vec::new() };
         match history::Run::of_writes(0, change, 0..change.effects.len(), Vec::new()).trigger {
-            Trigger::PastWrites { writes } => writes,
+            Trigger::PastWrites { writes, .. } => writes,
             _ => Vec::new(),
         }
     }

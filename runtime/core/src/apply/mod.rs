@@ -28,6 +28,7 @@ mod packing;
 mod partitions;
 mod read;
 mod records;
+mod replacement;
 mod reservations;
 mod restore;
 mod sessions;

@@ -53,6 +53,20 @@ impl Rewind {
 }
 
 impl Exchange {
+    /// Stands for the agent in the exchange of an import. No agent can have this name.
+    pub const IMPORTER: &str = "$import";
+
+    /// Returns the exchange by which an import replaces facts. It is applied as that of a migration without marks.
+    pub fn of_import(predicates: Vec<(Indicator, Indicator)>) -> Self {
+        let agent = (Self::IMPORTER.to_owned(), 0);
+        Self { agent: agent.clone(), with: agent, predicates, checked: None }
+    }
+
+    /// Whether it is such a one.
+    pub fn is_import(&self) -> bool {
+        self.is_migration() && self.agent.0 == Self::IMPORTER
+    }
+
     /// Whether it ends a migration.
     pub fn is_migration(&self) -> bool {
         self.agent == self.with

@@ -244,6 +244,8 @@ triggers! {
     18 => PastWrites {
         /// In their order.
         writes: Vec<PastWrite>,
+        /// Whether they are a part of a larger step, within which invariants need not hold. The swap checks the result.
+        is_part: bool,
     } is _(atom("$writes")) from Record;
     /// What a capability of the node tells, such as `group(Name, Change)`.
     14 => Capability {

@@ -3,6 +3,7 @@
 use crate::node::outcome::stopping_error;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_agents::schema::{self, Record};
 use synod_api::{Code, ErrorBody, FactInfo, Facts, FactsRequest, error, json};
 use synod_core::apply;
 use synod_core::apply::{Goal, ReadError, State};
@@ -48,20 +49,17 @@ impl FactReaders {
         request: FactsRequest,
         pattern: Term,
     ) -> Result<Facts, ErrorBody> {
-        let is_spelled = space.wants_spellings();
         let max = max_facts(&request);
         let quickly = |state: &State, goal| state.read_quickly(&goal, max, MAX_BYTES).map(Ok);
         let read = move |state: &mut State, goal| state.read(&goal, max, MAX_BYTES);
-        let (found, stale_ms) = self.read_facts(space, &request, pattern, quickly, read).await?;
+        let (found, context) = self.read_facts(space, &request, pattern, quickly, read).await?;
         let found = found.map_err(|e| match e {
             ReadError::Scan(_) => error(Code::TooLarge, e.to_string()),
             e => error(Code::BadRequest, e.to_string()),
         })?;
         match found.facts.len() {
-            0..=MAX_INLINE => Ok(reply(found, stale_ms, is_spelled)),
-            _ => spawn_blocking(move || reply(found, stale_ms, is_spelled))
-                .await
-                .map_err(|_| stopping_error()),
+            0..=MAX_INLINE => Ok(reply(found, &context)),
+            _ => spawn_blocking(move || reply(found, &context)).await.map_err(|_| stopping_error()),
         }
     }
 
@@ -78,9 +76,8 @@ impl FactReaders {
                 format!("{MAX_STREAMS} clients are reading all facts: try again later"),
             )
         })?;
-        let (mut selection, stale_ms) =
+        let (mut selection, context) =
             self.read_facts(space, &request, pattern, |_, _| None, State::select).await?;
-        let is_spelled = space.wants_spellings();
         let max = max_facts(&request).max(1);
         let (subjects, (sender, parts)) = (Arc::clone(space.subjects()), mpsc::channel(1));
         let (runtime, streams) = (tokio::runtime::Handle::current(), Arc::clone(&self.streams));
@@ -88,7 +85,7 @@ impl FactReaders {
             let _permit = permit;
             loop {
                 let part = catch_damage(|| selection.take(subjects.get(), max, MAX_BYTES))
-                    .map(|found| reply(found, stale_ms, is_spelled))
+                    .map(|found| reply(found, &context))
                     .map_err(|e| error(Code::Rebuilding, e.to_string()));
                 let is_last = !part.as_ref().is_ok_and(|it| it.more);
                 if !runtime.block_on(deliver(&sender, part, &streams)) || is_last {
@@ -102,14 +99,14 @@ impl FactReaders {
     /// Passes the state to `quickly`, or else to `read`, once it is recent enough for a request. Every read of facts for a client goes through
     /// here: `Space::read_state` alone gives what this node has, however old, still sealed, and too little if keys are
     /// missing. A read without a bound also needs a permit of `streams`.
-    pub(crate) async fn read_facts<T: Send + 'static>(
+    async fn read_facts<T: Send + 'static>(
         &self,
         space: &Space,
         request: &FactsRequest,
         pattern: Term,
         quickly: impl FnOnce(&State, Goal) -> Option<T>,
         read: impl FnOnce(&mut State, Goal) -> T + Clone + Send + 'static,
-    ) -> Result<(T, Option<u64>), ErrorBody> {
+    ) -> Result<(T, Context), ErrorBody> {
         let goal = Goal::new(pattern).map_err(|e| error(Code::BadRequest, e.to_string()))?;
         let reading = if request.local { Reading::Own } else { Reading::Newest };
         space.check_reads(reading).map_err(|why| why.body())?;
@@ -121,16 +118,30 @@ impl FactReaders {
             true => goal.opened_by(&subjects.get()),
             false => goal,
         };
-        let found = match space.peek_state(|state| quickly(state, opened(goal.clone()))) {
+        let columns = |state: &State, goal: &Goal| schema::columns_of(state.kb(), goal.predicate());
+        let peek = |state: &State| {
+            quickly(state, opened(goal.clone())).map(|it| (columns(state, &goal), it))
+        };
+        let (columns, found) = match space.peek_state(peek) {
             Some(found) => found,
             None => {
                 let _permit = self.readers.acquire().await.map_err(|_| stopping_error())?;
-                let read = space.read_state_mut(move |state| read(state, opened(goal)));
+                let read = space.read_state_mut(move |state| {
+                    (columns(state, &goal), read(state, opened(goal)))
+                });
                 read.await.ok_or_else(stopping_error)?
             }
         };
-        Ok((found, local.and_then(|read| read.stale_ms())))
+        let stale_ms = local.and_then(|read| read.stale_ms());
+        Ok((found, Context { stale_ms, is_spelled: space.wants_spellings(), columns }))
     }
+}
+
+/// What a reply needs beside its facts.
+struct Context {
+    stale_ms: Option<u64>,
+    is_spelled: bool,
+    columns: Option<Record>,
 }
 
 /// Some of the facts that a client reads, or why it gets no more.
@@ -152,10 +163,10 @@ fn max_facts(request: &FactsRequest) -> usize {
     wanted.unwrap_or(MAX_FACTS).min(MAX_FACTS)
 }
 
-fn reply(found: apply::Facts, stale_ms: Option<u64>, is_spelled: bool) -> Facts {
+fn reply(found: apply::Facts, context: &Context) -> Facts {
     let apply::Facts { facts, more, is_known, similar, index } = found;
-    let facts = facts.iter().map(|fact| info(fact, is_spelled)).collect();
-    Facts { facts, more, is_known, similar, index, stale_ms }
+    let facts = facts.iter().map(|fact| info(fact, context)).collect();
+    Facts { facts, more, is_known, similar, index, stale_ms: context.stale_ms }
 }
 
 /// Waits until the state is recent enough for a read.
@@ -185,10 +196,12 @@ async fn reach(
     Ok(local)
 }
 
-fn info(fact: &[u8], is_spelled: bool) -> FactInfo {
-    let args = match Term::decode_spelled(fact) {
-        Ok(Term::Compound(_, args)) => args.iter().map(json::of).collect(),
+fn info(fact: &[u8], context: &Context) -> FactInfo {
+    let term = Term::decode_spelled(fact).ok();
+    let args = match &term {
+        Some(Term::Compound(_, args)) => args.iter().map(json::of).collect(),
         _ => Vec::new(),
     };
-    FactInfo { text: json::text_in(fact, is_spelled), args }
+    let columns = context.columns.as_ref().and_then(|it| schema::object_of(it, term.as_ref()?));
+    FactInfo { text: json::text_in(fact, context.is_spelled), args, columns }
 }

@@ -243,6 +243,7 @@ pub(super) fn describe_command(
             let predicates: Vec<_> = predicates.collect();
             let (with, predicates) = (&exchange.with.0, predicates.join(" "));
             entry.what = Some(match exchange.is_migration() {
+                true if exchange.is_import() => format!("replaces {predicates}"),
                 true if predicates.is_empty() => "migrates no facts".to_owned(),
                 true => format!("migrates {predicates}"),
                 false => format!("takes the place of {with}, with {predicates}"),

@@ -1,6 +1,7 @@
 //! Reads and checks all facts of a file, and keeps them as the node takes them.
 
 use super::input::{Converted, Watched, encoding};
+use super::into::Destination;
 use crate::rows::{
     self, Decimal, Hints, NOT_UTF8, ReadError, Row, Shape, Source, Table, read_clauses,
 };
@@ -26,13 +27,14 @@ const MAX_WRONG: usize = 10;
 enum Format {
     Pl,
     Csv,
+    #[value(alias = "json")]
     Jsonl,
 }
 
 /// A file, and how it is read.
 #[derive(Debug, Args)]
 pub(super) struct FileArgs {
-    /// File of Prolog facts, CSV or JSON Lines; `-` reads stdin
+    /// File of Prolog facts, CSV, JSON or JSON Lines; `-` reads stdin
     file: PathBuf,
     /// How a row becomes a fact: `item` takes all columns in order, and 'item(Id, Name:string)' takes them by name
     #[arg(long = "term", env = "SYNOD_TERM", hide_env = true, value_name = "NAME|TEMPLATE",
@@ -73,6 +75,8 @@ pub(super) struct Summary {
     /// Of the facts alone, so that a file that was renamed or saved in another way is the same.
     pub(super) hasher: blake3::Hasher,
     pub(super) predicates: BTreeSet<Indicator>,
+    /// The names of the arguments, if the file is a table.
+    pub(super) names: Vec<String>,
     /// The first line that needs SWI-Prolog.
     pub(super) swi_line: Option<usize>,
 }
@@ -103,6 +107,7 @@ impl FileArgs {
     /// Returns the body of the request, or the text of the facts.
     pub(super) fn check(
         &self,
+        mut destination: Option<Destination>,
         as_text: Option<fn(&Term) -> String>,
     ) -> Result<(Spool, Summary), Failure> {
         let file = match self.is_stdin() {
@@ -117,7 +122,11 @@ impl FileArgs {
         };
         let (mut spool, mut summary) = (Spool::new()?, Summary::default());
         let (mut wrong, mut written) = (Vec::new(), Ok(()));
-        let read = self.read(input, |(line, fact)| {
+        let shape = destination.as_ref().map(|it| Shape::Declared(it.declared.clone()));
+        let read = self.read(input, shape.as_ref().or(self.shape.as_ref()), |(line, fact)| {
+            let fact = fact.and_then(|mut fact| {
+                destination.as_mut().map_or(Ok(()), |it| it.admit(line, &mut fact)).map(|()| fact)
+            });
             match (fact.and_then(|fact| Ok((summary.add(line, &fact)?, fact))), as_text) {
                 (Ok((_, fact)), Some(text)) => written = spool.write(text(&fact).as_bytes()),
                 (Ok((bytes, _)), None) => {
@@ -129,11 +138,23 @@ impl FileArgs {
             written.is_ok() && wrong.len() < MAX_WRONG
         });
         written?;
-        wrong.extend(read.err());
+        match read {
+            Ok(Some((name, names))) => {
+                summary.predicates.insert(Indicator::new(&name, names.len() as u32));
+                summary.names = names;
+            }
+            read => wrong.extend(read.err()),
+        }
         if wrong.is_empty() { Ok((spool, summary)) } else { Err(self.refusal(&wrong)) }
     }
 
-    fn read(&self, input: impl Read, take: impl FnMut(Row) -> bool) -> Result<(), ReadError> {
+    /// Returns the [head](Table::head) of a table.
+    fn read(
+        &self,
+        input: impl Read,
+        shape: Option<&Shape>,
+        take: impl FnMut(Row) -> bool,
+    ) -> Result<Option<(String, Vec<String>)>, ReadError> {
         let wrong = |why: &str| Err(ReadError { line: 1, why: why.to_owned() });
         let extension = self.file.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let named = match &*extension {
@@ -146,23 +167,31 @@ impl FileArgs {
             _ => None,
         };
         let source = Source::open(input)?;
-        let format = match (named, &self.shape) {
-            _ if source.text.is_empty() => return Ok(()),
+        let start = source.text.trim_start();
+        let in_array = start.strip_prefix('[').map(str::trim_start);
+        let is_json =
+            start.starts_with('{') || in_array.is_some_and(|it| it.starts_with(['{', ']']));
+        let format = match (named, shape) {
+            _ if start.is_empty() && source.text.len() < synod_term::MAX_TEXT_BYTES => {
+                return Ok(None);
+            }
             (Some(Format::Jsonl), _) => rows::Format::Jsonl,
-            (None, _) if source.text.trim_start().starts_with('{') => rows::Format::Jsonl,
+            (None, _) if is_json => rows::Format::Jsonl,
             (Some(Format::Csv), _) | (None, Some(_)) => rows::Format::Csv,
-            (Some(Format::Pl), Some(_)) => return wrong("--term is for CSV and JSON lines"),
-            (Some(Format::Pl) | None, None) => return read_clauses(source, take),
+            (Some(Format::Pl), _) if self.shape.is_some() => {
+                return wrong("--term is for CSV and JSON lines");
+            }
+            (Some(Format::Pl) | None, _) => return read_clauses(source, take).map(|()| None),
         };
         let decimal = self.decimal_comma.then_some(Decimal::Comma);
         let decimal = decimal.or(self.decimal_point.then_some(Decimal::Point));
-        let hints =
-            Hints { format, shape: self.shape.as_ref(), decimal, has_header: !self.no_header };
+        let hints = Hints { format, shape, decimal, has_header: !self.no_header };
         let table = Table::find(&source.text, hints)?;
         if let Some(remark) = &table.remark {
             say(format_args!("synod: {}: {remark}", self.name()));
         }
-        table.read(source, take)
+        let head = table.head();
+        table.read(source, take).map(|()| head)
     }
 
     pub(super) fn refusal(&self, wrong: &[ReadError]) -> Failure {

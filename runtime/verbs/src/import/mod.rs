@@ -2,25 +2,29 @@
 
 mod file;
 mod input;
+mod into;
 
 use super::last_index::LastIndex;
 use super::rows::ReadError;
+use super::schema::Schema;
 use super::space_arg::SpaceArg;
 use super::spool::Spool;
 use super::swi_terms;
 use clap::Args;
-use file::FileArgs;
+use file::{FileArgs, Summary};
 use input::Watched;
+use into::{Destination, IntoArgs};
 use serde_json::json;
-use synod_api::{Code, ImportedFacts, InvariantInfo};
+use synod_api::{Code, ImportedFacts, InvariantInfo, RevisedFacts};
 use synod_cli::client::parse_json;
 use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, encode, say, units, upload};
 use synod_term::Term;
 
-/// Import facts from a Prolog, CSV or JSON Lines file
+/// Import facts from a Prolog, CSV or JSON file
 ///
-/// Adds the facts directly to the space, so no handler is needed. The whole file is checked first. If the import is
-/// interrupted, run it again: it adds the remaining facts, without duplicates.
+/// Adds the facts that the space lacks, so no handler is needed. The whole file is checked first. If the import is
+/// interrupted, run it again: it adds the remaining facts, without duplicates. --replace and --update also change
+/// existing facts, in one atomic step.
 ///
 /// To send events from a file, use `synod broadcast --lines`. To import an exported log, use `synod log import`.
 #[derive(Debug, Args)]
@@ -28,32 +32,64 @@ pub(crate) struct Import {
     #[command(flatten)]
     file: FileArgs,
     #[command(flatten)]
+    columns: IntoArgs,
+    #[command(flatten)]
     space: SpaceArg,
-    /// Add the facts even if they were imported before
+    /// Replace all facts of the file's predicates, atomically
+    #[arg(long, env = "SYNOD_REPLACE", hide_env = true, value_parser = units::switch())]
+    replace: bool,
+    /// Update the facts whose key is in the file and add the other rows, atomically
+    #[arg(long, env = "SYNOD_UPDATE", hide_env = true, value_parser = units::switch())]
+    update: bool,
+    /// Key of --update: names or numbers of columns [default: the first declared `unique`]
+    #[arg(
+        long,
+        env = "SYNOD_BY",
+        hide_env = true,
+        value_name = "COLUMNS",
+        value_delimiter = ',',
+        requires = "update"
+    )]
+    by: Vec<String>,
+    /// Add the rows that no import of this file has added, whatever facts the space has now
+    #[arg(long, env = "SYNOD_ONLY_NEW", hide_env = true, value_parser = units::switch())]
+    only_new: bool,
+    /// Add all facts, even if the space has them
     #[arg(long, env = "SYNOD_AGAIN", hide_env = true, value_parser = units::switch())]
     again: bool,
-    /// Print the facts without adding them; needs no node
+    /// Write nothing: print the facts, or what --replace or --update would change
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
     dry_run: bool,
 }
 
 impl Import {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        if self.dry_run {
-            return self.print(global);
+        if [self.replace, self.update, self.only_new, self.again].iter().filter(|it| **it).count()
+            > 1
+        {
+            return Err(Failure::error(
+                "say only one of --replace, --update, --only-new and --again",
+            ));
         }
-        let (client, name) = (global.client()?, self.file.name());
+        let only_prints = self.dry_run && !self.revises();
+        if only_prints && self.columns.into.is_none() {
+            return self.print(global, None);
+        }
+        let client = global.client()?;
         let info = self.space.find(&client).await?;
-        let in_space = format!("?space={}", encode(&info.name));
-        // A token is refused before the file is read, and without a long body, in which the answer could get lost.
-        let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true");
-        match client.post_stream(&nothing, http_body_util::Empty::new()).await {
-            Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
-                return Err(Failure::error("the node runs a release without imports: upgrade it"));
-            }
-            reply => drop(reply?),
+        let schema = Schema::of(&client, &info.name).await?;
+        let destination = self.columns.find(&schema, self.update.then_some(&self.by))?;
+        if only_prints {
+            return self.print(global, destination);
         }
-        let (mut spool, summary) = self.file.check(None)?;
+        let in_space = format!("?space={}", encode(&info.name));
+        let has_modes = probe(&client, &in_space).await?;
+        if self.revises() && !has_modes {
+            return Err(Failure::error(
+                "the node runs a release that can only add facts: upgrade it",
+            ));
+        }
+        let (mut spool, summary) = self.file.check(destination, None)?;
         if let Some(line) = summary.swi_line
             && let Some(why) = swi_terms::refusal(&client, &self.space).await?
         {
@@ -61,6 +97,67 @@ impl Import {
         }
         let (id, count, again) = (summary.hasher.finalize().to_hex(), summary.count, self.again);
         let path = format!("/v1/import{in_space}&id={}&count={count}&again={again}", &id[..32]);
+        let imported = if self.revises() {
+            self.revise(&client, &(path + &self.revision(&summary, &schema)?), &mut spool).await?
+        } else {
+            let mode = if has_modes && !self.only_new { "&mode=missing" } else { "" };
+            self.add(&client, &(path + mode), &in_space, &mut spool, &summary).await?
+        };
+        LastIndex::load(global, &info).update(imported.index);
+        imported.warnings.iter().for_each(|warning| say(format_args!("synod: {warning}")));
+        global.answer(&imported, format_args!("{}", self.report(&imported)))
+    }
+
+    fn revises(&self) -> bool {
+        self.replace || self.update
+    }
+
+    /// Returns what the query of a replacement or an update has beside that of any import.
+    fn revision(&self, summary: &Summary, schema: &Schema) -> Result<String, Failure> {
+        // An export that has failed leaves an empty file, which must not remove all facts.
+        let empty = || {
+            Failure::error("it has no facts and no header, so nothing was changed")
+                .at(&self.file.name())
+        };
+        let of = summary.predicates.first().ok_or_else(empty)?;
+        let query =
+            format!("&check={}&predicate={}%2F{}", self.dry_run, encode(&of.name), of.arity);
+        if self.replace {
+            return Ok(query + "&mode=replace");
+        }
+        let key = into::key(&self.by, schema.get(of), &summary.names)?;
+        let key: Vec<_> = key.iter().map(|n| (n + 1).to_string()).collect();
+        Ok(format!("{query}&mode=update&key={}", key.join(",")))
+    }
+
+    async fn revise(
+        &self,
+        client: &Client,
+        path: &str,
+        spool: &mut Spool,
+    ) -> Result<ImportedFacts, Failure> {
+        send(client, path, spool, "importing").await?.map_err(|error| {
+            let state = match &error {
+                CallError::ErrorReply(it)
+                    if matches!(it.code, Code::Refused | Code::BadRequest | Code::TooLarge) =>
+                {
+                    "nothing was changed"
+                }
+                _ => "either all or nothing was changed: it is safe to run the same command again",
+            };
+            told(error, &self.file.name(), state)
+        })
+    }
+
+    async fn add(
+        &self,
+        client: &Client,
+        path: &str,
+        in_space: &str,
+        spool: &mut Spool,
+        summary: &Summary,
+    ) -> Result<ImportedFacts, Failure> {
+        let name = self.file.name();
         let invariants: Vec<InvariantInfo> =
             client.get(&format!("/v1/invariants{in_space}")).await?;
         let is_guarded = |of: String| invariants.iter().any(|it| it.guards.contains(&of));
@@ -68,24 +165,20 @@ impl Import {
         if summary.predicates.len() > 1
             || summary.predicates.iter().map(ToString::to_string).any(is_guarded)
         {
-            let sent = send(
-                &client,
-                &format!("{path}&check=true"),
-                &mut spool,
-                "checking against the space",
-            )
-            .await;
+            let sent =
+                send(client, &format!("{path}&check=true"), spool, "checking against the space")
+                    .await;
             sent?.map_err(|error| told(error, &name, "nothing was imported"))?;
         }
-        let sent = send(&client, &path, &mut spool, "importing").await?;
-        let imported = sent.map_err(|error| match error {
+        let sent = send(client, path, spool, "importing").await?;
+        sent.map_err(|error| match error {
             CallError::ErrorReply(error)
                 if matches!(error.code, Code::Exists | Code::BadRequest) =>
             {
                 Failure::from(error).at(&name)
             }
             // The last transaction may have been committed.
-            error if again => told(
+            error if self.again => told(
                 error,
                 &name,
                 "a part may be imported: the command without --again adds the rest",
@@ -95,31 +188,62 @@ impl Import {
                 &name,
                 "a part may be imported: the same command adds the rest, and no fact twice",
             ),
-        })?;
-        LastIndex::load(global, &info).update(imported.index);
-        imported.warnings.iter().for_each(|warning| say(format_args!("synod: {warning}")));
-        let ImportedFacts { added, skipped, index, .. } = imported;
-        let facts = if added == 1 { "fact" } else { "facts" };
-        let rest = match (added, skipped) {
-            (0, 0) => format!(": {name} has none"),
-            (0, _) => format!(
-                ": the {skipped} of {name} were imported before; --again adds them once more"
-            ),
-            (_, 0) => format!(", up to index {index}"),
-            _ => format!(
-                ", up to index {index}; the other {skipped} were imported before, and --again adds all"
-            ),
-        };
-        global.answer(&imported, format_args!("{added} {facts} imported{rest}"))
+        })
     }
 
-    fn print(&self, global: &Global) -> Result<Verdict, Failure> {
+    fn report(
+        &self,
+        &ImportedFacts { added, skipped, index, revised, .. }: &ImportedFacts,
+    ) -> String {
+        let (name, facts) = (self.file.name(), if added == 1 { "fact" } else { "facts" });
+        if let Some(RevisedFacts { updated, removed, unchanged }) = revised {
+            let others = if self.update {
+                format!("{updated} updated")
+            } else {
+                format!("{removed} removed")
+            };
+            return match self.dry_run {
+                true => format!("{added} {facts} would be added, {others}, {unchanged} unchanged"),
+                false => format!(
+                    "{added} {facts} added, {others}, {unchanged} unchanged, up to index {index}"
+                ),
+            };
+        }
+        let known = "were imported before or are in the space";
+        let rest = match (added, skipped) {
+            (0, 0) => format!(": {name} has none"),
+            (0, _) => format!(": the {skipped} of {name} {known}; --again adds them once more"),
+            (_, 0) => format!(", up to index {index}"),
+            _ => {
+                format!(", up to index {index}; the other {skipped} {known}, and --again adds all")
+            }
+        };
+        format!("{added} {facts} imported{rest}")
+    }
+
+    fn print(&self, global: &Global, destination: Option<Destination>) -> Result<Verdict, Failure> {
         let text: fn(&Term) -> String = match global.out().is_json() {
             true => |fact| format!("{}\n", json!({"term": fact.to_string()})),
             false => |fact| format!("{fact}.\n"),
         };
-        std::io::copy(&mut self.file.check(Some(text))?.0.reread()?, &mut std::io::stdout())?;
+        std::io::copy(
+            &mut self.file.check(destination, Some(text))?.0.reread()?,
+            &mut std::io::stdout(),
+        )?;
         Ok(Verdict::Yes)
+    }
+}
+
+/// Returns whether the node knows the modes of imports. A token is refused here, before the file is read, and without a
+/// long body, in which the answer could get lost.
+async fn probe(client: &Client, in_space: &str) -> Result<bool, Failure> {
+    let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true&mode=new");
+    match client.post_stream(&nothing, http_body_util::Empty::new()).await {
+        Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
+            Err(Failure::error("the node runs a release without imports: upgrade it"))
+        }
+        Err(CallError::ErrorReply(error)) if error.code == Code::BadRequest => Ok(false),
+        reply => Ok(reply.map(|_| true)?),
     }
 }
 

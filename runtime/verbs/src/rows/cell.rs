@@ -1,6 +1,7 @@
 //! The values of cells, and their text in CSV.
 
-use super::template::{Kind, is_number};
+use super::template::is_number;
+use std::borrow::Cow;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -18,14 +19,22 @@ pub(super) enum Cell {
     Doubtful(String),
     /// A value of JSON that is neither.
     Other(Term),
+    /// Nothing, not even quotes; `null` in JSON.
+    Empty,
+    /// The row lacks the column.
+    Missing,
 }
 
 /// Parses the text of a cell of CSV. Spaces around it are ignored.
 pub(super) fn cell(text: &str) -> Cell {
     let text = text.trim();
-    match number(text) {
+    match number(&tidied(text)) {
+        None if text.is_empty() => Cell::Empty,
+        Some(_) if is_phone_number(text) => Cell::Text(text.to_owned()),
         // Spreadsheets write and round long numbers this way.
-        Some(_) if text.contains(['e', 'E']) => Cell::Doubtful(text.to_owned()),
+        Some(_) if text.split_once(['e', 'E']).is_some_and(|it| !it.1.starts_with('-')) => {
+            Cell::Doubtful(text.to_owned())
+        }
         Some(number) => Cell::Number(number, text.to_owned()),
         None if is_doubtful(text) => Cell::Doubtful(text.to_owned()),
         None => Cell::Text(unguarded(text).to_owned()),
@@ -41,7 +50,27 @@ pub(super) fn quoted(text: &str) -> Cell {
     }
 }
 
-/// Parses what JSON takes for a number (RFC 8259, section 6). So `007` and `+49` are text.
+/// Returns `+5`, `.5`, `5.` and `−5` as JSON writes them, and any other text as it is.
+pub(super) fn tidied(text: &str) -> Cow<'_, str> {
+    let bare = text.strip_prefix(['+', '-', '−']).unwrap_or(text);
+    let (before, behind) = match bare.as_bytes() {
+        [b'.' | b',', b'0'..=b'9', ..] => ("0", ""),
+        [b'0'..=b'9', .., b'.'] => ("", "0"),
+        [b'0'..=b'9', ..] if text.starts_with(['+', '−']) => ("", ""),
+        _ => return text.into(),
+    };
+    [if text.starts_with(['-', '−']) { "-" } else { "" }, before, bare, behind].concat().into()
+}
+
+/// Whether a text has the form of an international one (ITU-T E.164), which would lose its sign as a number.
+pub(super) fn is_phone_number(text: &str) -> bool {
+    text.strip_prefix('+').is_some_and(|rest| {
+        rest.bytes().all(|b| b.is_ascii_digit() || b == b' ')
+            && rest.bytes().filter(u8::is_ascii_digit).count() >= 8
+    })
+}
+
+/// Parses what JSON takes for a number (RFC 8259, section 6). So `007` is text.
 pub(super) fn number(text: &str) -> Option<Term> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let whole = digits.find(|c: char| !c.is_ascii_digit()).unwrap_or(digits.len());
@@ -64,7 +93,7 @@ pub(super) fn number(text: &str) -> Option<Term> {
 /// Whether a text may be meant as a number: `1,50`, `1.234.567,00`, `1'000`, `$100`, `12 %`.
 fn is_doubtful(text: &str) -> bool {
     let bare = text.trim_matches(|c: char| "$€£¥%".contains(c) || c.is_whitespace());
-    if bare != text && (number(bare).is_some() || is_doubtful(bare)) {
+    if bare != text && (number(&tidied(bare)).is_some() || is_doubtful(bare)) {
         return true;
     }
     let digits = text.trim_start_matches(['-', '+']);
@@ -97,39 +126,18 @@ fn is_rounded(text: &str) -> bool {
 }
 
 impl Cell {
-    /// Converts a cell to the type of its column.
-    ///
-    /// # Errors
-    /// If it does not have that type.
-    pub(super) fn value(self, kind: Kind) -> Result<Term, String> {
-        match (self, kind) {
-            (Self::Number(number, text), Kind::Auto) if is_rounded(text.trim()) => {
+    /// Converts a cell whose column has no type.
+    pub(super) fn untyped(self) -> Result<Term, String> {
+        match self {
+            Self::Number(number, text) if is_rounded(&tidied(text.trim())) => {
                 Err(format!("`{text}` has too many digits, and as a number is rounded to {number}"))
             }
-            (Self::Number(number, _), Kind::Auto | Kind::Number) => Ok(number),
-            (Self::Text(text), Kind::Auto | Kind::Number) if text.is_empty() => {
-                Err("the cell is empty".to_owned())
-            }
-            (Self::Doubtful(text), Kind::Auto) => Err(format!(
+            Self::Number(term, _) | Self::Other(term) => Ok(term),
+            Self::Text(text) if !text.is_empty() => Ok(Term::Atom(text.into())),
+            Self::Text(_) | Self::Empty | Self::Missing => Err("the cell is empty".to_owned()),
+            Self::Doubtful(text) => Err(format!(
                 "`{text}` may be a number or a text, and numbers are written as 1234.5"
             )),
-            (Self::Text(text), Kind::Auto) => Ok(Term::Atom(text.into())),
-            (Self::Text(text) | Self::Doubtful(text), Kind::Number) => match number(text.trim()) {
-                Some(number) => Ok(number),
-                None => Err(format!("`{text}` is no number: those are written as 1234.5")),
-            },
-            (Self::Text(text) | Self::Doubtful(text) | Self::Number(_, text), kind) => match kind {
-                Kind::String => Ok(Term::String(text.into())),
-                Kind::Term => parse_term(&text),
-                Kind::Json | Kind::Line => parse_json(&text),
-                Kind::Auto | Kind::Atom | Kind::Number => Ok(Term::Atom(text.into())),
-            },
-            (Self::Other(term), Kind::Auto | Kind::Term | Kind::Json | Kind::Line) => Ok(term),
-            // The empty string is the empty list, and is exported as that.
-            (Self::Other(term), Kind::String) if term == Term::EMPTY => Ok(Term::String("".into())),
-            (Self::Other(term), Kind::Atom | Kind::String | Kind::Number) => {
-                Err(format!("`{term}` is neither a number nor a text"))
-            }
         }
     }
 }

@@ -2,8 +2,14 @@
 
 use super::TERM;
 use super::cell::{Cell, parse_term};
-use super::template::{Kind, Template, is_number};
+use super::names::places_of;
+use super::template::{Column, Kind, Template, is_number};
+use super::typed;
+use synod_json::Type;
 use synod_term::Term;
+
+/// For each column, its cell in a row, if it has one.
+pub(super) type Places = Vec<Option<usize>>;
 
 /// What a row is made into.
 #[derive(Clone, Copy, Debug)]
@@ -27,12 +33,12 @@ impl<'a> Target<'a> {
     }
 
     /// The types of all columns.
-    pub(super) fn kinds(self) -> impl Iterator<Item = Kind> {
+    pub(super) fn kinds(self) -> impl Iterator<Item = &'a Kind> {
         let (columns, whole) = match self {
             Self::Template(template) => (template.columns(), None),
-            Self::Whole => (&[][..], Some(Kind::Term)),
+            Self::Whole => (&[][..], Some(&Kind::Of(Type::Term))),
         };
-        columns.iter().map(|column| column.kind).chain(whole)
+        columns.iter().map(|column| &column.kind).chain(whole)
     }
 
     /// Returns for each column without a type its value in `whole`, the text of an exported row's event. Cells have no types.
@@ -45,38 +51,58 @@ impl<'a> Target<'a> {
     }
 
     /// Returns where each column is in a header: `None` if one is not there, or is there twice.
-    pub(super) fn places<'h>(self, header: impl Iterator<Item = &'h str>) -> Option<Vec<usize>> {
+    pub(super) fn places<'h>(self, header: impl Iterator<Item = &'h str>) -> Option<Places> {
         let header: Vec<&str> = header.map(str::trim).collect();
-        self.names().into_iter().map(|name| place(name, &header)).collect()
+        let place = |name| {
+            if let [place] = places_of(name, &header)[..] { Some(Some(place)) } else { None }
+        };
+        self.names().into_iter().map(place).collect()
+    }
+
+    /// The same for the members of an object, which may leave out absent values.
+    pub(super) fn places_in_object(self, names: &[String]) -> Result<Places, String> {
+        let names: Vec<&str> = names.iter().map(|it| it.trim()).collect();
+        let lacks = |hint: &str| {
+            format!(
+                "it has not each of {} once, but: {}{hint}",
+                self.names().join(", "),
+                names.join(", ")
+            )
+        };
+        let Self::Template(template) = self else {
+            let hint = "; --term 'order(Id, Items)' takes members, and 'order(X:line)' all";
+            return self.places(names.iter().copied()).ok_or_else(|| lacks(hint));
+        };
+        if let Some(declared) = &template.declared {
+            return declared.places(names.iter().copied().enumerate());
+        }
+        let place = |column: &Column| match places_of(&column.name, &names)[..] {
+            [place] => Ok(Some(place)),
+            [] if column.may_be_missing() => Ok(None),
+            _ => Err(lacks("")),
+        };
+        let named = template.columns().iter().filter(|it| it.kind != Kind::Line);
+        let places: Places = named.map(place).collect::<Result<_, _>>()?;
+        match (0..names.len()).find(|n| template.takes_all && !places.contains(&Some(*n))) {
+            Some(n) => Err(format!(
+                "it has more members than the first line, such as `{}`: name the wanted ones in --term, with types such as optional(string)",
+                names[n]
+            )),
+            None => Ok(places),
+        }
     }
 }
 
 /// Gives a cell that was edited since its export the type of the value that it had.
 pub(super) fn like(cell: Cell, exported: &Term) -> Result<Cell, String> {
     let kind = match exported {
-        Term::Atom(_) => Kind::Atom,
-        Term::String(_) => Kind::String,
-        empty if *empty == Term::EMPTY && !matches!(cell, Cell::Other(_)) => Kind::String,
-        number if is_number(number) => Kind::Number,
-        _ => Kind::Term,
+        Term::Atom(_) => Type::Atom,
+        Term::String(_) => Type::String,
+        empty if *empty == Term::EMPTY && !matches!(cell, Cell::Other(_)) => Type::String,
+        number if is_number(number) => Type::Number,
+        _ => Type::Term,
     };
-    cell.value(kind).map(Cell::Other)
-}
-
-/// Returns where a name is in a header, whose names may differ in case, and in what is no letter and no digit.
-fn place(name: &str, header: &[&str]) -> Option<usize> {
-    if let Some(exact) = header.iter().position(|of| *of == name) {
-        return (!header[exact + 1..].contains(&name)).then_some(exact);
-    }
-    let plain = |name: &str| -> String {
-        name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
-    };
-    let name = plain(name);
-    let mut found = header.iter().enumerate().filter(|(_, of)| plain(of) == name);
-    match (found.next(), found.next()) {
-        (Some((nth, _)), None) => Some(nth),
-        _ => None,
-    }
+    typed::value(cell, &kind).map(Cell::Other)
 }
 
 /// Makes events of rows, and notes whether the cells of a column are numbers, so that no column becomes a mixture.
@@ -85,6 +111,8 @@ pub(super) struct Maker<'a> {
     pub(super) target: Target<'a>,
     /// For each column of JSON lines without a type: whether its first cell is nested JSON.
     pub(super) is_nested: Vec<Option<bool>>,
+    /// The names of the last object, and its places. Most objects have the same.
+    pub(super) members: Option<(Vec<String>, Places)>,
     /// For each column without a type: the first cell, its line, and whether it is a number.
     first: Vec<Option<(bool, String, usize)>>,
 }
@@ -92,28 +120,45 @@ pub(super) struct Maker<'a> {
 impl<'a> Maker<'a> {
     pub(super) fn new(target: Target<'a>) -> Self {
         let columns = target.kinds().count();
-        Self { target, is_nested: vec![None; columns], first: vec![None; columns] }
+        Self { target, members: None, is_nested: vec![None; columns], first: vec![None; columns] }
     }
 
     /// Returns the event of a row, whose cells are in the order of the columns.
     pub(super) fn event(&mut self, line: usize, cells: Vec<Cell>) -> Result<Term, String> {
         let Target::Template(template) = self.target else {
             let cell = cells.into_iter().next().ok_or("the cell is missing")?;
-            return cell.value(Kind::Term);
+            return typed::value(cell, &Type::Term);
         };
         let mut values = Vec::with_capacity(cells.len());
         for ((column, cell), first) in template.columns().iter().zip(cells).zip(&mut self.first) {
             let name = &column.name;
-            if column.kind == Kind::Auto {
-                check_alike(first, &cell, line).map_err(|why| with_types(name, &why))?;
-            }
-            let value = cell.value(column.kind);
-            values.push(value.map_err(|why| match column.kind {
-                Kind::Auto => with_types(name, &why),
-                _ => format!("{name}: {why}"),
-            })?);
+            values.push(match (gap(column, &cell), column.kind.known()) {
+                (Some(value), _) => value.clone(),
+                (None, Some(kind)) => match typed::value(cell, kind) {
+                    // In an update, a variable would keep the old value.
+                    Ok(Term::Var(_)) if template.declared.is_some() => {
+                        Err("a variable is no value".to_owned())
+                    }
+                    value => value,
+                }
+                .map_err(|why| format!("{name}: {why}"))?,
+                (None, None) => check_alike(first, &cell, line)
+                    .and_then(|()| cell.untyped())
+                    .map_err(|why| with_types(name, &why))?,
+            });
         }
         template.fill(&values)
+    }
+}
+
+/// Returns what a column has in place of a cell without a value.
+fn gap<'a>(column: &'a Column, cell: &Cell) -> Option<&'a Term> {
+    let is_text = matches!(column.kind, Kind::Of(Type::String | Type::Atom));
+    match cell {
+        Cell::Missing => column.when_missing.as_ref(),
+        Cell::Empty => column.when_empty.as_ref(),
+        Cell::Text(text) if text.is_empty() && !is_text => column.when_empty.as_ref(),
+        _ => None,
     }
 }
 
@@ -122,7 +167,9 @@ fn with_types(name: &str, why: &str) -> String {
     let mut letters = name.chars().filter(|c| c.is_alphanumeric() || *c == '_');
     let it: String =
         letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect();
-    format!("{name}: {why}; say {it}:atom, {it}:string, {it}:number or {it}:json in the template")
+    format!(
+        "{name}: {why}; say {it}:atom, {it}:string, {it}:number, {it}:optional(number) or {it}:json in the template"
+    )
 }
 
 /// Checks that a cell is a number if the first one of its column is, and only then.

@@ -2,10 +2,13 @@
 
 use super::TERM;
 use super::cell::{Cell, cell, has_thousands, quoted, text_of, unguarded};
-use super::columns::{Target, like};
+use super::columns::{Places, Target, like};
 use super::decimal::{Decimal, respelled};
+use super::declared::Declared;
 use super::template::{Kind, is_number, typed};
+use super::typed::required;
 use csv::{ReaderBuilder, StringRecord};
+use synod_json::Type;
 
 /// The separators that programs use, in the order in which they are tried.
 pub(super) const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -22,7 +25,11 @@ pub(super) struct Layout {
     /// The number of cells in the header.
     width: usize,
     /// The cell of each column.
-    places: Vec<usize>,
+    places: Places,
+    /// The cells without a name, which must be empty.
+    unnamed: Vec<usize>,
+    /// Whether all of the header stands in quotes. Then `""` is an empty cell, and not an empty text.
+    quotes_all: bool,
     /// The cell with the whole event, as exports have it.
     whole: Option<usize>,
     numbers: Option<Numbers>,
@@ -51,20 +58,10 @@ impl Layout {
             for (above, row) in (1..=MAX_ABOVE).zip(records(text, separator)) {
                 let Ok(row) = row else { break };
                 if let Some(places) = target.places(row.iter().map(name)) {
-                    check_quotes(text, &row, separator)
-                        .map_err(|why| format!("in the header, {why}"))?;
                     let (width, whole) =
                         (width(&row), row.iter().position(|name| name.trim() == TERM));
-                    return Self {
-                        separator,
-                        header: row,
-                        above,
-                        width,
-                        places,
-                        whole,
-                        numbers: None,
-                    }
-                    .checked(text);
+                    let layout = Self::in_order(text, separator, above - 1, Some(row), width)?;
+                    return Self { places, whole, ..layout }.checked(text);
                 }
             }
         }
@@ -84,6 +81,30 @@ impl Layout {
         })
     }
 
+    /// Takes the first of the rows that name most columns of a declaration for the header. The error has its line.
+    pub(super) fn of_declared(text: &str, declared: &Declared) -> Result<Self, (usize, String)> {
+        let rows = SEPARATORS.into_iter().flat_map(|separator| {
+            let rows = records(text, separator).take(MAX_ABOVE).flatten().enumerate();
+            rows.map(move |(above, row)| (separator, above, row))
+        });
+        let named =
+            |row: &StringRecord| row.iter().filter_map(|it| declared.column(typed(it).0)).count();
+        let best = rows.min_by_key(|(.., row)| std::cmp::Reverse(named(row)));
+        let (separator, above, row) = best.filter(|(.., row)| named(row) > 0).ok_or_else(|| {
+            let names = declared.names(|_| true);
+            (1, format!("no header names any of the columns {names}: say --rename NAME=COLUMN, or --no-header"))
+        })?;
+        let (line, width) = (line_of(text, row.position()), width(&row));
+        let names = || row.iter().take(width).map(|it| typed(it).0).enumerate();
+        let places =
+            declared.places(names().filter(|it| !it.1.is_empty())).map_err(|why| (line, why))?;
+        let unnamed =
+            names().filter(|it| it.1.is_empty() && !declared.ignores("")).map(|it| it.0).collect();
+        Self::in_order(text, separator, above, Some(row), width)
+            .and_then(|layout| Self { places, unnamed, ..layout }.checked(text))
+            .map_err(|why| (line, why))
+    }
+
     /// Returns the layout whose columns are the first cells, below so many rows and a header.
     pub(super) fn in_order(
         text: &str,
@@ -92,16 +113,17 @@ impl Layout {
         header: Option<StringRecord>,
         width: usize,
     ) -> Result<Self, String> {
-        if let Some(header) = &header {
-            check_quotes(text, header, separator).map_err(|why| format!("in the header, {why}"))?;
-        }
+        let quotes = header.as_ref().map(|it| check_quotes(text, it, separator)).transpose();
+        let quotes = quotes.map_err(|why| format!("in the header, {why}"))?;
         let (above, header) = (above + usize::from(header.is_some()), header.unwrap_or_default());
         Ok(Self {
             separator,
             header,
             above,
             width,
-            places: (0..width).collect(),
+            places: (0..width).map(Some).collect(),
+            unnamed: Vec::new(),
+            quotes_all: quotes.is_some_and(|all| all.iter().all(Option::is_some)),
             whole: None,
             numbers: None,
         })
@@ -109,7 +131,7 @@ impl Layout {
 
     /// The header's cell for each column.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        self.places.iter().filter_map(|place| self.header.get(*place))
+        self.places.iter().map(|place| place.and_then(|it| self.header.get(it)).unwrap_or_default())
     }
 
     /// Has numbers read by a convention, or refused if they depend on one.
@@ -202,19 +224,33 @@ impl Layout {
                 }
             ));
         }
+        if let Some(n) =
+            self.unnamed.iter().find(|n| record.get(**n).is_some_and(|it| !it.trim().is_empty()))
+        {
+            return Err(format!(
+                "cell {} has no name in the header: give it one, or say --ignore ''",
+                n + 1
+            ));
+        }
         let exported = target.exported(self.whole.and_then(|at| record.get(at)).map(unguarded));
         let read =
             self.places.iter().zip(target.kinds()).enumerate().map(|(column, (place, kind))| {
+                let Some(place) = place else { return Ok(Cell::Missing) };
                 let text = record.get(*place).ok_or("the row has fewer cells than the header")?;
                 let value = exported.get(column).and_then(Option::as_ref);
                 if let Some(Numbers { decimal, is_point_likely }) = self.numbers
-                    && matches!(kind, Kind::Auto | Kind::Number | Kind::Term)
+                    && matches!(
+                        kind.known().map(required),
+                        None | Some(Type::Integer | Type::Number | Type::Term)
+                    )
                     && value.is_none_or(is_number)
-                    && let Some(plain) = respelled(text, decimal, is_point_likely)?
+                    && let Some(plain) = respelled(text, decimal, is_point_likely)
+                        .map_err(|why| format!("{}: {why}", target.names()[column]))?
                 {
                     return Ok(cell(&plain));
                 }
                 let cell = match quotes.get(*place).copied().flatten() {
+                    Some(_) if self.quotes_all && text.is_empty() => Cell::Empty,
                     // The reader adds what follows the closing quote to the cell.
                     Some(behind) => quoted(text.strip_suffix(behind).unwrap_or(text)),
                     None => cell(text),
@@ -228,7 +264,7 @@ impl Layout {
                 }
                 let is_doubtful =
                     self.numbers.is_none() && self.separator == b';' && has_thousands(text);
-                if is_doubtful && matches!(cell, Cell::Number(..)) && kind == Kind::Auto {
+                if is_doubtful && matches!(cell, Cell::Number(..)) && *kind == Kind::Auto {
                     return Ok(Cell::Doubtful(text.trim().to_owned()));
                 }
                 Ok(cell)

@@ -1,6 +1,6 @@
 //! Numbers as the spreadsheets of different countries write them.
 
-use super::cell::number;
+use super::cell::{is_phone_number, number, tidied};
 
 const OR_TEXT: &str = "or give its column the type atom or string";
 
@@ -37,10 +37,11 @@ pub(super) fn respelled(
     is_point_likely: bool,
 ) -> Result<Option<String>, String> {
     let text = text.trim();
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
+    if text.bytes().all(|byte| byte.is_ascii_digit()) || is_phone_number(text) {
         return Ok(None);
     }
-    let (by_point, by_comma) = (Decimal::Point.plain(text), Decimal::Comma.plain(text));
+    let tidy = &*tidied(text);
+    let (by_point, by_comma) = (Decimal::Point.plain(tidy), Decimal::Comma.plain(tidy));
     match (decimal, by_point, by_comma) {
         (_, None, None) => Ok(None),
         (Some(Decimal::Point), Some(plain), _) | (Some(Decimal::Comma), _, Some(plain)) => {
@@ -53,7 +54,7 @@ pub(super) fn respelled(
             Err(format!("`{text}` is no number with a decimal comma: correct it, {OR_TEXT}"))
         }
         (None, Some(plain), other)
-            if plain == text && (is_point_likely || other.as_ref().is_none_or(|it| it == text)) =>
+            if plain == tidy && (is_point_likely || other.as_ref().is_none_or(|it| it == tidy)) =>
         {
             Ok(None)
         }

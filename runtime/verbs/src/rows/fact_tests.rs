@@ -5,7 +5,9 @@ use proptest::prelude::*;
 use synod_term::Term;
 
 /// The facts and the errors that a reader finds.
-fn found(read: impl FnOnce(&mut dyn FnMut(Row) -> bool) -> Result<(), ReadError>) -> String {
+pub(super) fn found(
+    read: impl FnOnce(&mut dyn FnMut(Row) -> bool) -> Result<(), ReadError>,
+) -> String {
     let mut all = Vec::new();
     let ended = read(&mut |(line, fact)| {
         all.push(fact.map_or_else(|why| format!("line {line}: {why}"), |it| it.to_string()));
@@ -20,7 +22,7 @@ fn clauses(text: &str) -> String {
 }
 
 fn table(text: &str, shape: &str, decimal: Option<Decimal>, has_header: bool) -> String {
-    let format = if text.starts_with('{') { Format::Jsonl } else { Format::Csv };
+    let format = if text.starts_with(['{', '[']) { Format::Jsonl } else { Format::Csv };
     let shape = Shape::parse(shape).ok();
     found(|take| {
         let source = Source::open(text.as_bytes())?;
@@ -96,6 +98,54 @@ fn a_name_takes_all_columns_and_loses_no_row_or_member() {
         let said = table(text, "p", None, has_header);
         assert!(said.starts_with(expected), "{text}: {said}");
     }
+}
+
+#[test]
+fn numbers_are_read_as_open_data_has_them() {
+    for (cell, shape, value) in [
+        (".097", "p", "0.097"),
+        ("-.5", "p", "-0.5"),
+        ("+5", "p", "5"),
+        ("−5.", "p", "-5.0"),
+        ("2.5e-03", "p", "0.0025"),
+        ("", "p", "null"),
+        ("+491701234567", "p", "'+491701234567'"),
+        ("007", "p", "'007'"),
+        ("007", "p(A, B:integer)", "7"),
+        ("42.0", "p(A, B:optional(integer))", "42"),
+        ("N/A", "p(A, B:optional(number))", "null"),
+        ("NA", "p(A, B:optional(atom))", "'NA'"),
+        ("+5", "p(A, B:atom)", "'+5'"),
+    ] {
+        for text in [format!("a,b\nx,{cell}\n"), format!("a;b\nx;{cell}\n")] {
+            assert_eq!(table(&text, shape, None, true), format!("p(x,{value})"), "{text}");
+        }
+    }
+    assert_eq!(table("a;b\n+1,5;,5\n", "p", Some(Decimal::Comma), true), "p(1.5,0.5)");
+    assert_eq!(table("a:boolean,b:optional(integer)\nYes,\n", "p", None, true), "p(true,null)");
+    assert_eq!(table(r#"[{"a":1,"b":2},{"b":null}]"#, "p", None, true), "p(1,2)\np(null,null)");
+}
+
+#[test]
+fn an_array_of_json_is_read_however_the_file_is_cut() {
+    let rest = "{\"a\": -1.5e1,\n \"b\": \"],é\"} ,\n{\"a\":\"x\"}]\n";
+    let expected = "p(1,x)\np(-15.0,'],é')\nline 4: object 3: a: `x` is a text";
+    for cut in 0..=rest.len() {
+        let gap = " ".repeat((256 << 10) - 18 - cut);
+        let said = table(&format!("[{{\"a\":1,\"b\":\"x\"}},\n{gap}{rest}"), "p", None, true);
+        assert!(said.starts_with(expected) && said.lines().count() == 3, "{cut}: {said}");
+    }
+    for (text, end) in [
+        ("{\n\"a\":1}\n{\n\"a\":2}", "p(2)"),
+        ("[{\"a\":1}", "cut off?"),
+        ("[{\"a\":1},{\"a", "cut off?"),
+        ("[{\"a\":1}{\"a\":1}]", "`,` or `]`"),
+        ("[{\"a\":1},\n{\n\"a\" 1}]", "line 3: invalid JSON: expected `:`"),
+    ] {
+        let said = table(text, "p", None, true);
+        assert!(said.starts_with("p(1)\n") && said.ends_with(end), "{text}: {said}");
+    }
+    assert_eq!(table("[ ]", "p", None, true), "");
 }
 
 fn columns() -> impl Strategy<Value = Vec<Vec<Term>>> {

@@ -1,14 +1,16 @@
 //! Rows of JSON lines.
 
 use super::TERM;
-use super::cell::{Cell, number, parse_json};
-use super::columns::{Maker, Target, like};
+use super::cell::{Cell, is_phone_number, number, parse_json, tidied};
+use super::columns::{Maker, like};
 use super::template::{Kind, is_number};
+use super::typed::{is_nested, required};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::fmt;
 use synod_api::json;
+use synod_json::Type;
 use synod_term::Term;
 
 /// Integers up to this size are exact in whatever wrote the JSON: 2^53.
@@ -18,7 +20,7 @@ const NO_TERM: &str = "an object needs a column of type json, as in --term 'orde
 
 /// Returns the event of a line.
 pub(super) fn event(line: usize, text: &str, maker: &mut Maker<'_>) -> Result<Term, String> {
-    let cells = if maker.target.kinds().all(|kind| kind == Kind::Line) {
+    let cells = if maker.target.kinds().all(|kind| *kind == Kind::Line) {
         vec![nested(text)?; maker.target.kinds().count()]
     } else {
         cells(text, maker)?
@@ -62,37 +64,29 @@ pub(super) fn members(line: &str) -> Result<(Vec<String>, Vec<&RawValue>), Strin
 
 fn cells(line: &str, maker: &mut Maker<'_>) -> Result<Vec<Cell>, String> {
     let (target, (names, values)) = (maker.target, members(line)?);
-    if matches!(target, Target::Template(it) if it.takes_all && it.columns().len() < names.len()) {
-        return Err(
-            "it has more members than the first line: name the wanted ones in --term".to_owned()
-        );
-    }
-    let Some(places) = target.places(names.iter().map(String::as_str)) else {
-        let wanted = target.names().join(", ");
-        let hint = match target {
-            Target::Whole => "; --term 'order(Id, Items)' takes members, and 'order(X:line)' all",
-            Target::Template(_) => "",
-        };
-        return Err(format!("it has not each of {wanted} once, but: {}{hint}", names.join(", ")));
+    let places = match maker.members.take() {
+        Some((known, places)) if known == names => places,
+        _ => target.places_in_object(&names)?,
     };
+    let (names, places) = &*maker.members.insert((names, places));
     let value_at = |place: usize| serde_json::from_str::<Value>(values[place].get()).ok();
     let whole = names.iter().position(|name| name == TERM).and_then(value_at);
     let exported = target.exported(whole.as_ref().and_then(Value::as_str));
-    let mut places = places.into_iter();
-    let read = |(column, kind)| {
-        let place = if kind == Kind::Line { None } else { places.next() };
+    let mut places = places.iter().copied();
+    let read = |(column, kind): (usize, &Kind)| {
+        let place = if *kind == Kind::Line { None } else { places.next() };
         let Some(place) = place else { return nested(line) };
+        let Some(place) = place else { return Ok(Cell::Missing) };
         let text = values[place].get();
-        match (exported.get(column), kind) {
+        match (exported.get(column), kind.known()) {
             (Some(Some(value)), _)
                 if value_at(place) == serde_json::from_str(&json::of(value).to_string()).ok() =>
             {
                 Ok(Cell::Other(value.clone()))
             }
             (Some(Some(value)), _) => like(cell(text)?, value),
-            (_, Kind::Json) => nested(text),
-            (_, Kind::Auto) => untyped(&names[place], text, &mut maker.is_nested[column]),
-            _ => cell(text),
+            (_, Some(kind)) => typed(text, kind).map_err(|why| format!("{}: {why}", names[place])),
+            (_, None) => untyped(&names[place], text, &mut maker.is_nested[column]),
         }
     };
     target.kinds().enumerate().map(read).collect()
@@ -100,6 +94,15 @@ fn cells(line: &str, maker: &mut Maker<'_>) -> Result<Vec<Cell>, String> {
 
 fn nested(json: &str) -> Result<Cell, String> {
     parse_json(json).map(Cell::Other)
+}
+
+fn typed(json: &str, kind: &Type) -> Result<Cell, String> {
+    match required(kind) {
+        Type::Json => nested(json),
+        _ if is_nested(kind) && json.starts_with(['[', '{']) => Ok(Cell::Text(json.to_owned())),
+        // From the text, which has all digits.
+        _ => number(json).map_or_else(|| cell(json), |it| Ok(Cell::Number(it, json.to_owned()))),
+    }
 }
 
 /// Reads a cell without a type. The first of a column decides between the form of the API and that of `json_text/2`, so
@@ -122,9 +125,11 @@ fn untyped(name: &str, json: &str, is_nested: &mut Option<bool>) -> Result<Cell,
 fn cell(json: &str) -> Result<Cell, String> {
     match serde_json::from_str(json).map_err(|e| e.to_string())? {
         // Other programs write numbers as text, too.
-        Value::String(text) if number(&text).is_some() => Ok(Cell::Doubtful(text)),
+        Value::String(text) if number(&tidied(&text)).is_some() && !is_phone_number(&text) => {
+            Ok(Cell::Doubtful(text))
+        }
         Value::String(text) => Ok(Cell::Text(text)),
-        Value::Null => Ok(Cell::Text(String::new())),
+        Value::Null => Ok(Cell::Empty),
         Value::Number(n) => {
             let term =
                 number(&n.to_string()).ok_or_else(|| format!("{n} is no number of Prolog"))?;

@@ -2,17 +2,22 @@
 //! `broadcast --lines` reads them. `facts --csv` and `import` do the same with facts.
 //!
 //! A [`Template`] says which part of an event is in which column. A cell is data whatever it contains; the only text
-//! that is parsed as Prolog is that of a column `term`, and of columns that the template gives the type `term`.
+//! that is parsed as Prolog is that of a column `term`, and of columns whose type is `term`, a list or a record.
 
 mod cell;
 mod clauses;
 mod columns;
 mod csv_rows;
 mod decimal;
+mod declared;
+#[cfg(test)]
+mod declared_tests;
 mod decode;
 #[cfg(test)]
 mod fact_tests;
+mod json_objects;
 mod json_rows;
+mod names;
 mod read;
 mod sheet;
 mod source;
@@ -21,12 +26,15 @@ mod table;
 mod template;
 #[cfg(test)]
 mod tests;
+mod typed;
 mod write;
 
 use clap::ValueEnum;
 pub(crate) use clauses::read_clauses;
 pub(crate) use decimal::Decimal;
+pub(crate) use declared::Declared;
 pub(crate) use decode::NOT_UTF8;
+pub(crate) use names::places_of;
 pub(crate) use read::{ReadError, Row, Rows, has_term};
 pub(crate) use sheet::{SheetColumn, Style};
 pub(crate) use source::Source;

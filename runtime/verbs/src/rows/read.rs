@@ -73,7 +73,7 @@ impl Form {
         let starts_with = |c: char| text.trim_start().starts_with(c);
         let wrong = |why: String| ReadError { line: 1, why };
         let has_template = matches!(target, Target::Template(_));
-        let takes_line = target.kinds().any(|kind| kind == Kind::Line);
+        let takes_line = target.kinds().any(|kind| *kind == Kind::Line);
         Ok(match format {
             Some(Format::Csv) if takes_line => {
                 return Err(wrong("the type `line` is for JSON lines, not for CSV".to_owned()));

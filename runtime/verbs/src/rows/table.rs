@@ -1,12 +1,13 @@
 //! Tables of facts. Unlike those of events, they may leave the columns and their types to the header, or have none.
 
-use super::columns::Target;
+use super::columns::{Maker, Target};
 use super::csv_rows::{Layout, MAX_ABOVE, SEPARATORS, records, width};
 use super::decimal::Decimal;
+use super::declared::Declared;
 use super::read::{Form, ReadError, Row};
 use super::source::Source;
 use super::template::{Kind, typed};
-use super::{Format, RowStream, Template, json_rows};
+use super::{Format, RowStream, Template, json_objects, json_rows};
 use csv::StringRecord;
 use std::io::Read;
 use synod_term::Term;
@@ -18,6 +19,8 @@ pub(crate) enum Shape {
     /// A fact with this name, and all columns in their order.
     Name(String),
     Template(Template),
+    /// A fact of a predicate with columns.
+    Declared(Declared),
 }
 
 impl Shape {
@@ -42,6 +45,8 @@ pub(crate) struct Hints<'a> {
 pub(crate) struct Table {
     form: Form,
     template: Template,
+    /// Whether it is JSON that has not one object a line.
+    is_spread: bool,
     /// What its user should know of how it is read.
     pub(crate) remark: Option<String>,
 }
@@ -49,23 +54,31 @@ pub(crate) struct Table {
 impl Table {
     /// Finds the columns by the beginning of the text.
     pub(crate) fn find(text: &str, hints: Hints<'_>) -> Result<Self, ReadError> {
-        let found = match hints.format {
+        let takes_line = matches!(hints.shape, Some(Shape::Template(it)) if has_line(it));
+        let is_spread =
+            hints.format == Format::Jsonl && !takes_line && json_objects::is_spread(text);
+        let (form, mut template) = match hints.format {
             Format::Jsonl if hints.decimal == Some(Decimal::Comma) => {
-                Err("--decimal-comma is for CSV".to_owned())
+                return Err(at_top("--decimal-comma is for CSV"));
             }
-            Format::Jsonl => of_json(text, hints.shape).map(|it| (Form::Json, it)),
-            Format::Csv => of_csv(text, hints).map(|(layout, it)| (Form::Csv(layout), it)),
+            Format::Jsonl => (Form::Json, of_json(text, hints.shape, is_spread).map_err(at_top)?),
+            Format::Csv => of_csv(text, hints).map(|(layout, it)| (Form::Csv(layout), it))?,
         };
-        let (form, template) = found.map_err(|why| ReadError { line: 1, why })?;
+        template.allow_gaps();
         let remark = match (hints.shape, form.titles(text)) {
-            _ if !hints.has_header => None,
+            _ if !hints.has_header || template.head().is_none() => None,
             (Some(Shape::Name(_)), _) => {
                 Some(format!("the columns are {}", Target::Template(&template).names().join(", ")))
             }
             (_, 0) => None,
             (_, titles) => Some(format!("lines above the header are no facts: {titles}")),
         };
-        Ok(Self { form, template, remark })
+        Ok(Self { form, template, is_spread, remark })
+    }
+
+    /// Returns the name of its facts and those of their arguments, unless each row says them.
+    pub(crate) fn head(&self) -> Option<(String, Vec<String>)> {
+        self.template.head()
     }
 
     /// Passes each row to `take`, as long as that returns true.
@@ -74,54 +87,87 @@ impl Table {
         source: Source<impl Read>,
         mut take: impl FnMut(Row) -> bool,
     ) -> Result<(), ReadError> {
-        let has_cells = self.template.functor().is_some();
-        RowStream::read_all(source, &self.template, self.form, |(line, fact)| match fact {
+        let has_cells = self.template.functor().is_some() && self.template.declared.is_none();
+        let mut take = |(line, fact): Row| match fact {
             // Those of different cells would be the same.
             Ok(fact) if has_cells && !fact.is_data() => {
                 take((line, Err("a fact from a table has no variables".to_owned())))
             }
             fact => take((line, fact)),
+        };
+        if !self.is_spread {
+            return RowStream::read_all(source, &self.template, self.form, take);
+        }
+        let (mut maker, mut count) = (Maker::new(Target::Template(&self.template)), 0_u64);
+        json_objects::read(source, |line, object| {
+            count += 1;
+            // A whole array may be in one line.
+            take((
+                line,
+                json_rows::event(line, object, &mut maker)
+                    .map_err(|why| format!("object {count}: {why}")),
+            ))
         })
     }
 }
 
-const NO_SHAPE: &str = "say what a row is: --term item takes all columns in their order, and \
+fn at_top(why: impl Into<String>) -> ReadError {
+    ReadError { line: 1, why: why.into() }
+}
+
+fn has_line(template: &Template) -> bool {
+    template.columns().iter().any(|it| it.kind == Kind::Line)
+}
+
+const NO_SHAPE: &str = "say what a row is: --into item takes the declared columns of item, \
+                        --term item takes all columns in their order, and \
                         --term 'item(Id, Name:string)' takes columns by their names";
 
-fn of_json(text: &str, shape: Option<&Shape>) -> Result<Template, String> {
-    let first = text.trim_start().split(['\n', '\r']).next().unwrap_or_default();
-    let name = match shape {
-        Some(Shape::Template(template)) => {
-            if first.starts_with('[') {
-                Form::find(text, Target::Template(template), None).map_err(|e| e.why)?;
-            }
-            return Ok(template.clone());
-        }
-        Some(Shape::Name(name)) => Some(name),
-        None => None,
+fn of_json(text: &str, shape: Option<&Shape>, is_spread: bool) -> Result<Template, String> {
+    let first = if is_spread {
+        json_objects::first(text)
+    } else {
+        text.trim_start().split(['\n', '\r']).next()
     };
-    let (names, _) = json_rows::members(first).map_err(|why| {
-        format!("{why}; one object a line is wanted, as `jq -c '.[]'` makes them")
-    })?;
-    match name {
-        // As `synod facts --json` prints them.
-        None if names == ["text", "args"] || names == [super::TERM] => {
+    let names = first.map(|it| json_rows::members(it).map(|it| it.0));
+    // As `synod facts --json` and `--dry-run --json` print them.
+    let is_printed = |names: &[String]| {
+        names == ["text", "args"] || names == ["text", "args", "columns"] || names == [super::TERM]
+    };
+    match (shape, names) {
+        (Some(Shape::Template(template)), _) => Ok(template.clone()),
+        (Some(Shape::Declared(declared)), Some(Ok(names)))
+            if is_printed(&names) && names.iter().any(|it| declared.column(it).is_none()) =>
+        {
             Ok(Template::whole(&names[0]))
         }
-        None => Err(NO_SHAPE.to_owned()),
-        Some(name) => Template::of_all(name, names),
+        (Some(Shape::Declared(declared)), _) => Template::of_declared(declared),
+        // An empty array fits any template.
+        (_, None) => Ok(Template::whole(super::TERM)),
+        (_, Some(Err(why))) => {
+            Err(format!("{why}; an array of objects, or one object a line, is wanted"))
+        }
+        (Some(Shape::Name(name)), Some(Ok(names))) => Template::of_all(name, names),
+        (None, Some(Ok(names))) if is_printed(&names) => Ok(Template::whole(&names[0])),
+        (None, _) => Err(NO_SHAPE.to_owned()),
     }
 }
 
-fn of_csv(text: &str, hints: Hints<'_>) -> Result<(Layout, Template), String> {
-    let (mut layout, mut template) = match hints.shape.ok_or(NO_SHAPE)? {
+fn of_csv(text: &str, hints: Hints<'_>) -> Result<(Layout, Template), ReadError> {
+    let (mut layout, mut template) = match hints.shape.ok_or_else(|| at_top(NO_SHAPE))? {
         Shape::Template(template) if hints.has_header => {
-            (Layout::find_by(text, Target::Template(template), |it| typed(it).0)?, template.clone())
+            let layout = Layout::find_by(text, Target::Template(template), |it| typed(it).0);
+            (layout.map_err(at_top)?, template.clone())
         }
-        shape => in_order(text, shape, hints)?,
+        Shape::Declared(declared) if hints.has_header => {
+            let layout =
+                Layout::of_declared(text, declared).map_err(|(line, why)| ReadError { line, why });
+            (layout?, Template::of_declared(declared).map_err(at_top)?)
+        }
+        shape => in_order(text, shape, hints).map_err(at_top)?,
     };
-    if Target::Template(&template).kinds().any(|kind| kind == Kind::Line) {
-        return Err("the type `line` is for JSON lines, not for CSV".to_owned());
+    if has_line(&template) {
+        return Err(at_top("the type `line` is for JSON lines, not for CSV"));
     }
     template.default_kinds(layout.names().map(|name| typed(name).1));
     layout.read_numbers_by(hints.decimal);
@@ -164,6 +210,7 @@ fn in_order(text: &str, shape: &Shape, hints: Hints<'_>) -> Result<(Layout, Temp
     }
     let template = match shape {
         Shape::Template(template) => template.clone(),
+        Shape::Declared(declared) => Template::of_declared(declared)?,
         Shape::Name(name) => {
             let names: Result<_, _> = first.iter().take(len).enumerate().map(name_of).collect();
             Template::of_all(name, names?)?

@@ -1,46 +1,43 @@
 //! Templates of events: `deposit(Name, Amount)`. Each variable is a column.
 
+use super::declared::Declared;
+use synod_json::{NULL, Type};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
 /// The type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Not specified: numbers if all of its cells are numbers, atoms if none is.
     Auto,
-    Atom,
-    String,
-    Number,
-    /// Prolog text, which is read as data.
-    Term,
-    /// Any value of JSON, as the term that `json_text/2` makes of it.
-    Json,
-    /// The same of a whole line.
+    /// A type as programs declare it.
+    Of(Type),
+    /// A whole line of JSON, as the term that `json_text/2` makes of it.
     Line,
 }
 
-/// The types as a template names them, as in `deposit(Name:string, Amount:number)`.
-const KINDS: [(&str, Kind); 6] = [
-    ("atom", Kind::Atom),
-    ("string", Kind::String),
-    ("number", Kind::Number),
-    ("term", Kind::Term),
-    ("json", Kind::Json),
-    ("line", Kind::Line),
-];
-
 impl Kind {
-    pub(super) fn name(self) -> &'static str {
-        KINDS.iter().find(|(_, kind)| *kind == self).map_or("", |(name, _)| name)
+    /// Returns the type of its values, if it says one.
+    pub(super) fn known(&self) -> Option<&Type> {
+        match self {
+            Self::Auto => None,
+            Self::Of(kind) => Some(kind),
+            Self::Line => Some(&Type::Json),
+        }
     }
 }
 
 /// Splits a cell of a header, such as `Name:string`, into the name and the type.
 pub(super) fn typed(cell: &str) -> (&str, Kind) {
-    let split = cell.trim().rsplit_once(':').and_then(|(name, of)| {
-        Some((name, KINDS.iter().find(|(it, kind)| *it == of && *kind != Kind::Line)?.1))
+    /// The most colons of a name.
+    const MAX_COLONS: usize = 8;
+    let cell = cell.trim();
+    let split = cell.match_indices(':').take(MAX_COLONS).find_map(|(at, _)| {
+        // `Unit: number` is a name.
+        let text = Some(&cell[at + 1..]).filter(|it| !it.starts_with(' '))?;
+        Some((&cell[..at], Kind::Of(Type::of(&text::read(text, Dialect::Scryer).ok()?).ok()?)))
     });
-    split.unwrap_or((cell.trim(), Kind::Auto))
+    split.unwrap_or((cell, Kind::Auto))
 }
 
 /// A column.
@@ -49,7 +46,21 @@ pub(crate) struct Column {
     /// The variable's name.
     pub(crate) name: String,
     pub(crate) kind: Kind,
+    /// Its values for an empty cell and in a row that lacks it, where its type does not decide.
+    pub(super) when_empty: Option<Term>,
+    pub(super) when_missing: Option<Term>,
     variable: u32,
+}
+
+impl Column {
+    fn new(name: String, kind: Kind, variable: u32) -> Self {
+        Self { name, kind, when_empty: None, when_missing: None, variable }
+    }
+
+    /// Whether an object of JSON may lack it.
+    pub(super) fn may_be_missing(&self) -> bool {
+        self.when_missing.is_some() || matches!(self.kind, Kind::Of(Type::Optional(_)))
+    }
 }
 
 /// A term whose variables are columns.
@@ -60,6 +71,8 @@ pub(crate) struct Template {
     columns: Vec<Column>,
     /// Whether a row must have no other columns.
     pub(super) takes_all: bool,
+    /// The declaration that it is made of.
+    pub(super) declared: Option<Box<Declared>>,
 }
 
 impl Template {
@@ -70,12 +83,12 @@ impl Template {
         })?;
         let mut columns: Vec<Column> = Vec::new();
         for (name, variable) in read.variables {
-            columns.push(Column { name, kind: Kind::Auto, variable });
+            columns.push(Column::new(name, Kind::Auto, variable));
         }
         let term = without_kinds(&read.term, &mut columns)?;
         match &term {
             Term::Compound(..) if !columns.is_empty() => {
-                Ok(Self { term, columns, takes_all: false })
+                Ok(Self { term, columns, takes_all: false, declared: None })
             }
             _ => Err(format!(
                 "`{text}` is no template: that is a term with a variable a column, as in deposit(Name, Amount)"
@@ -85,22 +98,60 @@ impl Template {
 
     /// Returns the template with an argument for each of these columns.
     pub(super) fn of_all(name: &str, columns: Vec<String>) -> Result<Self, String> {
-        let column = |(variable, name)| Column { name, kind: Kind::Auto, variable };
+        let column = |(variable, name)| Column::new(name, Kind::Auto, variable);
         let columns: Vec<_> = (0..).zip(columns).map(column).collect();
         let term = Term::compound(name, columns.iter().map(|it| Term::Var(it.variable)).collect());
-        Ok(Self { term: term.map_err(|e| e.to_string())?, columns, takes_all: true })
+        Ok(Self {
+            term: term.map_err(|e| e.to_string())?,
+            columns,
+            takes_all: true,
+            declared: None,
+        })
+    }
+
+    /// Returns the template with the columns of a declaration.
+    pub(super) fn of_declared(declared: &Declared) -> Result<Self, String> {
+        let all = &declared.record.columns;
+        let mut template =
+            Self::of_all(&declared.record.name, all.iter().map(|it| it.name.clone()).collect())?;
+        for (n, (column, it)) in template.columns.iter_mut().zip(all).enumerate() {
+            column.kind = Kind::Of(it.kind.clone());
+            column.when_missing = declared.when_missing(n);
+            column.when_empty =
+                it.default.clone().filter(|_| !matches!(it.kind, Type::Optional(_)));
+        }
+        Ok(Self { declared: Some(declared.clone().into()), ..template })
+    }
+
+    /// Has the gaps of columns without a type read as absent values.
+    pub(super) fn allow_gaps(&mut self) {
+        for column in self.columns.iter_mut().filter(|it| it.kind == Kind::Auto) {
+            column.when_empty = Some(Term::atom(NULL));
+            // A name that the user has given may be misspelt.
+            column.when_missing = self.takes_all.then(|| Term::atom(NULL));
+        }
+    }
+
+    /// Returns the name of its term, and for each argument that of its column, if it is one.
+    pub(super) fn head(&self) -> Option<(String, Vec<String>)> {
+        let name = |part: &Term| {
+            let column = self.columns.iter().find(|it| *part == Term::Var(it.variable));
+            column.map(|it| it.name.clone()).unwrap_or_default()
+        };
+        Some((self.term.predicate()?.0.to_owned(), self.term.parts().map(name).collect()))
     }
 
     /// Returns the template whose term is in one column.
     pub(super) fn whole(name: &str) -> Self {
-        let columns = vec![Column { name: name.to_owned(), kind: Kind::Term, variable: 0 }];
-        Self { term: Term::Var(0), columns, takes_all: false }
+        let columns = vec![Column::new(name.to_owned(), Kind::Of(Type::Term), 0)];
+        Self { term: Term::Var(0), columns, takes_all: false, declared: None }
     }
 
-    /// Gives types to the columns that have none.
+    /// Gives types to the columns that have none. A header can also say that the cells of a declared one are Prolog text.
     pub(super) fn default_kinds(&mut self, kinds: impl Iterator<Item = Kind>) {
         for (column, kind) in self.columns.iter_mut().zip(kinds) {
-            if column.kind == Kind::Auto {
+            if column.kind == Kind::Auto || self.declared.is_some() && kind == Kind::Of(Type::Term)
+            {
                 column.kind = kind;
             }
         }
@@ -144,12 +195,12 @@ impl Template {
                 let nth = self.columns.iter().position(|column| column.variable == *variable);
                 // `_` matches anything.
                 let Some(nth) = nth else { return true };
-                let kind_fits = match self.columns[nth].kind {
-                    Kind::Auto | Kind::Term => true,
-                    Kind::Atom => matches!(value, Term::Atom(_)),
-                    Kind::String => matches!(value, Term::String(_)) || value == &Term::EMPTY,
-                    Kind::Number => is_number(value),
-                    Kind::Json | Kind::Line => synod_json::to_text(value).is_ok(),
+                let kind_fits = match self.columns[nth].kind.known() {
+                    None | Some(Type::Term) => true,
+                    Some(Type::Atom) => matches!(value, Term::Atom(_)),
+                    Some(Type::String) => matches!(value, Term::String(_)) || value == &Term::EMPTY,
+                    Some(Type::Number) => is_number(value),
+                    Some(kind) => kind.check(value).is_ok(),
                 };
                 let same = found[nth].is_none_or(|before| before == value);
                 found[nth] = Some(value);
@@ -178,22 +229,28 @@ pub(crate) fn is_number(term: &Term) -> bool {
 fn without_kinds(term: &Term, columns: &mut [Column]) -> Result<Term, String> {
     let typed = match term {
         Term::Compound(colon, args) if &**colon == ":" => match args.as_slice() {
-            [Term::Var(variable), Term::Atom(kind)] => Some((*variable, kind)),
+            // `Module:goal(Argument)` is a part of the term.
+            [Term::Var(variable), kind] if is_like_type(kind) => Some((*variable, kind)),
             _ => None,
         },
         _ => None,
     };
     if let Some((variable, kind)) = typed {
-        let Some((_, kind)) = KINDS.iter().find(|(name, _)| **name == **kind) else {
-            let known: Vec<_> = KINDS.iter().map(|(name, _)| *name).collect();
-            return Err(format!("{kind} is no type of a column: those are {}", known.join(", ")));
+        let kind = match kind.predicate() {
+            Some(("line", 0)) => Kind::Line,
+            _ => Kind::Of(Type::of(kind)?),
         };
         if let Some(column) = columns.iter_mut().find(|column| column.variable == variable) {
-            column.kind = *kind;
+            column.kind = kind;
         }
         return Ok(Term::Var(variable));
     }
     rebuild(term, &mut |part| without_kinds(part, columns))
+}
+
+fn is_like_type(term: &Term) -> bool {
+    let is_named = matches!(term.predicate(), Some((_, 0) | ("optional" | "list" | "oneof", 1)));
+    term.is_ground() && (is_named || Type::of(term).is_ok())
 }
 
 fn replace(term: &Term, value: &impl Fn(u32) -> Term) -> Result<Term, String> {

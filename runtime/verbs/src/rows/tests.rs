@@ -220,7 +220,7 @@ fn a_template_can_say_the_types() {
     let empty = read(b"Name,Amount\n,3\n", Some("p(Name:string, Amount)"));
     assert_eq!(empty.unwrap(), ["p(\"\",3)"]);
     for (wrong, expected) in [
-        ("p(Name:text)", "text is no type of a column: those are atom, string, number, term"),
+        ("p(Name:text)", "text is no type: use string, atom, integer, number"),
         ("p(a)", "a variable a column"),
         ("Name", "a variable a column"),
         ("p(", "syntax error"),

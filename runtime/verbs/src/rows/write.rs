@@ -1,11 +1,13 @@
 //! Events as lines of JSON or of CSV.
 
 use super::cell::{guarded, text_of};
-use super::template::{Column, Kind};
+use super::template::Column;
+use super::typed::{is_nested, required};
 use super::{Format, TERM, Template};
 use csv::{QuoteStyle, Terminator, WriterBuilder};
 use serde_json::{Map, Value, json as value};
 use synod_api::{LogEffect, LogEntry, json, rfc3339};
+use synod_json::{NULL, Type};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
@@ -85,8 +87,9 @@ impl RowWriter {
             Format::Csv => {
                 let (index, n) = (index.to_string(), n.to_string());
                 let mut cells = vec![guarded(space), index, n, time, guarded(by), guarded(&term)];
-                cells.extend(values.iter().map(|(column, value)| {
-                    nested(column, value).unwrap_or_else(|| text_of(value))
+                cells.extend(values.iter().map(|(column, value)| match is_absent(column, value) {
+                    true => String::new(),
+                    false => nested(column, value).unwrap_or_else(|| text_of(value)),
                 }));
                 self.text = record(std::mem::take(&mut self.text), &cells)?;
             }
@@ -132,7 +135,13 @@ impl RowWriter {
 
 /// The text of a value in a column of JSON. It is never a formula: only numbers begin with a sign.
 fn nested(column: &Column, value: &Term) -> Option<String> {
-    matches!(column.kind, Kind::Json | Kind::Line).then(|| synod_json::to_text(value).ok())?
+    let is_json =
+        |it: &&Type| is_nested(it) || *required(it) == Type::Boolean || is_absent(column, value);
+    synod_json::to_text(&column.kind.known().filter(is_json)?.write(value, false)?).ok()
+}
+
+fn is_absent(column: &Column, value: &Term) -> bool {
+    matches!(column.kind.known(), Some(Type::Optional(_))) && value.predicate() == Some((NULL, 0))
 }
 
 /// Appends a record, which ends in CRLF.

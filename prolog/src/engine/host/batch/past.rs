@@ -19,6 +19,10 @@ impl Host {
         matches!(self.batch.handled_trigger(), Some(Trigger::PastCall { .. }))
     }
 
+    pub(in crate::engine::host) fn is_part_of_past_writes(&self) -> bool {
+        matches!(self.batch.handled_trigger(), Some(Trigger::PastWrites { is_part: true, .. }))
+    }
+
     /// Returns who has made the running past call.
     pub(in crate::engine::host) fn past_caller(&self) -> Option<Term> {
         let Trigger::PastCall { caller, .. } = self.batch.handled_trigger()? else { return None };
@@ -45,7 +49,7 @@ impl Host {
 
     /// Makes the writes of the running trigger, if it has some. An error has no values, which may be about subjects.
     pub(in crate::engine::host) fn carry_over(&mut self) -> Option<Result<(), String>> {
-        let Trigger::PastWrites { writes } = self.batch.handled_trigger()? else { return None };
+        let Trigger::PastWrites { writes, .. } = self.batch.handled_trigger()? else { return None };
         let (writes, before) = (writes.clone(), self.facts.savepoint());
         let mut written = Vec::new();
         for PastWrite { what, fact } in &writes {

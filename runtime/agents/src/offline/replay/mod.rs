@@ -178,7 +178,11 @@ impl Replay {
         }
         let mut compared = None;
         match commit.command.take() {
-            Some(Command::Exchange(exchange)) => self.exchange(index, &exchange),
+            Some(Command::Exchange(exchange)) => {
+                // The exchange itself brings the writes of an import.
+                commit.change = None;
+                self.exchange(index, &exchange);
+            }
             Some(Command::Claim(claim)) if claim.agent == agent => {
                 let recorded = engine_in(&claim.program);
                 self.history.is_swi = recorded == EngineKind::Swi;
@@ -341,7 +345,7 @@ impl Replay {
 /// Returns what a goal has done, as far as a replay does it again.
 fn lines_of(run: &Run, effects: &[(u32, Effect)]) -> Vec<Line> {
     match &run.trigger {
-        Trigger::PastWrites { writes } => writes.iter().map(Line::of_write).collect(),
+        Trigger::PastWrites { writes, .. } => writes.iter().map(Line::of_write).collect(),
         _ => effects[run.effects.clone()].iter().filter_map(|(_, it)| Line::of(it)).collect(),
     }
 }

@@ -1,0 +1,323 @@
+//! Adds facts: one transaction after another, each of which moves the import's [record].
+
+use super::present::Present;
+use super::record::{self, Record};
+use super::rows::Rows;
+use super::shapes::{self, MAX_NAMED};
+use crate::newest::catch_up;
+use crate::staging::batches::{self, Batch, MAX_ATTEMPTS, MAX_BYTES};
+use crate::staging::{Guard, Hold};
+use crate::stopping;
+use std::collections::BTreeSet;
+use std::mem::take;
+use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
+use synod_core::command::{Draft, Op};
+use synod_core::kb::End;
+use synod_core::{invariant, spellings};
+use synod_space::Space;
+use synod_term::spelling::is_spelled;
+
+/// The size of the facts by which a corrected or grown file is recognised.
+const START_BYTES: usize = 1 << 10;
+
+/// Adds those rows that no earlier import has added.
+pub(super) async fn add(
+    space: &Space,
+    query: ImportQuery,
+    mut rows: Rows,
+) -> Result<ImportedFacts, ErrorBody> {
+    let first = rows.peek(START_BYTES).await?.len();
+    let mut import = Import {
+        space,
+        start: rows.hash_with(first),
+        starts: (1..=first).map(|len| rows.hash_with(len)).collect(),
+        query,
+        rows,
+        guard: Guard::default(),
+        seen: 0,
+        began: space.feed().applied(),
+        batch_bytes: MAX_BYTES,
+        is_contended: false,
+        has_lost_spellings: false,
+        has_resumed: false,
+        added: 0,
+    };
+    let look = space.read_state(|state| {
+        state.kb().predicates().map(|(of, it)| (of.clone(), it.len())).collect::<Vec<_>>()
+    });
+    let mut others = look.await.ok_or_else(stopping)?;
+    import.run().await?;
+    let Import { added, rows, query, has_lost_spellings, has_resumed, .. } = import;
+    let mut warnings = Vec::new();
+    if added > 0 {
+        warnings = shapes::warnings(space, &rows.predicates, has_lost_spellings).await?;
+    }
+    if let Some(present) = &rows.present {
+        others.iter_mut().for_each(|(of, len)| *len = present.others(of));
+    }
+    // A file whose beginning has changed passes for a new one.
+    others
+        .retain(|(of, len)| added > 0 && !has_resumed && *len > 0 && rows.predicates.contains(of));
+    warnings.extend(others.iter().take(MAX_NAMED).map(|(of, len)| {
+        format!(
+            "{of} also keeps the facts that it had ({len}): --replace or --update would change them"
+        )
+    }));
+    let (skipped, index) = (query.count - added, space.feed().applied());
+    Ok(ImportedFacts { added, skipped, index, warnings, revised: None })
+}
+
+struct Import<'a> {
+    space: &'a Space,
+    query: ImportQuery,
+    start: String,
+    /// The starts that the file had if it was shorter than its start, and then that.
+    starts: Vec<String>,
+    rows: Rows,
+    guard: Guard,
+    /// The clause order that its record last had. A newer one has a higher order.
+    seen: i64,
+    /// The index at which it began, or at which the import that it continues last wrote.
+    began: u64,
+    batch_bytes: usize,
+    /// Whether others write what its invariants read.
+    is_contended: bool,
+    has_lost_spellings: bool,
+    /// Whether it has passed over rows that another request has added.
+    has_resumed: bool,
+    added: u64,
+}
+
+impl Import<'_> {
+    async fn run(&mut self) -> Result<(), ErrorBody> {
+        let (mut inherited, (found, _)) = (None, self.record().await?);
+        let continues_again = found.as_ref().is_some_and(|(_, it)| it.is_again);
+        let looks_at_facts = self.query.mode == ImportMode::Missing;
+        let compares = looks_at_facts && !self.query.again && !continues_again;
+        // After the record, so that these facts include those that the record counts.
+        self.rows.present = compares.then(|| Present::new(self.space));
+        if let Some((order, record)) = found {
+            let (is_own, is_done) = (record.id == self.query.id, record.is_done());
+            if is_own && record.count != self.query.count {
+                return Err(other_facts(&record));
+            }
+            let is_undone = looks_at_facts && self.has_no_facts().await?;
+            // While an import is unfinished, an agent may have consumed its facts, and must not get them twice.
+            let begins_anew = match self.query.again {
+                true => is_done || !is_own || is_undone,
+                false => is_done && is_undone,
+            };
+            self.query.again |= continues_again;
+            // The same facts were checked before the first of them was written.
+            if !begins_anew && is_own && (is_done && !compares || self.query.check) {
+                return Ok(());
+            }
+            if !begins_anew {
+                let lacking = self.skip(&record).await?;
+                self.began = record.index;
+                if lacking > 0 && (compares || is_undone) {
+                    self.refuse_migrated().await?;
+                    return Err(retracted(lacking, &record));
+                }
+            }
+            inherited = Some(order);
+        }
+        while self.rows.position < self.query.count {
+            match self.query.check {
+                true if self.guard.is_full() => break,
+                true => self.rehearse().await?,
+                false => self.write(inherited).await?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the predicates of the first rows are empty, as after a `retractall/1`.
+    async fn has_no_facts(&mut self) -> Result<bool, ErrorBody> {
+        let rows = self.rows.peek(MAX_BYTES).await?;
+        let all: BTreeSet<_> = rows.iter().map(|row| row.predicate.clone()).collect();
+        let look = self.space.read_state(move |state| {
+            all.iter().all(|of| state.kb().predicate(of).is_none_or(|it| it.is_empty()))
+        });
+        look.await.ok_or_else(stopping)
+    }
+
+    /// Returns its record, and the one that a new one would displace.
+    async fn record(&mut self) -> Result<(Option<(i64, Record)>, Option<i64>), ErrorBody> {
+        let (id, starts, from) = (self.query.id.clone(), self.starts.clone(), self.seen);
+        let look = self.space.read_state(move |state| {
+            (Record::find(state.kb(), &id, &starts, from), record::surplus(state.kb()))
+        });
+        let (found, surplus) = look.await.ok_or_else(stopping)?;
+        self.seen = found.as_ref().map_or(from, |(order, _)| *order);
+        Ok((found, surplus))
+    }
+
+    /// Passes over the facts that are done, which must be those of the record, or else all in the space. Returns how many
+    /// are not known to be there.
+    async fn skip(&mut self, record: &Record) -> Result<u64, ErrorBody> {
+        let mut lacking = 0;
+        self.has_resumed = true;
+        while let left @ 1.. = record.done.min(self.query.count).saturating_sub(self.rows.position)
+        {
+            let len = self.rows.peek(MAX_BYTES).await?.len();
+            lacking += self.rows.pass(left.min(len as u64) as usize);
+        }
+        let are_present = lacking == 0 && self.rows.present.is_some();
+        if are_present || self.rows.hash_with(0) == record.hash {
+            Ok(lacking)
+        } else {
+            Err(other_facts(record))
+        }
+    }
+
+    /// Returns how many of the next rows make a transaction that keeps the invariants.
+    async fn admit(&mut self) -> Result<usize, ErrorBody> {
+        self.refuse_migrated().await?;
+        let left = self.query.count - self.rows.position;
+        let rows = self.rows.peek(self.batch_bytes).await?;
+        let admitted =
+            take(&mut self.guard).admit(rows, rows.len() as u64 == left, self.query.check);
+        let (guard, len) = admitted.await?;
+        self.guard = guard;
+        Ok(len)
+    }
+
+    async fn refuse_migrated(&mut self) -> Result<(), ErrorBody> {
+        let rows =
+            self.rows.peek(self.batch_bytes).await?.chunk_by(|a, b| a.predicate == b.predicate);
+        let next: Vec<_> = rows.map(|it| (it[0].line, it[0].predicate.clone())).collect();
+        let (all, began) = (self.rows.predicates.clone(), self.began);
+        let look = self.space.read_state(move |state| {
+            shapes::overtaken(state, &all, began, next.first()?.0)
+                .or_else(|| next.iter().find_map(|(line, of)| shapes::replaced(state, of, *line)))
+        });
+        look.await.ok_or_else(stopping)?.map_or(Ok(()), |why| Err(error(Code::BadRequest, why)))
+    }
+
+    fn advance(&mut self, len: usize) {
+        self.added += self.rows.pass(len);
+    }
+
+    /// Checks the next transaction as if those before it were committed.
+    async fn rehearse(&mut self) -> Result<(), ErrorBody> {
+        self.rows.peek(self.batch_bytes).await?;
+        self.guard = take(&mut self.guard).cover(self.space, &self.rows.predicates).await?;
+        self.admit().await.map(|len| self.advance(len))
+    }
+
+    /// Commits the next transaction, or finds that another request has. `inherited` is the record that it began with.
+    async fn write(&mut self, inherited: Option<i64>) -> Result<(), ErrorBody> {
+        let space = self.space;
+        self.rows.peek(self.batch_bytes).await?;
+        for _ in 0..MAX_ATTEMPTS {
+            // The batch queues behind a swap or a migration of what it writes.
+            let mut hold = Hold::new(space).writing(&self.rows.predicates);
+            if self.is_contended {
+                hold.try_extend(self.guard.reads.clone()).await;
+            }
+            // In this order, the replica has none of the facts that the record lacks.
+            self.guard = take(&mut self.guard).renew(space, &self.rows.predicates).await?;
+            let (found, surplus) = self.record().await?;
+            let (position, id) = (self.rows.position, &self.query.id);
+            let (replaced, reads) = match found {
+                // The file from before remains known.
+                Some((order, it)) if Some(order) == inherited && it.is_done() && it.id != *id => {
+                    (surplus, record::successor_keys())
+                }
+                Some((order, _)) if Some(order) == inherited => (Some(order), record::keys(id)),
+                Some((order, it)) if it.id == *id && it.done == position => {
+                    (Some(order), Vec::new())
+                }
+                Some((_, it)) if it.id == *id && it.done > position => {
+                    drop(hold);
+                    return self.skip(&it).await.map(drop);
+                }
+                _ if position == 0 => (surplus, record::keys(id)),
+                _ => {
+                    return Err(error(
+                        Code::Exists,
+                        "another import of these facts has taken over",
+                    ));
+                }
+            };
+            let len = self.admit().await?;
+            let draft = self.draft(len, replaced, reads).await?;
+            if !self.is_contended && space.may_have_to_wait(None, &draft) {
+                space.give_way(draft.clone()).await;
+            }
+            match batches::commit(space, draft).await? {
+                Batch::Written(_) => {
+                    self.advance(len);
+                    return Ok(());
+                }
+                Batch::Conflict => self.is_contended = !self.guard.reads.is_empty(),
+                Batch::TooLarge if len > 1 => self.batch_bytes = self.batch_bytes.div_ceil(2),
+                Batch::TooLarge => {
+                    let line = self.rows.peek(1).await?[0].line;
+                    let why = format!("line {line}: the fact is too large to be sealed");
+                    return Err(error(Code::TooLarge, why));
+                }
+                Batch::Postponed => {}
+                // The record lets only one of the attempts commit.
+                Batch::Unknown => catch_up(space).await?,
+            }
+        }
+        Err(error(Code::Busy, "other writers leave the import no turn"))
+    }
+
+    async fn draft(
+        &mut self,
+        len: usize,
+        replaced: Option<i64>,
+        reads: Vec<u64>,
+    ) -> Result<Draft, ErrorBody> {
+        let rows = &self.rows.peek(self.batch_bytes).await?[..len];
+        let mut ops: Vec<_> = rows
+            .iter()
+            .filter(|row| !row.is_present)
+            .map(|row| Op::Assert { end: End::Last, fact: row.fact.clone() })
+            .collect();
+        if !self.space.keeps_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
+            spellings::normalize(&mut ops);
+            self.has_lost_spellings = true;
+        }
+        let record = Record {
+            id: self.query.id.clone(),
+            start: self.start.clone(),
+            hash: self.rows.hash_with(len),
+            done: self.rows.position + len as u64,
+            count: self.query.count,
+            is_again: self.query.again,
+            index: 0,
+        };
+        let version = self.guard.version;
+        ops.extend(replaced.map(record::retraction));
+        ops.push(record.assertion());
+        ops.extend(self.guard.is_needed().then(|| invariant::checked(version)));
+        let reads = self.guard.reads.union(&reads.into_iter().collect()).copied().collect();
+        Ok(Draft { version, reads, ops })
+    }
+}
+
+fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
+    let why = match record.is_done() {
+        true => format!(
+            "a file that began like this one was imported, and its {count} facts are not the first of these, so some would \
+             be there twice: say --replace or --update to change the facts, or --again to add all"
+        ),
+        false => format!(
+            "an import that began like this one has added {done} of its {count} facts, and those differ from these: \
+             finish it with its own file, or say --replace, or retract them and say --again"
+        ),
+    };
+    error(Code::Exists, why)
+}
+
+fn retracted(lacking: u64, Record { done, .. }: &Record) -> ErrorBody {
+    let why = format!(
+        "of the {done} facts that were imported before, the space no longer has {lacking}: say --replace or --update to \
+         bring them back, --only-new to go on without them, or --again to add all"
+    );
+    error(Code::Exists, why)
+}
