@@ -5,6 +5,7 @@ use crate::world::{Process, World, json_lines, wait_for};
 use serde_json::json;
 
 const SHOP: &str = r#":- use_module(library(synod)).
+:- agent(record(all)).
 :- replicated(item(id:integer, title:string, due:optional(integer), done:boolean = false) + unique(id) + subject(id)).
 :- replicated(pick(item:integer) + references(item, item(id))).
 :- replicated(seen/1).

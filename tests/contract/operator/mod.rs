@@ -18,6 +18,7 @@ mod books;
 mod clients;
 mod derived;
 mod history;
+mod imports;
 mod operations;
 mod oracle;
 #[allow(dead_code, reason = "another test binary uses the rest of it")]

@@ -2,7 +2,7 @@
 
 use super::round::{Outcome, Round};
 use super::violation::Checked;
-use super::{backups, rebuilds, upkeep, versions};
+use super::{backups, imports, rebuilds, upkeep, versions};
 
 macro_rules! operations {
     ($($variant:ident => $module:ident::$function:ident,)*) => {
@@ -41,6 +41,7 @@ operations! {
     Backup => backups::backup,
     RestoreReplica => backups::restore_replica,
     RestoreCluster => backups::restore_cluster,
+    Import => imports::import,
 }
 
 impl Operation {

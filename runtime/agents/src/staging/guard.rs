@@ -171,6 +171,9 @@ impl Guard {
             }
             let how = match why.parts().flat_map(Term::parts).next().and_then(Term::predicate) {
                 Some(("unique", 1)) => "correct the facts, or say --update or --replace",
+                _ if column_in(&why).is_some() => {
+                    "correct the facts, or say --into to read cells by their declared types"
+                }
                 _ => "correct the facts, or put those first that others need",
             };
             let (line, why) = (rows[first].line, violation(&why));
@@ -260,13 +263,16 @@ impl Guard {
 
 /// Returns the text of a check's error, with the name of the column whose value is wrong.
 fn violation(error: &Term) -> String {
-    let place = error.parts().nth(1).filter(|it| it.predicate() == Some(("column", 2)));
-    let column = place.and_then(|it| it.parts().nth(1)).map(|name| format!("{name}: "));
+    let column = column_in(error).map(|name| format!("{name}: "));
     format!(
         "{}{:.1000}",
         column.unwrap_or_default(),
         error.parts().next().unwrap_or(error).to_string()
     )
+}
+
+fn column_in(error: &Term) -> Option<&Term> {
+    error.parts().nth(1).filter(|it| it.predicate() == Some(("column", 2)))?.parts().nth(1)
 }
 
 /// Does long work on stored facts.

@@ -37,7 +37,11 @@ pub(super) fn respelled(
     is_point_likely: bool,
 ) -> Result<Option<String>, String> {
     let text = text.trim();
-    if text.bytes().all(|byte| byte.is_ascii_digit()) || is_phone_number(text) {
+    // Most numbers are plain, and trying both conventions takes longer than all else.
+    let has_own_point = is_point_likely && decimal.is_none();
+    let (whole, rest) = text.split_once('.').filter(|_| has_own_point).unwrap_or((text, ""));
+    if whole.bytes().chain(rest.bytes()).all(|byte| byte.is_ascii_digit()) || is_phone_number(text)
+    {
         return Ok(None);
     }
     let tidy = &*tidied(text);

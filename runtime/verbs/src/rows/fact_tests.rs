@@ -123,7 +123,7 @@ fn numbers_are_read_as_open_data_has_them() {
     }
     assert_eq!(table("a;b\n+1,5;,5\n", "p", Some(Decimal::Comma), true), "p(1.5,0.5)");
     assert_eq!(table("a:boolean,b:optional(integer)\nYes,\n", "p", None, true), "p(true,null)");
-    assert_eq!(table(r#"[{"a":1,"b":2},{"b":null}]"#, "p", None, true), "p(1,2)\np(null,null)");
+    assert_eq!(table(r#"[{"a":1},{"a":null,"b":2}]"#, "p", None, true), "p(1,null)\np(null,2)");
 }
 
 #[test]

@@ -4,11 +4,13 @@ use super::columns::{Maker, Target};
 use super::csv_rows::{Layout, MAX_ABOVE, SEPARATORS, records, width};
 use super::decimal::Decimal;
 use super::declared::Declared;
+use super::names::plain;
 use super::read::{Form, ReadError, Row};
 use super::source::Source;
 use super::template::{Kind, typed};
 use super::{Format, RowStream, Template, json_objects, json_rows};
 use csv::StringRecord;
+use std::collections::BTreeSet;
 use std::io::Read;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
@@ -144,13 +146,32 @@ fn of_json(text: &str, shape: Option<&Shape>, is_spread: bool) -> Result<Templat
         (Some(Shape::Declared(declared)), _) => Template::of_declared(declared),
         // An empty array fits any template.
         (_, None) => Ok(Template::whole(super::TERM)),
-        (_, Some(Err(why))) => {
-            Err(format!("{why}; an array of objects, or one object a line, is wanted"))
-        }
+        (_, Some(Err(why))) => Err(format!(
+            "{why}; an array of objects, or one object a line, is wanted: `jq .NAME` takes an array out of an object"
+        )),
+        (Some(Shape::Name(name)), _) if is_spread => Template::of_all(name, all_names(text)),
         (Some(Shape::Name(name)), Some(Ok(names))) => Template::of_all(name, names),
         (None, Some(Ok(names))) if is_printed(&names) => Ok(Template::whole(&names[0])),
         (None, _) => Err(NO_SHAPE.to_owned()),
     }
+}
+
+/// Returns the names of the first objects. Some programs leave out the members that have no value.
+fn all_names(text: &str) -> Vec<String> {
+    const MAX_OBJECTS: usize = 100;
+    const MAX_NAMES: usize = 4096;
+    let (mut all, mut count) = (Vec::<String>::new(), 0);
+    let add = |_, object: &str| {
+        let mut names = json_rows::members(object).unwrap_or_default().0;
+        let known: BTreeSet<_> = all.iter().map(|it| plain(it)).collect();
+        names.retain(|name| !known.contains(&plain(name)));
+        all.extend(names);
+        count += 1;
+        count < MAX_OBJECTS && all.len() < MAX_NAMES
+    };
+    // The text may end anywhere, and errors are told when the rows are read.
+    drop(Source::open(text.as_bytes()).and_then(|source| json_objects::read(source, add)));
+    all
 }
 
 fn of_csv(text: &str, hints: Hints<'_>) -> Result<(Layout, Template), ReadError> {
