@@ -8,6 +8,8 @@ use super::declared::Declared;
 use super::template::{Kind, is_number, typed};
 use super::typed::required;
 use csv::{ReaderBuilder, StringRecord};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use synod_json::Type;
 
 /// The separators that programs use, in the order in which they are tried.
@@ -87,9 +89,10 @@ impl Layout {
             let rows = records(text, separator).take(MAX_ABOVE).flatten().enumerate();
             rows.map(move |(above, row)| (separator, above, row))
         });
-        let named =
-            |row: &StringRecord| row.iter().filter_map(|it| declared.column(typed(it).0)).count();
-        let best = rows.min_by_key(|(.., row)| std::cmp::Reverse(named(row)));
+        let named = |row: &StringRecord| {
+            row.iter().filter_map(|it| declared.column(typed(it).0)).collect::<BTreeSet<_>>().len()
+        };
+        let best = rows.min_by_key(|(_, above, row)| (Reverse(named(row)), *above));
         let (separator, above, row) = best.filter(|(.., row)| named(row) > 0).ok_or_else(|| {
             let names = declared.names(|_| true);
             (1, format!("no header names any of the columns {names}: say --rename NAME=COLUMN, or --no-header"))

@@ -27,6 +27,7 @@ fn read(text: &str, declared: Declared, decimal: Option<Decimal>) -> String {
 fn names_are_matched_and_no_column_is_dropped() {
     for (text, expected) in [
         ("Items\n\nDONE; Due Day ;ID\nTRUE;7;1\n;;2\n", "item(1,7,true)\nitem(2,null,false)"),
+        ("id;done\n1;x,id,done,id\n", "line 2: done: `x,id,done,id` is no boolean"),
         ("id\n1\n", "item(1,null,false)"),
         (r#"[{"dueDay":"7","id":1},{"id":2,"done":true}]"#, "item(1,7,false)\nitem(2,null,true)"),
         (r#"{"id":12345678901234567890123}"#, "item(12345678901234567890123,null,false)"),
