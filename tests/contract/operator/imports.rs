@@ -10,13 +10,13 @@ pub(super) fn import(round: &mut Round<'_>) -> Checked<Outcome> {
     let rest: String = (1..120).map(|id| format!("price({id},{lot},{note}).\n")).collect();
     let (old, new) = (format!("{rest}price(0,{lot},old).\n"), format!("price(0,{lot},new).\n"));
     let steps = [(&["--replace"][..], &old, &old), (&["--update", "--by=1"], &new, &(rest + &new))];
+    let (n, reader) = (0, 1);
     for (flags, text, expected) in steps {
-        let (path, n) = (round.replicas.files.program("prices.pl", text), round.any_replica());
+        let path = round.replicas.files.program("prices.pl", text);
         let args = [&["import", &path, "--space", SHOP], flags].concat();
         if round.command(n, &args)? == Outcome::Refused {
             return Ok(Outcome::Refused);
         }
-        let reader = round.any_replica();
         eventually(|| {
             let ran = round.replicas.synod(reader, &["facts", "price/3", "--space", SHOP]);
             Rule::HonestCommands.demand(ran.stdout == *expected, || {

@@ -5,7 +5,7 @@
 //! | variable | meaning |
 //! |---|---|
 //! | `OPERATOR_SEED` | decides the order of the operations, and their choices (184) |
-//! | `OPERATOR_STEPS` | the operations to run, such as `deploy,rollback`; by default, nine different ones |
+//! | `OPERATOR_STEPS` | the operations to run, such as `deploy,rollback`; by default, ten different ones |
 //! | `OPERATOR_ROUNDS` | `all`, or numbers such as `3,4`: rounds of a walk that has every ordered pair of operations |
 //! | `OPERATOR_JOBS` | how many rounds run at a time (2) |
 //! | `OPERATOR_ENGINE` | that of the shop: `scryer` or `swi` |

@@ -6,7 +6,7 @@ use synod_sim::rng::Rng;
 
 /// How many pairs of operations run on one cluster. Short rounds are quick to repeat.
 const PAIRS_IN_ROUND: usize = 15;
-const SHORT_STEPS: usize = 9;
+const SHORT_STEPS: usize = 10;
 
 /// Returns different operations in a random order, for a run of about a minute.
 pub(super) fn short(seed: u64) -> Vec<Operation> {
