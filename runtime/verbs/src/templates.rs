@@ -10,7 +10,7 @@ use synod_cli::{Failure, Global, Table, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 13] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 14] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
@@ -57,6 +57,13 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 13] = [
         &[
             ("scheduler.pl", include_str!("../../../examples/scheduler.pl")),
             ("scheduler_test.pl", include_str!("../../../examples/scheduler_test.pl")),
+        ],
+    ),
+    (
+        "tracker",
+        &[
+            ("tracker.pl", include_str!("../../../examples/tracker.pl")),
+            ("tracker_test.pl", include_str!("../../../examples/tracker_test.pl")),
         ],
     ),
     (
