@@ -83,6 +83,7 @@ start :- \+ sent(_).
 on(start) :- assertz(sent(hello)).
 ";
     let tests = r"
+:- use_module(library(synod_test)).
 deliver :- \+ deliver(bad).
 test(own) :- deliver, expect(start), expect(start), synod_test:start, expect(\+ start).
 ";

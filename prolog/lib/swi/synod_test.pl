@@ -43,6 +43,22 @@ as_written(Goal, Goal).
 joined(Parts, Text) :-
     atomics_to_string(Parts, Text).
 
+% Programs are likely to have predicates with these names. SWI-Prolog lets neither another import nor an assertion replace an
+% import, so `user` only inherits them.
+lent([deliver/0, deliver/1, start/0]).
+
+lend :-
+    (   default_module(user, synod_test_lent) -> true
+    ;   lent(PIs),
+        set_module(synod_test_lent:base(system)),
+        forall(member(PI, PIs), ( synod_test_lent:import(synod_test:PI), drop_import(PI) )),
+        add_import_module(user, synod_test_lent, end)
+    ).
+
+drop_import(Name/Arity) :-
+    functor(Head, Name, Arity),
+    ( predicate_property(user:Head, imported_from(synod_test)) -> abolish(user:Name/Arity) ; true ).
+
 % A test of plunit is one of ours, too. That library says what is wrong with it.
 run_unit_test(Test) :-
     stream_property(Log, alias(user_error)),
@@ -80,6 +96,10 @@ note_case(Clause, Clauses) :-
 % Clauses of test/1 in two files would replace each other, so they are kept here.
 user:term_expansion(Clause, Clauses) :-
     note_case(Clause, Clauses).
+user:term_expansion((:- use_module(Library)), (:- use_module(Library, except(PIs)))) :-
+    Library == library(synod_test),
+    default_module(user, synod_test_lent),
+    lent(PIs).
 % What `synod test` has written to load the program stands in another folder. plunit's tests may be in NAME.plt.
 user:term_expansion((:- ensure_loaded(Program)), [(:- ensure_loaded(Program)), (:- ensure_loaded(Tests))]) :-
     prolog_load_context(file, File),
@@ -87,5 +107,6 @@ user:term_expansion((:- ensure_loaded(Program)), [(:- ensure_loaded(Program)), (
     is_absolute_file_name(Program),
     file_directory_name(Program, Folder),
     working_directory(_, Folder),
+    lend,
     atom_concat(Program, t, Tests),
     exists_file(Tests).

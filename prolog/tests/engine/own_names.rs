@@ -56,6 +56,8 @@ fn a_program_keeps_each_name_however_it_has_it() {
     // One event for each, since the evaluator leaves a handler to the machine at the first goal that it lacks.
     let handler = |name: &str, arity| {
         let (own, other) = (head(name, arity, "own"), head(name, arity, "other"));
+        // Without arguments there is no other goal.
+        let other = if arity == 0 { "fail" } else { &other };
         format!(
             "on(event(_, _, {name}/{arity})) :- {own}, ( {other} -> assertz(wrong({other})) ; true ).\n"
         )
@@ -102,7 +104,8 @@ fn a_goal_can_assert_each_name() {
         let (own, any) = (head(&name, arity, "m:own"), head(&name, arity, "X"));
         let (answers, end) =
             node.query(&format!("retractall({any}), assertz({own}), retract({any}), \\+ {own}"));
-        assert_eq!(answers, ["X = m:own"], "{name}/{arity}: {end:?}");
+        let wanted = if arity == 0 { "true" } else { "X = m:own" };
+        assert_eq!(answers, [wanted], "{name}/{arity}: {end:?}");
     }
     let mut node = quiet(&format!("{IMPORTS}guard :- refuse(no)."), Options::side());
     assert!(error_of(&node.query("assertz(refuse(_)), guard").1).contains("permission_error"));
