@@ -1,3 +1,8 @@
+/** The tests of tracker.pl.
+
+    $ synod test examples/tracker.pl
+*/
+
 test(pages_follow_each_other) :-
     called_by(user(ada)),
     forall(member(Title, ["One", "Two", "Three"]), report(Title, null, _)),

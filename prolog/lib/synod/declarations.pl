@@ -113,7 +113,7 @@ has_columns(Declaration) :-
         (   has_columns(Before) -> true
         ;   nonvar(Annotation),
             ( Annotation = unique(_) ; Annotation = references(_, _) ) ->
-            throw(error(domain_error(annotation, Annotation), 'it needs columns: write item(id:integer) in place of item/1'))
+            throw(error(domain_error(annotation, Annotation), 'name the columns and their types in place of the arity'))
         )
     ;   signature_pi(Declaration, _)
     ).

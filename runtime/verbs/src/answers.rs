@@ -150,11 +150,16 @@ pub(crate) async fn ask(
     request: &GoalRequest,
     may_miss: bool,
 ) -> Result<Events<GoalEvent>, GoalError> {
-    client.post_events(path, request).await.map_err(|error| match error {
+    client.post_events(path, request).await.map_err(|error| unasked(error, request, may_miss))
+}
+
+/// Returns the error for a goal that the node has not taken.
+pub(crate) fn unasked(error: CallError, request: &GoalRequest, may_miss: bool) -> GoalError {
+    match error {
         CallError::ErrorReply(error) if may_miss && error.code == Code::NotFound => {
             Failure::No(error.message).into()
         }
         CallError::ErrorReply(error) => Failure::in_text(error, &request.goal).into(),
         error => error.into(),
-    })
+    }
 }

@@ -52,7 +52,7 @@ pub(crate) async fn open_session(
 /// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails, nothing is
 /// written and the command exits with 1.
 ///
-/// If the program exports nothing to(users), --as without --claim means --sender.
+/// If the program exports nothing to(users), or the token is below admin, --as without --claim means --sender.
 #[derive(Debug, Args)]
 pub(crate) struct Transact {
     /// Prolog goal, as you would type it at the toplevel
@@ -81,8 +81,8 @@ impl Transact {
         let is_sender = act_as.as_ref().is_some_and(|it| it.claims.is_empty())
             && !has_users(&client, &info.name, self.agent.as_deref()).await?;
         let label = act_as.take_if(|_| is_sender).map_or(self.sender, |it| it.user);
-        let once = open_session(&client, &space, &LabelArg { label }).await?;
-        let request = GoalRequest {
+        let mut once = open_session(&client, &space, &LabelArg { label }).await?;
+        let mut request = GoalRequest {
             goal: self.goal,
             agent: self.agent,
             space: space.space.clone(),
@@ -93,7 +93,19 @@ impl Transact {
             act_as,
             ..GoalRequest::default()
         };
-        let events = answers::ask(&client, "/v1/transact", &request, request.agent.is_some()).await;
+        let mut events = client.post_events("/v1/transact", &request).await;
+        // Only administrators act as users. For other tokens the flag keeps its released meaning.
+        if matches!(&events, Err(CallError::ErrorReply(it)) if it.code == Code::Forbidden)
+            && let Some(named) = request.act_as.take_if(|it| it.claims.is_empty())
+        {
+            say(format_args!(
+                "synod: --as only names the sender, since the token is not an admin's"
+            ));
+            once = open_session(&client, &space, &LabelArg { label: named.user }).await?;
+            request.once = Some(once);
+            events = client.post_events("/v1/transact", &request).await;
+        }
+        let events = events.map_err(|it| answers::unasked(it, &request, request.agent.is_some()));
         let ended = answers::print(&mut global.out().for_verdict(), &request.goal, events).await;
         let ended = ended.map_err(|error| match error {
             GoalError::Failure(failure) => failure,

@@ -7,8 +7,9 @@ use super::difference::{Difference, Key};
 use super::rows::Rows;
 use super::{present, shapes};
 use crate::context::Context;
+use crate::dialects::has_dialects;
 use crate::load::subjects::declare_subjects;
-use crate::newest::{catch_up, second_level};
+use crate::newest::catch_up;
 use crate::staging::batches::{self, Batch, MAX_BYTES, MAX_FACTS};
 use crate::staging::scratch::{self, Sweep};
 use crate::staging::{
@@ -168,7 +169,11 @@ impl Revision<'_> {
         if self.is_check || is_same || self.transact(&watch, guard, &difference).await? {
             return Ok(difference);
         }
-        second_level(space, "replacements and updates of this size").await?;
+        // The watches and rebuilds of an older member would miss the exchange.
+        if !has_dialects(space).await {
+            let why = "replacements and updates of this size need feature level 3: upgrade all members of the space, see `synod space members`";
+            return Err(error(Code::Refused, why));
+        }
         let _sweep = Sweep(space.clone());
         let with_stage = scratch::take(space, watched).await?;
         watch.confirm(space).await?;
