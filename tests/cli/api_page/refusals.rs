@@ -341,7 +341,7 @@ pub(super) const ELSEWHERE: &[(&str, &[&str])] = &[
     ("GET /v1/agents/{name}/predicates", &["engine"]),
     ("POST /v1/agents/{name}/reload", &["engine", "not_claimed"]),
     ("POST /v1/agents/{name}/restart", &["engine", "not_claimed", "damaged"]),
-    ("POST /v1/import", &["refused", "exists"]),
+    ("POST /v1/import", &["too_large", "refused", "exists"]),
     ("POST /v1/transact", &["unknown"]),
     ("POST /v1/query", &["too_large"]),
     ("POST /v1/web/tokens", &["full", "disk"]),
