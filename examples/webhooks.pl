@@ -1,4 +1,4 @@
-/** Takes payments from Stripe and pushes from GitHub.
+/** Webhooks: payments from Stripe and pushes from GitHub.
 
     $ synod run examples/webhooks.pl --web --secret stripe_secret=@/etc/synod/stripe --secret github_secret=@/etc/synod/github
 

@@ -10,7 +10,7 @@ use synod_cli::{Failure, Global, Table, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 14] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 15] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
@@ -64,6 +64,13 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 14] = [
         &[
             ("tracker.pl", include_str!("../../../examples/tracker.pl")),
             ("tracker_test.pl", include_str!("../../../examples/tracker_test.pl")),
+        ],
+    ),
+    (
+        "webhooks",
+        &[
+            ("webhooks.pl", include_str!("../../../examples/webhooks.pl")),
+            ("webhooks_test.pl", include_str!("../../../examples/webhooks_test.pl")),
         ],
     ),
     (
