@@ -110,8 +110,9 @@ fn an_import_goes_by_the_facts_that_the_space_has() {
     }
     world.run_ok(["transact", "retract(item(5, _))"]);
     let grown = file(items(0..302));
-    refused(&world, &["import", &grown], &["no longer has 1", "--only-new"]);
-    assert_eq!(import(&world, &[&grown, "--only-new"]), (1, 301));
+    let ran = world.run(["import", &grown]);
+    assert!(ran.code == 0 && ran.stderr.contains("1 of its facts were retracted"), "{ran:?}");
+    assert_eq!(import(&world, &[&grown, "--only-new"]), (0, 302));
     assert_eq!(import(&world, &[&grown, "--update", "--by=1"]), (1, 0));
     assert_eq!(import(&world, &[&grown, "--replace"]), (0, 0));
     assert!(facts(&world, "item") == items(0..302));

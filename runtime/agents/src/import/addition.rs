@@ -41,16 +41,22 @@ pub(super) async fn add(
         has_lost_spellings: false,
         has_resumed: false,
         added: 0,
+        gone: 0,
     };
     let look = space.read_state(|state| {
         state.kb().predicates().map(|(of, it)| (of.clone(), it.len())).collect::<Vec<_>>()
     });
     let mut others = look.await.ok_or_else(stopping)?;
     import.run().await?;
-    let Import { added, rows, query, has_lost_spellings, has_resumed, .. } = import;
+    let Import { added, rows, query, has_lost_spellings, has_resumed, gone, .. } = import;
     let mut warnings = Vec::new();
     if added > 0 {
         warnings = shapes::warnings(space, &rows.predicates, has_lost_spellings).await?;
+    }
+    if gone > 0 {
+        warnings.push(format!(
+            "{gone} of its facts were retracted or changed since: --replace or --update restores them"
+        ));
     }
     if let Some(present) = &rows.present {
         others.iter_mut().for_each(|(of, len)| *len = present.others(of));
@@ -86,6 +92,8 @@ struct Import<'a> {
     /// Whether it has passed over rows that another request has added.
     has_resumed: bool,
     added: u64,
+    /// How many facts of an earlier import of the file the space no longer has.
+    gone: u64,
 }
 
 impl Import<'_> {
@@ -115,7 +123,9 @@ impl Import<'_> {
             if !begins_anew {
                 let lacking = self.skip(&record).await?;
                 self.began = record.index;
-                if lacking > 0 && (compares || is_undone) {
+                // A program may have changed some imported facts. The import then goes on, and does not undo that.
+                self.gone = if compares { lacking } else { 0 };
+                if lacking > 0 && is_undone {
                     self.refuse_migrated().await?;
                     return Err(retracted(lacking, &record));
                 }
