@@ -53,9 +53,11 @@ pub(crate) struct Import {
     by: Vec<String>,
     /// Add the rows that no import of this file has added, whatever facts the space has now
     #[arg(long, env = "SYNOD_ONLY_NEW", hide_env = true, value_parser = units::switch())]
+    #[arg(hide_short_help = true)]
     only_new: bool,
     /// Add all facts, even if the space has them
     #[arg(long, env = "SYNOD_AGAIN", hide_env = true, value_parser = units::switch())]
+    #[arg(hide_short_help = true)]
     again: bool,
     /// Write nothing: print the facts, or what --replace or --update would change
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
