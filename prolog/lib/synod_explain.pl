@@ -73,7 +73,10 @@ perform(handler(Purpose), Given, Program) :-
     ending(opaque(Goal, M, 0, P), true, P).
 
 work(Trigger, Goal) :-
-    (   Trigger = '$past_call'(Call) -> Goal = Call ; Goal = on(Trigger) ).
+    (   Trigger = '$past_call'(Call) -> Goal = Call
+    ;   synod:is_workflow_trigger(Trigger) -> Goal = synod:'$workflow'(Trigger)
+    ;   Goal = on(Trigger)
+    ).
 
 % A goal may throw after some of its answers.
 all_answers(Goal, M) :-

@@ -22,6 +22,7 @@ mod source;
 mod spawn;
 mod swi;
 mod template;
+pub mod workflow;
 
 pub use entry::main;
 pub use installation::NoSwi;

@@ -19,9 +19,16 @@ macro_rules! synod {
     ($($own:tt)+) => {
         text!(
             "synod": "module" "declarations" "exports" "transactions" "ranges" "invariants" "migrations" "outside" "events" "replies"
-                "remote" "udp" "timers" "schedules" "dates" "activities" "http" "json" "ids" "places" "networks" "groups" "blobs";
+                "remote" "udp" "timers" "schedules" "dates" "activities" "workflows" "http" "json" "ids" "places" "networks" "groups" "blobs";
             $($own)+
         )
+    };
+}
+
+/// The text of `library(synod_workflow)`, in the same way.
+macro_rules! workflow {
+    ($($own:tt)*) => {
+        text!("workflow": "module" "solve" "words" "frames" "branches" "joins" "parking" "runs" $($own)*)
     };
 }
 
@@ -38,6 +45,7 @@ pub(crate) const FOR_SWI: &[(&str, &str)] = &[
     ("synod_test", text!(".": "synod_test"; "swi": "synod_test")),
     ("synod_explain", text!(".": "synod_explain"; "swi": "synod_explain")),
     ("synod_counters", text!(".": "synod_counters"; "swi": "synod_counters")),
+    ("synod_workflow", workflow!(; "swi": "synod_workflow")),
     module!("swi", "synod_answers"),
     module!("swi", "synod_calls"),
     module!("swi", "synod_chance"),
@@ -116,7 +124,8 @@ pub const AT_BOOT: &[(&str, &str)] = &[
 pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     ("swi", SWI),
     module!("scryer", "dcg_basics"),
-    ("synod_explain", text!(".": "synod_explain"; "scryer": "synod_explain")),
+    ("synod_explain", text!(".": "synod_explain"; "scryer": "rereading" "synod_explain")),
+    ("synod_workflow", workflow!(; "scryer": "rereading" "synod_workflow")),
     module!("scryer", "synod_http_open"),
     module!("scryer", "synod_listing"),
     module!("scryer/workarounds", "synod_negation"),
@@ -141,7 +150,7 @@ pub(crate) const EVALUATED: &[Evaluated] = &[
         name: "synod",
         shared: text!(
             "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "timers" "schedules" "dates"
-                "activities" "json" "ids" "places"
+                "activities" "workflows" "json" "ids" "places"
         ),
         own: "",
     },
@@ -151,6 +160,13 @@ pub(crate) const EVALUATED: &[Evaluated] = &[
         own: text!("scryer/evaluator": "synod_terms"),
     },
 ];
+
+/// The one that it has for a program with workflows.
+pub(crate) const EVALUATED_WORKFLOW: &Evaluated = &Evaluated {
+    name: "synod_workflow",
+    shared: workflow!(),
+    own: text!("scryer/evaluator": "synod_workflow"),
+};
 
 /// Those that it has for a program with `library(swi)`.
 pub(crate) const EVALUATED_SWI: &[Evaluated] = &[

@@ -7,10 +7,10 @@ use std::process::Command;
 
 const LIB: &str = "prolog/lib/";
 
-/// Returns the module of a file. The files of a folder `synod`, and those of `scryer/swi`, are one.
+/// Returns the module of a file. The files of a folder `synod` or `workflow`, and those of `scryer/swi`, are one.
 fn module_of(path: &str) -> Option<&str> {
     let mut names = path.strip_prefix(LIB)?.strip_suffix(".pl")?.rsplit('/');
-    let stem = names.next();
+    let stem = if path.contains("lib/workflow/") { Some("synod_workflow") } else { names.next() };
     names.next().filter(|folder| *folder == "synod" || path.contains("scryer/swi/")).or(stem)
 }
 

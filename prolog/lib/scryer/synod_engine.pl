@@ -42,6 +42,8 @@ main :-
 load_program(File) :-
     check_program(File, Module),
     host(checked, true),
+    % Before the program's operators and expansions, which must not apply to that library.
+    ( synod_program:directive(_, _, _, workflow(_)) -> synod_host:fetch_library(synod_workflow) ; true ),
     declare_directives,
     assertz(synod_program:loading(File, Module)),
     catch(synod_engine:use_program(File), Ball, true),
@@ -85,9 +87,19 @@ after_loading(_, Module) :-
     sort(Calls, Called),
     host_do(called(Called)),
     report_surprises(Module),
+    compile_workflows(Module),
     end_clauses,
     prepare_for_goals,
     host(loaded, true).
+
+compile_workflows(Module) :-
+    (   host(workflow(is_declared), true) ->
+        synod_host:fetch_library(synod_workflow),
+        '$module_call'(synod_workflow, send_program),
+        ( synod_imports:imported(_, library(synod_test), _) -> IsTest = true ; IsTest = false ),
+        host_do(workflow(compile(Module, IsTest)))
+    ;   true
+    ).
 
 % Goals have engines of their own, and need what on(engine) sets up as much as handlers do. The agent's engine reports
 % how it has ended.
@@ -203,6 +215,7 @@ explain(_) :-
 
 run(0, Event, Result) :-
     (   Event = '$past_call'(Goal) -> past_call(Goal, Result)
+    ;   synod:is_workflow_trigger(Event) -> ( synod:'$workflow'(Event) -> Result = ok ; Result = foreign )
     ;   dispatch(Event) -> Result = ok
     ;   Result = no
     ).
@@ -223,6 +236,8 @@ past_call(Goal, Result) :-
 
 handled(ok, _, Word) :-
     host_do(done, Word).
+handled(foreign, _, Word) :-
+    host_do(skipped, Word).
 handled(no, Event, Word) :-
     (   synod_program:handler_head(Event) -> host_do(failed, Word)
     ;   host_do(skipped, Word)
@@ -441,12 +456,8 @@ limited(Inferences, Goal) :-
 expanded(Kind, Goal0, Module, Goal) :-
     % Nothing in a call of one of the program's own predicates needs to be expanded.
     (   ( Kind == exported ; Kind == asked ) -> Goal = Module:Goal0
-    ;   callable(Goal0) ->
-        standard_control(Goal0, Standard, _),
-        in_module(Module, Standard, Qualified),
-        loader:expand_goal(Qualified, Module, Expanded),
+    ;   synod_control:expanded_goal(Goal0, Module, Expanded),
         Goal = Module:Expanded
-    ;   Goal = Module:Goal0
     ).
 
 % The host knows the names of the variables whose values these are.

@@ -1,4 +1,4 @@
-%%%% Scryer's part of the interpreter. The machine keeps no static clauses, so the program's text is read again.
+%%%% Scryer's part of the interpreter.
 
 :- use_module(library(iso_ext), [call_with_inference_limit/3]).
 
@@ -7,40 +7,7 @@
 
 prepare(Module) :-
     synod_program:program_module(Module),
-    (   host(needs_clauses, true), synod_program:checked(File), read_file(File), fail ; true ).
-
-read_file(File) :-
-    file_module(File, M),
-    synod_operators:operators(Operators),
-    current_prolog_flag(double_quotes, Quotes),
-    (   synod_program:directive(File, _, _, set_prolog_flag(double_quotes, _)) -> set_prolog_flag(double_quotes, chars) ; true ),
-    synod_directives:declare_directives,
-    (   synod_program:file_ends(File, Own) -> synod_operators:set_operators(Own) ; true ),
-    synod_source:open_program(File, Stream, _),
-    (   catch(synod_explain:read_terms(Stream, File, M), _, fail) -> true ; assertz(unclear(File)) ),
-    close(Stream),
-    set_prolog_flag(double_quotes, Quotes),
-    synod_operators:set_operators(Operators).
-
-file_module(File, M) :-
-    (   synod_calls:module_of(File, M0) -> M = M0 ; M = user ).
-
-read_terms(Stream, File, M) :-
-    repeat,
-    (   synod_source:next_term(Stream, Term, _, _, From, _, Error) ->
-        (   nonvar(Error) -> throw(Error)
-        ;   Term = (:- Directive), follow(Directive), fail
-        ;   synod_calls:is_expanded(term, Term) -> expand_term(Term, Terms), ( is_list(Terms) -> member(Clause, Terms) ; Clause = Terms )
-        ;   Term = (_ --> _) -> expand_term(Term, Clause)
-        ;   Clause = Term
-        ),
-        keep(Clause, M, File, From),
-        fail
-    ;   !
-    ).
-
-follow(op(Priority, Type, Names)) :- op(Priority, Type, Names).
-follow(set_prolog_flag(double_quotes, Quotes)) :- set_prolog_flag(double_quotes, Quotes).
+    (   host(needs_clauses, true), synod_program:checked(File), \+ read_file(File), assertz(unclear(File)), fail ; true ).
 
 keep(Clause, M, File, From) :-
     (   Clause = (Head :- Body) -> true ; Clause \= (:- _), Head = Clause, Body = true ),
@@ -121,9 +88,7 @@ grammar_goal(Body, S0, S, Goal) :-
     '$module_call'(dcgs, dcg_body(Body, S0, S, Goal)).
 
 run_query(M, Goal) :-
-    synod_control:standard_control(Goal, Standard, _),
-    synod_control:in_module(M, Standard, Qualified),
-    loader:expand_goal(Qualified, M, Expanded),
+    synod_control:expanded_goal(Goal, M, Expanded),
     call(M:Expanded).
 
 text(Term, Text) :-

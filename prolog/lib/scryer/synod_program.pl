@@ -30,6 +30,7 @@ Callers name the module, since an import of a dynamic predicate would not follow
 % From loading.
 :- dynamic(loading/2).          % File, Module: the program, until it has been loaded
 :- dynamic(program_module/1).
+:- dynamic(runs_workflows/1).   % Library: it is loaded only for a program with workflows
 :- dynamic(is_tabled/3).        % Name, Arity, Module
 :- dynamic(keeps_tables/0).     % the host may keep tables of the loaded program
 :- dynamic(prepared/1).         % modules that have their expansions

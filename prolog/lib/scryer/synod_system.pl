@@ -19,6 +19,7 @@ declarations of a program, and that turn assertz/1 and its relatives into reques
     variables/2,            % @Term, -Variables: in the order in which the host finds them
     post_residual/1,        % +Goal: a constraint from another agent's answer
     formatted/3,            % +Format, +Arguments, -Text: what format/2 would write
+    workflows/1,            % +Request: for library(synod_workflow); throws if the program has no workflows
     % As in Scryer's library(error). The last argument of the three is the error's context.
     must_be/2, domain_error/3, instantiation_error/1, type_error/3,
     % As in most systems.
@@ -74,3 +75,8 @@ post_residual(Sent) :-
 
 formatted(Format, Arguments, Chars) :-
     call(format:format_(Format, Arguments), Chars, []).
+
+workflows(Request) :-
+    host_do(workflow(is_loaded)),
+    synod_program:runs_workflows(Library),
+    '$module_call'(Library, request(Request)).

@@ -42,6 +42,7 @@ load_program(File) :-
     '$set_source_module'(Module),
     '$set_typein_module'(Module),
     with_problems(check_program(Module)),
+    compile_workflows(Module),
     host(checked, true),
     run_script,
     guard_tests,
@@ -54,6 +55,14 @@ load_program(File) :-
     ;   true
     ),
     host(loaded, true).
+
+compile_workflows(Module) :-
+    (   host(workflow(is_declared), true) ->
+        synod_workflow:send_program,
+        ( module_property(synod_test, file(_)) -> IsTest = true ; IsTest = false ),
+        host_do(workflow(compile(Module, IsTest)))
+    ;   true
+    ).
 
 % Their fixtures would otherwise replace the facts of the space.
 guard_tests :-
@@ -118,10 +127,15 @@ run(Inferences, '$past_call'(Goal), Result) :-
     ).
 run(Inferences, Event, Result) :-
     begin_chance,
-    ( limited(Inferences, dispatch(Event)) -> Result = ok ; Result = no ).
+    (   synod:is_workflow_trigger(Event) -> ( limited(Inferences, synod:'$workflow'(Event)) -> Result = ok ; Result = foreign )
+    ;   limited(Inferences, dispatch(Event)) -> Result = ok
+    ;   Result = no
+    ).
 
 handled(ok, _, Word) :-
     host(done, Word).
+handled(foreign, _, Word) :-
+    host(skipped, Word).
 handled(no, Event, Word) :-
     ( clause(dispatch(_), _), handler_head(Event) -> host(failed, Word) ; host(skipped, Word) ).
 % Rules with => throw where others fail.

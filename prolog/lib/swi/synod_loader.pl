@@ -110,6 +110,9 @@ declaration(migration(Name, From, To), Module, []) :-
 declaration(schedule(When, Event), Module, []) :-
     \+ current_predicate(Module:schedule/2),
     synod:declare_schedule(When, Event).
+declaration(workflow(PIs), Module, [(:- use_module(library(synod_workflow), []))]) :-
+    \+ current_predicate(Module:workflow/1),
+    synod:declare_workflows(Module, PIs).
 declaration(use_module(What, PIs), Module, Clauses) :-
     nonvar(What),
     What = remote(Agent),

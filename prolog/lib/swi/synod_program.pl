@@ -3,6 +3,7 @@
 :- module(synod_program, [handler_head/1, is_own_file/1, is_own_module/1, own_predicate/1, program_module/1]).
 
 :- dynamic(program_module/1).
+:- dynamic(runs_workflows/1).   % Library: it is loaded only for a program with workflows
 :- dynamic(loading/1).          % File: the program, until it has been loaded
 :- dynamic(uses_synod/0).
 :- dynamic(writes/1).           % PI: its text asserts or retracts such clauses

@@ -3,7 +3,7 @@
 :- module(synod_system, [
     host/2, host_do/1, fact/1, is_replicated/2, is_built_in/1, fresh_tables/0, variables/2, post_residual/1, formatted/3,
     must_be/2, domain_error/3, instantiation_error/1, type_error/3, append/3, maplist/2, member/2,
-    take_once/1, take_range/2, is_matched_by_host/1, begin_chance/0, end_chance/0
+    take_once/1, take_range/2, is_matched_by_host/1, begin_chance/0, end_chance/0, workflows/1
 ]).
 
 :- use_module(library(apply), [maplist/2]).
@@ -39,6 +39,11 @@ post_residual(Residual) :-
 
 formatted(Format, Arguments, Text) :-
     format(string(Text), Format, Arguments).
+
+workflows(Request) :-
+    host_do(workflow(is_loaded)),
+    synod_program:runs_workflows(Library),
+    call(Library:request(Request)).
 
 must_be(Type, Term) :-
     (   Type == chars, string(Term) -> true

@@ -46,6 +46,7 @@ regardless of module. Declare them in each module that uses them.
 | `engine` | a new engine has loaded the program; the handler cannot write facts | in each engine; in those for goals, without output or effects |
 | `event(Index-N, From, Term)` | Term was broadcast or scheduled | in order, exactly once |
 | `activity(Key, Result)` | an activity of this agent ends; see `start_activity/3` | in order, exactly once |
+| `workflow(Key, Result)` | a workflow of this agent ends; see `start_workflow/2` | exactly once |
 | `changed(What)` | a watched predicate changes; see `watch/1` | in order, exactly once |
 | `live(Goal, Change)` | a watched goal gains or loses an answer | at most once |
 | `timer(Term)` | a timer of `after/2` or `every/2` is due | at most once |
@@ -236,6 +237,17 @@ or another file.
     cancel_event/1,         % +Term
     start_activity/3,       % +Key, +Work, +Options
     cancel_activity/1,      % +Key
+    start_workflow/2,       % +Key, +Goal
+    start_workflow/3,       % +Key, +Goal, +Options
+    signal_workflow/2,      % +Key, +Term
+    cancel_workflow/1,      % +Key
+    workflow_status/2,      % +Key, ?Status
+    await_activity/3,       % +Work, +Options, ?Value
+    await_time/1,           % +When
+    await_signal/2,         % ?Term, +Options
+    await_all/1,            % +Goals
+    await_first/1,          % +Goals
+    compensate/1,           % +Goal
     watch/1,                % +PI, or live(Goal)
     watch/2,                % +PI, +Options
     unwatch/1,              % +PI, or live(Goal)

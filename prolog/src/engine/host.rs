@@ -34,6 +34,7 @@ mod taking;
 mod tape;
 mod transact;
 mod trial;
+mod workflows;
 mod writes;
 
 use super::alias::Alias;
@@ -100,6 +101,7 @@ pub(crate) struct Host {
     /// The seed for the next run that draws random numbers.
     spare_seed: Option<i64>,
     ids: ids::Ids,
+    workflows: workflows::Workflows,
     explaining: explaining::Explaining,
     /// Only in a fork: the way of its tables to the engine.
     handover: Option<forked::Handover>,
@@ -173,6 +175,7 @@ impl Host {
             taking: Default::default(),
             spare_seed: None,
             ids: Default::default(),
+            workflows: Default::default(),
             explaining: Default::default(),
             handover: None,
             trial: None,

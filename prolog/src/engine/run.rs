@@ -208,6 +208,11 @@ impl RunState {
         self.marks.first().filter(|_| number == 1 && self.recorded.is_some()).map(|it| it.savepoint)
     }
 
+    /// Returns where a nested transaction has begun.
+    pub(super) fn nested_since(&self, number: usize) -> Savepoint {
+        self.marks.get(number.saturating_sub(1)).map(|it| it.savepoint).unwrap_or_default()
+    }
+
     /// Whether a test runs, outside of its events and transactions.
     pub(super) fn is_in_test_body(&self) -> bool {
         self.recorded.is_some() && self.marks.is_empty()

@@ -95,6 +95,12 @@ impl<'a> Goal<'a> {
             ("convlist", 3) => (&[0], Context { extra: 2, ..hidden }),
             ("predsort", 3) => (&[0], Context { extra: 3, ..hidden }),
             ("start_activity", 3) => (&[1], Context { is_activity: true, ..hidden }),
+            ("await_activity", 3) => (&[0], Context { is_activity: true, ..hidden }),
+            ("compensate", 1) => (&[0], hidden),
+            ("await_all" | "await_first", 1) => {
+                let goals = self.arguments.first().and_then(|it| inside(it, "["));
+                return goals.map(|it| (it, hidden)).into_iter().collect();
+            }
             _ => (&[], optional),
         };
         places.iter().filter_map(|n| Some((*self.arguments.get(*n)?, context))).collect()

@@ -85,6 +85,40 @@ pub(super) fn mention(part: Part<'_>, key: Key<'_>) -> Option<usize> {
     found.map(|it| it[0].at)
 }
 
+/// What the text of a clause has that its term lacks.
+#[derive(Debug, Default)]
+pub(crate) struct Written<'a> {
+    /// The names of its variables, in the order of their first occurrences.
+    pub(crate) variables: Vec<&'a str>,
+    /// Its atoms and functors, with their lines.
+    pub(crate) words: Vec<(&'a str, u32)>,
+}
+
+/// Reads the only clause with a name that begins in a line.
+pub(crate) fn written_clause<'a>(text: &'a str, mut line: u32, name: &str) -> Option<Written<'a>> {
+    let text = &text[offset_of(text, line, 1)?..];
+    let tokens = tokens_through(text, text.find('\n').unwrap_or(text.len()));
+    let mut named = clauses(&tokens).filter(|it| it[0].name() == Some(name));
+    let (clause, mut written, mut passed) = (named.next()?, Written::default(), 0);
+    for token in clause {
+        line += text[passed..token.at].matches('\n').count() as u32;
+        passed = token.at;
+        let word = &text[token.at..token.end()];
+        if token.is_variable() && (word == "_" || !written.variables.contains(&word)) {
+            written.variables.push(word);
+        }
+        written.words.extend(token.name().map(|_| (word.trim_matches('\''), line)));
+    }
+    named.next().is_none().then_some(written)
+}
+
+/// Returns the line and the column of the first directive with a name.
+pub(crate) fn directive_place(text: &str, name: &str) -> Option<(u32, u32)> {
+    let tokens = tokens(text);
+    let is_it = |it: &&[Token<'_>]| matches!(it, [neck, word, ..] if neck.text == ":-" && word.text == name);
+    Some(line_and_column(text, clauses(&tokens).find(is_it)?[0].at))
+}
+
 /// Returns what stays of a token when a term is read and written again.
 fn essence<'a>(token: &Token<'a>) -> Option<&'a str> {
     match token.text {

@@ -111,6 +111,7 @@ declaration(set_prolog_flag, 2).
 declaration(table, 1).
 declaration(use_module, 1).
 declaration(use_module, 2).
+declaration(workflow, 1) :- synod_program:is_declaration(workflow/1).
 
 %% standard_terms(+Directive, -Terms) is semidet.
 %

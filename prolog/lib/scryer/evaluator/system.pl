@@ -244,6 +244,7 @@ exact(Function, X) :- X is Function.
 
 fact(Head) :- call(Head).
 is_matched_by_host(_).
+workflows(Request) :- synod_workflow:request(Request).
 take_range(_, Request) :- host_do(Request).
 
 % The evaluator has only kept tables, which follow the goal's writes by themselves.

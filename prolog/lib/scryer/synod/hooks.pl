@@ -28,6 +28,11 @@ user:term_expansion((:- schedule(When, Event)), Terms) :-
     synod_program:is_declaration(schedule/2),
     \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- schedule(_, _)), Own) ),
     synod:declaration(synod:declare_schedule(When, Event), Terms).
+user:term_expansion((:- workflow(PIs)), Terms) :-
+    synod_program:is_declaration(workflow/1),
+    \+ ( synod_calls:expanded(term, Own), synod_terms:subsumes((:- workflow(_)), Own) ),
+    loader:load_context(Module),
+    synod:declaration(synod:declare_workflows(Module, PIs), Terms).
 user:term_expansion((:- agent(Mode)), Terms) :-
     synod:declaration(synod:declare_agent(Mode), Terms),
     (   ground(Mode), synod:has_partitions(Mode) -> synod_clauses:send_key_rule

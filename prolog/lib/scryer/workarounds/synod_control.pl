@@ -162,6 +162,15 @@ in_module(Module, Goal0, Goal) :-
     ;   Goal = Goal0
     ).
 
+% What the loader would make of a goal that was built at run time.
+expanded_goal(Goal, Module, Expanded) :-
+    (   callable(Goal) ->
+        standard_control(Goal, Standard, _),
+        in_module(Module, Standard, Qualified),
+        loader:expand_goal(Qualified, Module, Expanded)
+    ;   Expanded = Goal
+    ).
+
 arguments_in_module([], [], _, _, []).
 arguments_in_module([A0|As0], [Kind|Kinds], Module, IsKnown, [A|As]) :-
     (   Kind == 0 -> in_module(Module, A0, A1)

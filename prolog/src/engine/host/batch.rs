@@ -260,7 +260,9 @@ impl Host {
     /// passes a limit. The failover of another agent must not cost an event, whatever the program wants for its own errors.
     fn makes_letter(&self) -> bool {
         let trigger = self.batch.items.get(self.batch.first + self.batch.ended);
-        (self.loading.letters || self.batch.has_lost_call)
+        // A workflow that has lost a trigger would wait for ever.
+        let is_step = trigger.and_then(|it| self.is_own_workflow(it)) == Some(true);
+        (self.loading.letters || self.batch.has_lost_call || is_step)
             && trigger.is_some_and(Trigger::makes_letter)
     }
 

@@ -4,6 +4,7 @@
 use crate::frame::Trigger;
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
+use synod_core::agenda::workflow_in;
 use synod_core::kb::Indicator;
 
 /// The most kinds of triggers that are remembered.
@@ -76,5 +77,6 @@ impl Callers {
 
 /// Returns the name and arity of a trigger's term, if it has one.
 fn kind_of(trigger: &Trigger) -> Option<Indicator> {
-    Indicator::of(trigger.properties().about?)
+    let about = trigger.properties().about?;
+    Indicator::of(workflow_in(about).map_or(about, |[.., what]| what))
 }

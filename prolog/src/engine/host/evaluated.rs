@@ -26,6 +26,7 @@ const QUESTIONS: &[&str] = &[
     "self",
     "table",
     "time",
+    "workflow",
 ];
 /// Such calls whose errors depend only on their arguments, so that a program may catch them without the machine.
 const CONVERSIONS: &[&str] =
@@ -35,7 +36,7 @@ const CONVERSIONS: &[&str] =
 const EFFECTS: &[&str] = &[
     "begin", "keep", "rollback", "take_range", "emit", "log", "publish", "send", "subscribe", "unsubscribe", "after", "every",
     "cancel", "watch", "unwatch", "watch_goal", "unwatch_goal", "schedule_event", "cancel_event", "start_activity",
-    "cancel_activity", "datagram_send",
+    "cancel_activity", "datagram_send", "workflow",
 ];
 
 impl From<Page> for Facts {

@@ -58,7 +58,7 @@ pub(super) struct Loading {
     pub(super) written: Vec<String>,
     pub(super) outward: Vec<String>,
     /// The facts and events whose arguments name subjects.
-    subjects: Vec<Declaration>,
+    pub(super) subjects: Vec<Declaration>,
     migrations: Vec<(Migration, Vec<u8>)>,
     problems: Vec<Problem>,
     pub(super) texts: Texts,

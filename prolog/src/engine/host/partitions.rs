@@ -4,6 +4,7 @@ use super::Host;
 use crate::frame::{Effect, Problem, Role, Severity};
 use crate::invariant::{KEY_RULE, Source};
 use crate::terms::errors::Ball;
+use synod_core::agenda::WORKFLOW;
 use synod_core::command::{MAX_PARTITIONS, split_name};
 use synod_term::Term;
 
@@ -19,6 +20,7 @@ impl Host {
         let count = if let Term::Integer(n) = count { u32::try_from(n).unwrap_or(0) } else { 0 };
         let line_of = |word| text.lines().position(|it| !it.starts_with('%') && it.contains(word));
         let mut line = line_of("partitions(");
+        let workflows = self.workflows.compiled.as_ref();
         let why = match self.loading.key_rule.take() {
             _ if !(1..=MAX_PARTITIONS).contains(&count) => {
                 format!("an agent has 1 to {MAX_PARTITIONS} partitions")
@@ -29,6 +31,9 @@ impl Host {
                     .to_owned()
             }
             Some(Ok(rule)) => return (count, rule),
+            Some(Err(_)) if workflows.is_some_and(|it| !it.source.has((KEY_RULE, 2))) => {
+                return (count, rule_of_workflows());
+            }
             Some(Err(why)) => {
                 line = line_of(KEY_RULE).or(line);
                 format!("{KEY_RULE}/2 cannot give the keys of events: {why}")
@@ -46,6 +51,13 @@ impl Host {
     pub(super) fn is_partition(&self) -> bool {
         matches!(&self.start.role, Role::Agent { name, .. } if split_name(name).1 > 0)
     }
+}
+
+/// Returns the rule of a program in which only workflows have keys.
+fn rule_of_workflows() -> Vec<u8> {
+    let event = Term::structure(WORKFLOW, [0, 1, 2].map(Term::Var));
+    let head = Term::structure(KEY_RULE, [event, Term::Var(1)]);
+    Term::List(vec![Term::structure(":-", [head, Term::atom("true")])]).encode().unwrap_or_default()
 }
 
 /// The error for a timer, watch or subscription. It would be lost whenever its partition moves.

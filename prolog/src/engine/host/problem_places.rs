@@ -41,6 +41,15 @@ impl Texts {
         }))
     }
 
+    pub(super) fn text(&self, path: &str) -> Option<&str> {
+        Some(&self.read(path)?.0)
+    }
+
+    /// Returns the path and the text of each file.
+    pub(super) fn all(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.files.keys().filter_map(|path| Some((&**path, self.text(path)?)))
+    }
+
     pub(super) fn is_ignored(&self, problem: &Problem) -> bool {
         problem.severity == Severity::Warning
             && self.read(&problem.file).is_some_and(|(_, lines)| lines.contains(&problem.line))

@@ -34,6 +34,7 @@ impl Host {
             ("take_all", [goal, verdicts]) => self.retract_chosen(take(goal), verdicts),
             ("take_handle", [handle]) => self.retract_handle(handle),
             ("table", [request]) => self.facts.table(request).map(Reply::Term),
+            ("workflow", [request]) => self.workflow(take(request)),
             ("begin", [is_fresh]) => self.begin(is_true(is_fresh)),
             ("nesting", []) => Ok(Reply::Term(Term::integer(self.run.nesting()))),
             ("commit", []) => self.commit(),
@@ -256,7 +257,7 @@ fn indicator_texts(list: &Term) -> Vec<String> {
 
 /// Returns those of a program's calls that act outside of its space, or make handlers of changes run.
 fn outward_among(called: &Term) -> Vec<String> {
-    const NAMES: &str = "start_activity http_request once_outside send publish udp_send udp_request \
+    const NAMES: &str = "start_activity await_activity http_request once_outside send publish udp_send udp_request \
         datagram_send http_open http_get http_post socket_client_open tcp_connect shell process_create watch \
         :: remote_all first_answer remote_maplist";
     let mut called = indicator_texts(called);

@@ -1,10 +1,11 @@
 //! The libraries of the evaluator, and which of them a name in a program means. They have the clauses that the machine runs,
 //! except for the predicates in `lib/scryer/evaluator`.
 
-use crate::library::{EVALUATED, EVALUATED_SWI, Evaluated};
+use crate::library::{EVALUATED, EVALUATED_SWI, EVALUATED_WORKFLOW, Evaluated};
 use crate::scryer::libraries::{automatic, exports_of};
 use crate::terms::arguments::{arguments, chars, indicators, items};
 use std::collections::BTreeSet;
+use synod_core::agenda::{WORKFLOW, WORKFLOW_FACTS};
 use synod_solver::{Dialect, Library, Printing, Setting, Solver, read_clauses};
 use synod_term::Term;
 
@@ -44,9 +45,12 @@ pub(in crate::scryer) struct Program<'a> {
 pub(in crate::scryer) fn compile(clauses: &[Term], program: Program<'_>) -> Solver {
     let Program { facts, opaque, has_library, has_swi, imports, mut printing } = program;
     let texts = EVALUATED.iter().chain(if has_swi { EVALUATED_SWI } else { &[] });
+    let has_workflows = facts.iter().any(|(name, _)| name.starts_with(WORKFLOW_FACTS));
+    let texts = texts.chain(has_workflows.then_some(EVALUATED_WORKFLOW));
     let libraries: Vec<_> = texts.map(|it| (it.name, clauses_of(it))).collect();
     let built_in = BUILT_IN.map(|(name, arity)| (name.to_owned(), arity));
-    let mut imported = vec![(built_in.to_vec(), "system")];
+    let mut imported =
+        vec![(built_in.to_vec(), "system"), (vec![(WORKFLOW.to_owned(), 1)], "synod")];
     imported.extend(has_library.then(|| (automatic(), "system")));
     for import in items(imports) {
         let [library, predicates] = arguments(import) else { continue };
@@ -114,7 +118,11 @@ mod tests {
     /// A predicate that lacks only some of its clauses would give wrong answers.
     #[test]
     fn the_clauses_with_other_operators_are_whole_predicates() {
-        let all = EVALUATED.iter().chain(EVALUATED_SWI).flat_map(|it| [it.own, it.shared]);
+        let all = EVALUATED
+            .iter()
+            .chain(EVALUATED_SWI)
+            .chain([EVALUATED_WORKFLOW])
+            .flat_map(|it| [it.own, it.shared]);
         let unreadable: Vec<_> = all.flat_map(|text| read_clauses(text).1).collect();
         let heads: Vec<_> = unreadable.iter().filter_map(|it| it.split(" :-").next()).collect();
         assert_eq!(heads, ["A =@= B", "A \\=@= B"]);

@@ -1,6 +1,7 @@
 //! Finds entries by their keys and by their times. It follows from the stored entries, and is not stored itself.
 
 use super::notes::{Ended, Head};
+use super::workflows::workflow_in;
 use super::{SCHEDULES, is_held};
 use crate::kb::{Indicator, Position};
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,7 +106,8 @@ impl Agenda {
 
 fn kind(head: &Head<'_>) -> Option<Indicator> {
     let is_apart = head.owner != SCHEDULES && shape::functor(head.key).is_some();
-    is_apart.then(|| Indicator::of(head.key)).flatten()
+    let named = workflow_in(head.key).map_or(head.key, |[.., what]| what);
+    is_apart.then(|| Indicator::of(named)).flatten()
 }
 
 fn hash(key: &[u8]) -> [u8; 16] {

@@ -14,6 +14,7 @@ mod held;
 mod index;
 mod notes;
 mod origins;
+mod workflows;
 
 pub(crate) use held::has_schedules;
 pub use held::{Held, Trade, is_held};
@@ -28,6 +29,7 @@ pub use origins::{
     BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, origin,
     schedule_cause, schedule_progress,
 };
+pub use workflows::{WORKFLOW, WORKFLOW_FACTS, workflow_in};
 
 /// The owner of all schedules. That of an activity is its agent.
 pub const SCHEDULES: &str = "";

@@ -71,7 +71,7 @@ impl Declared {
     }
 
     /// Passes each subject that a term or a part of it names to a function.
-    pub(super) fn each_subject(&self, term: &Term, mut with: impl FnMut(&Term)) {
+    pub fn each_subject(&self, term: &Term, mut with: impl FnMut(&Term)) {
         let mut pending = vec![term];
         while let Some(term) = pending.pop() {
             pending.extend(term.parts());

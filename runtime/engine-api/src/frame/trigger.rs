@@ -269,12 +269,16 @@ wire_struct! {
 
 /// The terms that capabilities tell by [`Trigger::Capability`].
 const OF_CAPABILITIES: &[(&str, u32)] = &[("group", 2)];
+/// The term with which the last step of a workflow calls `on/1`.
+const END_OF_WORKFLOW: (&str, u32) = ("workflow", 2);
 
 impl Trigger {
     /// Returns the names and arities of all terms that `on/1` is called with.
     pub fn indicators() -> impl Iterator<Item = (&'static str, u32)> {
         let own = TERMS.iter().map(|(name, arguments)| (*name, arguments.len() as u32));
-        own.filter(|(name, _)| *name != "_").chain(OF_CAPABILITIES.iter().copied())
+        own.filter(|(name, _)| *name != "_")
+            .chain(OF_CAPABILITIES.iter().copied())
+            .chain([END_OF_WORKFLOW])
     }
 
     /// Whether it is `start`, now or in a past run.

@@ -5,6 +5,7 @@ use super::meaning::Meaning;
 use super::rules::{rules, split};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, OnceLock, PoisonError};
+use synod_core::agenda::workflow_in;
 use synod_core::invariant::is_in_dialect;
 use synod_core::kb::Indicator;
 use synod_solver::{Beyond, Check, Dialect, Facts, World};
@@ -113,6 +114,12 @@ impl KeyRule {
     pub fn key(&self, spelled: &[u8]) -> Result<Option<Vec<u8>>, Term> {
         let event = normal(spelled);
         let kind = shape::predicate(&event);
+        let of_result =
+            (kind == Some(("activity", 2))).then(|| shape::argument(&event, 1)).flatten();
+        // The steps of a workflow stay in order, whatever the program's rule says.
+        if let Some([_, key, _]) = workflow_in(of_result.unwrap_or(&event)) {
+            return Ok(Some(key.to_vec()));
+        }
         let named = self.arguments.iter().find(|(name, arity, _)| kind == Some((name, *arity)));
         match named.and_then(|(.., n)| shape::arguments(&event).nth(*n)) {
             Some(key) if shape::is_ground(key) => Ok(Some(key.to_vec())),

@@ -10,6 +10,7 @@ use crate::engine::run::Phase;
 use crate::frame::Trigger;
 use crate::terms::arguments::arguments;
 use std::ops::Range;
+use synod_core::agenda::WORKFLOW;
 use synod_term::Term;
 
 /// The most handlers of a list that a machine runs whose host calls are text. They take several times as long, and a conflict
@@ -29,9 +30,14 @@ impl Host {
             let trigger = &self.batch.items[self.batch.first + self.batch.ended];
             let term = (!trigger.properties().is_alone && !is_for_host(trigger))
                 .then(|| trigger.value().decode());
+            let is_own_workflow = self.is_own_workflow(trigger);
             let Some(trigger) = term.flatten().map(|it| self.native(it)) else { break };
             let handled = match arguments(&trigger) {
                 [goal] if self.is_past_call() => self.evaluate_once(&mut *evaluator, goal),
+                _ if is_own_workflow == Some(false) => Ok(Handled::Skipped),
+                _ if is_own_workflow == Some(true) => {
+                    self.evaluate_once(&mut *evaluator, &Term::structure(WORKFLOW, [trigger]))
+                }
                 _ => evaluator.handle(&trigger, self),
             };
             let turn = self.batch.callers.turn();

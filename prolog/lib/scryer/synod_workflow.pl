@@ -1,0 +1,49 @@
+%%%% Scryer's part of library(synod_workflow).
+
+:- dynamic(main_module/1).
+
+% The stored rest of a clause may call a library that today's program does not import.
+call_goal(Stored, Goal) :-
+    ( Stored == '$main' -> main_module(Module) ; Module = Stored ),
+    (   callable(Goal),
+        functor(Goal, Name, Arity),
+        ( synod_program:seen(_, Name/Arity) ; synod_program:replicated_pi(Name, Arity) ),
+        \+ synod_calls:spec(Name, Arity, _) ->
+        Expanded = Goal
+    ;   synod_imports:import_for_goal(Goal, Module, Imported),
+        synod_control:expanded_goal(Imported, Module, Expanded)
+    ),
+    Qualified = Module:Expanded,
+    call(Qualified).
+
+has_constraints(Term) :-
+    \+ is_matched_by_host(Term).
+
+send_program :-
+    assertz(synod_program:runs_workflows(synod_workflow)),
+    host(workflow(module), Module),
+    assertz(main_module(Module)),
+    (   synod_program:checked(File),
+        file_module(File, M),
+        ( read_file(File) -> true ; forall(synod_program:seen(File, PI), host_do(workflow(opaque(M, PI)))) ),
+        synod_program:directive(File, _, _, Directive),
+        nonvar(Directive),
+        described(Directive, M, Request),
+        host_do(workflow(Request)),
+        fail
+    ;   synod_program:own(Name, Arity, M), host_do(workflow(defined(M, Name/Arity))), fail
+    ;   synod_calls:spec(_, _, Modes), host_do(workflow(meta(Modes))), fail
+    ;   true
+    ).
+
+described(module(M, PIs), M, exports(M, PIs)).
+described(Directive, M, opaque(M, PI)) :-
+    member(Directive, [dynamic(PIs), multifile(PIs), table(PIs)]),
+    synod_program:pi_of(PIs, PI).
+
+keep(Clause, M, Whole, From) :-
+    (   Clause = (Head :- Body) -> true ; Clause \= (:- _), Head = Clause, Body = true ),
+    host(line(Whole, From), File-Line),
+    (   catch(synod_host:host_do(workflow(rule(M, Head, Body, File, Line))), _, fail) -> true
+    ;   functor(Head, Name, Arity), host_do(workflow(opaque(M, Name/Arity)))
+    ).

@@ -1,0 +1,35 @@
+%%%% SWI-Prolog's part of library(synod_workflow).
+
+:- dynamic(main_module/1).
+
+call_goal(Stored, Goal) :-
+    ( Stored == '$main' -> main_module(Module) ; Module = Stored ),
+    call(Module:Goal).
+
+has_constraints(Term) :-
+    \+ term_attvars(Term, []).
+
+send_program :-
+    assertz(synod_program:runs_workflows(synod_workflow)),
+    host(workflow(module), Main),
+    assertz(main_module(Main)),
+    forall(( synod_program:is_own_module(M), module_property(M, exports(PIs)) ), host_do(workflow(exports(M, PIs)))),
+    forall(synod_program:own_predicate(M:Head), send_predicate(M, Head)).
+
+send_predicate(M, Head) :-
+    functor(Head, Name, Arity),
+    host_do(workflow(defined(M, Name/Arity))),
+    forall(predicate_property(M:Head, meta_predicate(Modes)), host_do(workflow(meta(Modes)))),
+    (   catch(send_clauses(M, Head), error(_, _), fail),
+        \+ ( member(Property, [dynamic, foreign, multifile, ssu, tabled]), predicate_property(M:Head, Property) ) -> true
+    ;   host_do(workflow(opaque(M, Name/Arity)))
+    ).
+
+% A predicate without rules cannot wait, and may have very many clauses.
+send_clauses(M, Head) :-
+    forall(
+        ( ( Head = on(_) -> true ; \+ predicate_property(M:Head, number_of_rules(0)) ), clause(M:Head, Body, Clause) ),
+        (   ( clause_property(Clause, file(File)), clause_property(Clause, line_count(Line)) -> true ; File = '', Line = 0 ),
+            host_do(workflow(rule(M, Head, Body, File, Line)))
+        )
+    ).

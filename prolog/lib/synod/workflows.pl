@@ -1,0 +1,125 @@
+%%%% Workflows.
+
+%% :- workflow(+PIs).
+%
+% Declares the predicates that `start_workflow/2` may run as [workflows](../guides/workflows.md): `:- workflow(trip/2).` The
+% predicates that they call may wait, too, and need no declaration. Put it in the main file. In a program that has a
+% `workflow/1` of its own, the directive calls that predicate.
+
+declare_workflows(Module, PIs) :-
+    findall(PI, ( item(PIs, workflow/1, PI), must_be_workflow(PI) ), All),
+    host_do(workflow(declare(Module, All))).
+
+must_be_workflow(PI) :-
+    (   PI = Name/Arity, atom(Name), integer(Arity), Arity >= 0, Arity =< 255 -> true
+    ;   type_error(predicate_indicator, PI, workflow/1)
+    ).
+
+%% start_workflow(+Key, +Goal) is det.
+%
+% Runs Goal as a workflow of this agent, if the transaction commits. Key is ground. The call does nothing while a workflow
+% with that Key runs. The end arrives once, as `on(workflow(Key, ok(Goal)))` or `on(workflow(Key, error(Why)))`. Why is
+% `failed`, `cancelled`, `dropped` or the thrown term.
+%
+% ```
+% on(event(_, _, book(Id))) :- start_workflow(trip(Id), trip(Id, _)).
+% ```
+%
+% Errors: `existence_error(workflow, PI)` unless `:- workflow/1` declares the predicate; `domain_error(workflow_key, Key)`
+% unless Key names the one [subject](../guides/workflows.md#personal-data) that Key and Goal may have.
+start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
+
+%% start_workflow(+Key, +Goal, +Options) is det.
+%
+% As `start_workflow/2`. The option `keep(Seconds)` says how long the result and the timeline are kept after the end. The
+% default is a day.
+start_workflow(Key, Goal, Options) :- workflows(start(Key, Goal, Options)).
+
+%% signal_workflow(+Key, +Term) is det.
+%
+% Sends Term to a workflow, if the transaction commits. A signal is kept until an `await_signal/2` takes it or the workflow
+% ends, and for a day if the workflow has not been started. A workflow that has ended ignores it.
+signal_workflow(Key, Term) :- workflows(signal(Key, Term)).
+
+%% cancel_workflow(+Key) is det.
+%
+% Stops a workflow, runs its compensations, and ends it with `error(cancelled)`, if the transaction commits. Running
+% activities finish first, so that their `compensate/1` counts. The call does nothing if there is no such workflow, or if
+% it is compensating or has ended.
+cancel_workflow(Key) :- workflows(command(Key, cancel)).
+
+%% workflow_status(+Key, ?Status) is semidet.
+%
+% Status is `running`, `cancelling`, `compensating`, `parked`, `ok(Goal)` or `error(Why)`. Fails for an unknown Key, also
+% once the result is no longer kept.
+workflow_status(Key, Status) :- workflows(status(Key, Status)).
+
+%% await_activity(+Work, +Options, ?Value) is semidet.
+%
+% Waits for an activity, with the Work and Options of `start_activity/3`. Unifies Value after `ok(Value)`, and throws Why
+% after `error(Why)`. A goal gets the bindings of its answer. Activities share a `concurrency` if the predicates that wait
+% for them have the same name.
+%
+% ```
+% charge(Url) :- catch(await_activity(http(Url, []), [], _), response(402, _, _), throw(declined)).
+% ```
+%
+% Errors of all waits and of `compensate/1`: `permission_error(wait, outside_workflow, PI)`.
+await_activity(_, _, _) :- cannot_wait(await_activity/3).
+
+%% await_time(+When) is det.
+%
+% Waits until `after(Seconds)`, `at(Time)`, or the next time of `cron(Pattern, Zone)`, as for `schedule_event/2`.
+await_time(_) :- cannot_wait(await_time/1).
+
+%% await_signal(?Term, +Options) is semidet.
+%
+% Takes the oldest signal that unifies with Term, or waits for one. With the option `timeout(Seconds)`, fails after that time.
+%
+% ```
+% approval(By) :- ( await_signal(approved(By), [timeout(3600)]) -> true ; throw(not_approved) ).
+% ```
+await_signal(_, _) :- cannot_wait(await_signal/2).
+
+%% await_all(+Goals) is semidet.
+%
+% Runs a list of goals concurrently, each on its own copy of the variables, and unifies them with their answers. If one
+% fails or throws, so does `await_all/1`, once the others have stopped as for `cancel_workflow/1`.
+await_all(_) :- cannot_wait(await_all/1).
+
+%% await_first(+Goals) is semidet.
+%
+% Runs a list of goals concurrently until one succeeds or throws, and does as that goal did. Fails if all fail. The others
+% are abandoned at once, and their activities cancelled as by `cancel_activity/1`.
+await_first(_) :- cannot_wait(await_first/1).
+
+%% compensate(+Goal) is det.
+%
+% Has Goal run if the workflow later fails, throws or is cancelled. Compensations run in reverse order, and may wait. Like
+% a wait, this call ends a step: the writes before it stay, and choice points are discarded. Within a compensation, Goal
+% is ignored.
+compensate(_) :- cannot_wait(compensate/1).
+
+% The interpreter of workflows carries these calls out itself.
+cannot_wait(PI) :-
+    throw(error(permission_error(wait, outside_workflow, PI),
+                'only a goal of start_workflow/2 can wait, and not within findall/3, forall/2, transaction/1 or a lambda')).
+
+% For the operator's verbs. Command is cancel, abort, resume, skip or drop.
+command_workflow(Key, Command) :- workflows(command(Key, Command)).
+
+% These triggers are not for on/1.
+is_workflow_trigger(Trigger) :-
+    ( Trigger = event(_, _, Term) -> true ; Trigger = activity(Term, _) ),
+    nonvar(Term),
+    Term = '$workflow'(_, _, _).
+
+% Fails for the trigger of another agent's workflow.
+'$workflow'(Trigger) :-
+    (   Trigger = event(_, From, '$workflow'(Agent, Key, What)) -> Cause = from(From)
+    ;   Trigger = activity('$workflow'(Agent, Key, What), Cause)
+    ),
+    host(workflow(is_own(Agent, What)), true),
+    (   workflows(handle(Key, What, Cause)) -> true
+    ;   throw(error(domain_error(workflow_facts, Key), 'the facts of this workflow do not fit together; end it with `synod workflow drop`'))
+    ).
