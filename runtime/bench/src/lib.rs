@@ -85,6 +85,10 @@ pub static BENCH: Verb = Verb {
         ("bench schedules", &["synod bench schedules"]),
         ("bench web", &["synod bench web", "synod bench web --only transfers --time 3s"]),
         ("bench rpc", &["synod bench rpc", "synod bench rpc --engine scryer --time 2s"]),
+        (
+            "bench workflows",
+            &["synod bench workflows", "synod bench workflows --count 1M --engine scryer"],
+        ),
         ("bench rules", &["synod bench rules", "synod bench rules --rounds 2"]),
         #[cfg(feature = "tunnels")]
         ("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"]),
@@ -129,6 +133,7 @@ enum Bench {
     Schedules(schedules::Schedules),
     Web(web::Web),
     Rpc(web::rpc::Rpc),
+    Workflows(web::workflows::Workflows),
     Rules(web::rules::Rules),
     #[cfg(feature = "tunnels")]
     Tunnel(capabilities::tunnels::Tunnel),
@@ -167,6 +172,7 @@ impl Bench {
             Self::Schedules(schedules) => schedules.run(folder, report).await,
             Self::Web(web) => web.run(folder, report).await,
             Self::Rpc(rpc) => rpc.run(folder, report).await,
+            Self::Workflows(bench) => bench.run(folder, report).await,
             Self::Rules(rules) => rules.run(folder, report).await,
             #[cfg(feature = "tunnels")]
             Self::Tunnel(bench) => bench.run(folder, report).await,

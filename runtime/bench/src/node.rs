@@ -193,6 +193,7 @@ impl BenchNode {
                 max_time_ms: u64::try_from(MAX_TIME.as_millis()).unwrap_or(u64::MAX),
                 max_memory: self.max_memory,
                 copies,
+                allow_http: vec!["127.0.0.1".to_owned()],
                 ..AgentOptions::default()
             },
             keep: true,

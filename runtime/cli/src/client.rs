@@ -65,6 +65,7 @@ struct Head {
     prefix: String,
     authorization: Option<String>,
     key: Option<String>,
+    wait: Option<Duration>,
 }
 
 impl From<CallError> for Failure {
@@ -178,6 +179,7 @@ impl Client {
                 prefix: String::new(),
                 authorization: None,
                 key: None,
+                wait: None,
             },
             Target::Remote(nodes) => {
                 let remote = nodes.current();
@@ -187,6 +189,7 @@ impl Client {
                     prefix: remote.prefix.clone(),
                     authorization,
                     key: None,
+                    wait: None,
                 }
             }
         }
@@ -381,6 +384,11 @@ impl Connection {
         parse_json(reply.into_body()).await
     }
 
+    /// Has the next typed calls wait so long for their results.
+    pub fn set_wait(&mut self, time: Duration) {
+        self.head.wait = Some(time);
+    }
+
     /// Sets the idempotency key of the next requests.
     pub fn set_key(&mut self, key: String) {
         self.head.key = Some(key);
@@ -414,6 +422,9 @@ where
         .header(HOST, &head.host);
     if let Some(key) = &head.key {
         request = request.header("idempotency-key", key);
+    }
+    if let Some(time) = head.wait {
+        request = request.header("prefer", format!("wait={}", time.as_secs()));
     }
     if let Some(authorization) = &head.authorization {
         request = request.header(AUTHORIZATION, authorization);

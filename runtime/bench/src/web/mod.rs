@@ -4,10 +4,12 @@ mod change;
 mod goals;
 mod node;
 mod pages;
+mod restate;
 pub(crate) mod rpc;
 pub(crate) mod rules;
 mod socket;
 mod transfers;
+pub(crate) mod workflows;
 
 use crate::node::Folder;
 use crate::report::Report;

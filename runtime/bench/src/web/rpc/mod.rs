@@ -1,9 +1,9 @@
 //! `synod bench rpc`: typed calls over HTTP for wallets, on each engine and on Restate.
 
-mod restate;
 mod variant;
 
 use super::node::{Subject, WebNode};
+use super::restate::Restate;
 use crate::clients::{Turns, at_once};
 use crate::latency::Load;
 use crate::machine::family_time;
@@ -12,7 +12,6 @@ use crate::report::Report;
 use clap::Args;
 use fastrand::Rng;
 use hyper::Method;
-use restate::Restate;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -20,6 +19,7 @@ use std::time::{Duration, Instant};
 use synod_cli::{Client, Failure, units};
 
 const PROGRAM: &str = include_str!("wallet.pl");
+const SCRIPT: &str = include_str!("wallet.mjs");
 /// The largest payment.
 const MAX_CENTS: u64 = 5000;
 /// The part of a payment that the programs keep.
@@ -101,8 +101,14 @@ impl Rpc {
             return self.compare_with(variant, folder, report).await;
         }
         let mut rival = Vec::new();
-        if let Some(restate) = Restate::start(folder, report).await? {
-            rival = self.measure("Restate", &restate.service, &[], report).await?;
+        if let Some(restate) = Restate::start(folder, SCRIPT, "/wallet/0/balance", report).await? {
+            let service = Service {
+                client: restate.client.clone(),
+                path: |handler, id| format!("/wallet/{id}/{handler}"),
+                outputs: "",
+                pids: restate.pids(),
+            };
+            rival = self.measure("Restate", &service, &[], report).await?;
         }
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
             let web = WebNode::start_of(&self.subject, engine, folder, n, PROGRAM, &[]).await?;

@@ -1,6 +1,5 @@
-//! Restate as a rival: its server from npm, and the wallets in Node.js.
+//! Restate as a rival: its server from npm, and a service in Node.js.
 
-use super::Service;
 use crate::machine::memory;
 use crate::node::Folder;
 use crate::report::Report;
@@ -13,7 +12,6 @@ use std::time::Duration;
 use synod_cli::{Client, Failure};
 use tokio::time::{sleep, timeout};
 
-const SCRIPT: &str = include_str!("wallet.mjs");
 /// Prints the server's path and the version of Node.js. npm's own starter would leave the server running when it is killed.
 const FIND_SERVER: &str = "require('@restatedev/restate-sdk');
     require.resolve(`@restatedev/restate-server-linux-${process.arch}/bin/restate-server`) + '\\n' + process.version";
@@ -23,16 +21,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The part of the machine's memory that RocksDB gets. Restate's manual advises 20 to 50 %.
 const MEMORY_PERCENT: u64 = 25;
 
-/// The server and the endpoint of the wallets, killed when dropped.
+/// The server and the endpoint of the service, killed when dropped.
 pub(super) struct Restate {
-    _processes: [Process; 2],
-    pub(super) service: Service,
+    processes: [Process; 2],
+    pub(super) client: Client,
 }
 
 impl Restate {
-    /// Starts Restate on loopback, and reports its settings. Says so and returns `None` if it is not installed.
+    /// Starts Restate on loopback, and reports its settings. Says so and returns `None` if it is not installed. `service` is
+    /// a script that prints its port, and `probe` the path of a handler without effects.
     pub(super) async fn start(
         folder: &Folder,
+        service: &str,
+        probe: &str,
         report: &mut Report,
     ) -> Result<Option<Self>, Failure> {
         let found = Command::new("node").args(["-p", FIND_SERVER]).output();
@@ -45,11 +46,11 @@ impl Restate {
             return Ok(None);
         };
         let [script, settings, log] =
-            ["wallet.mjs", "restate.toml", "restate.log"].map(|name| folder.path().join(name));
-        std::fs::write(&script, SCRIPT).map_err(failed)?;
+            ["service.mjs", "restate.toml", "restate.log"].map(|name| folder.path().join(name));
+        std::fs::write(&script, service).map_err(failed)?;
         let mut endpoint = Process::rival(Command::new("node").arg(script).stdout(Stdio::piped()))?;
         let port = endpoint.first_line().map_err(failed)?;
-        let port: u16 = port.trim().parse().map_err(|_| failed("the wallets did not start"))?;
+        let port: u16 = port.trim().parse().map_err(|_| failed("the service did not start"))?;
 
         let ports = free_ports(3).map_err(failed)?;
         let (tuning, fabric, admin, ingress) = (tuning(), ports[0], ports[1], ports[2]);
@@ -72,22 +73,20 @@ impl Restate {
         let (admin, client) = (client(admin)?, client(ingress)?);
         let deployment = json!({ "uri": format!("http://127.0.0.1:{port}") });
         if !(is_served(&admin, "/deployments", &deployment).await
-            && is_served(&client, "/wallet/0/balance", &json!({})).await)
+            && is_served(&client, probe, &json!({})).await)
         {
             let log = std::fs::read_to_string(&log).unwrap_or_default();
-            return Err(failed(format!("it does not serve the wallets\n{}", log.trim())));
+            return Err(failed(format!("it does not serve\n{}", log.trim())));
         }
         let about: Value = admin.get("/version").await?;
         let (version, tuning) =
             (about["version"].as_str().unwrap_or("?"), tuning.replace('\n', ", "));
         report.setting("rival", &format!("Restate {version} with Node.js {node}: {tuning}"))?;
-        let service = Service {
-            client,
-            path: |handler, id| format!("/wallet/{id}/{handler}"),
-            outputs: "",
-            pids: vec![server.0.id(), endpoint.0.id()],
-        };
-        Ok(Some(Self { _processes: [server, endpoint], service }))
+        Ok(Some(Self { processes: [server, endpoint], client }))
+    }
+
+    pub(super) fn pids(&self) -> Vec<u32> {
+        self.processes.iter().map(|it| it.0.id()).collect()
     }
 }
 
