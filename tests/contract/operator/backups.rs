@@ -12,7 +12,7 @@ use std::time::Instant;
 pub(super) struct Backup {
     replica: usize,
     folder: String,
-    begun: Instant,
+    pub(super) begun: Instant,
     ended: Instant,
     promised: Promised,
     before_swap: Option<Promised>,

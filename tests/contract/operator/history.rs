@@ -51,7 +51,7 @@ fn first_index(round: &Round<'_>, n: usize) -> Checked<u64> {
 }
 
 /// Compares the runs from an index on. `replay --agent` refuses a log whose beginning is gone.
-fn replay(round: &mut Round<'_>, name: &str, path: &str, from: u64) -> Checked {
+pub(super) fn replay(round: &mut Round<'_>, name: &str, path: &str, from: u64) -> Checked {
     let (n, from) = (round.holder_of(name)?, from.to_string());
     if first_index(round, n)? > 1 {
         round.note(&format!("{name} is not replayed, because the log of r{n} is cut"));

@@ -29,6 +29,7 @@ mod replicas;
 mod round;
 mod shop;
 mod tills;
+mod trips;
 mod upkeep;
 mod versions;
 mod violation;

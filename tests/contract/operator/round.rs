@@ -9,6 +9,7 @@ use super::provider::Provider;
 use super::replicas::{LISTED, MAX_REPLICAS, Replicas, name};
 use super::shop::{self, SHOP, Version};
 use super::tills::{self, Till};
+use super::trips::{self, Trips};
 use super::violation::{Checked, Rule, eventually};
 use super::{history, versions};
 use crate::support::setting;
@@ -54,6 +55,8 @@ pub(super) struct Round<'a> {
     /// What `synod rebuild back` returns to.
     pub(super) before_swap: Option<Promised>,
     pub(super) tills: Vec<Till>,
+    pub(super) agency: Provider,
+    pub(super) trips: Trips,
     started: Instant,
     /// The steps so far, with their commands and what these have printed.
     journal: Vec<String>,
@@ -75,6 +78,8 @@ pub(super) fn run(plan: &Plan) -> Report {
         backup: None,
         before_swap: None,
         tills: Vec::new(),
+        agency: Provider::new(trips::answer),
+        trips: Trips::default(),
         started: Instant::now(),
         journal: Vec::new(),
         steps: Vec::new(),
@@ -110,6 +115,7 @@ impl Round<'_> {
             .demand(outcome == Outcome::Done, || "the first version is refused".to_owned())?;
         if self.replicas.has_declarations {
             tills::open(self, "till")?;
+            trips::open(self)?;
         }
         self.issue_token()?;
         oracle::check(self)
@@ -129,6 +135,7 @@ impl Round<'_> {
         })?;
         self.note("the load has ended");
         oracle::check_settled(self)?;
+        trips::check(self)?;
         if self.replicas.has_declarations { history::check(self) } else { Ok(()) }
     }
 
@@ -137,8 +144,10 @@ impl Round<'_> {
         self.steps.push(operation);
         self.note(&format!("== {operation}"));
         tills::restock(self)?;
+        trips::before(self, operation)?;
         let outcome = operation.perform(self)?;
         oracle::check(self)?;
+        trips::after(self, operation)?;
         self.outcomes.push((operation, outcome));
         eprintln!("round {number}: {operation}: {outcome:?} in {:.1?}", begun.elapsed());
         Ok(())
