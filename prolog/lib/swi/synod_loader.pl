@@ -50,6 +50,11 @@ load(library(synod), Module, _) :-
         ( op(Priority, Type, user:Name), assertz(lent(Priority, Type, Name)) )
     ),
     fail.
+load(library(synod), Module, Options) :-
+    is_own_module(Module),
+    \+ ( memberchk(imports(List), Options), List \== all ),
+    lend(PIs),
+    load_files(Module:library(synod), [imports(except(PIs))|Options]).
 % A program for Scryer can be tried as it is. What these libraries have in common with SWI-Prolog needs no import here.
 load(library(Name), Module, Options) :-
     memberchk(Name, [between, clpz, dcgs, files, format, iso_ext, swi]),
@@ -60,6 +65,17 @@ load(File, Module, Options0) :-
     is_own_module(Module),
     once(( member(Option, [must_be_module(true), encoding(_)]), selectchk(Option, Options0, Options) )),
     load_files(Module:File, Options).
+
+% Programs for 0.3.0 may have predicates with the names that library(synod) has got since. SWI-Prolog lets neither another import
+% nor an assertion replace an import, so programs only inherit these.
+lend(PIs) :-
+    PIs = [
+        await_activity/3, await_all/1, await_first/1, await_signal/2, await_time/1, cancel_workflow/1, compensate/1,
+        datagram_send/2, new_id/1, signal_workflow/2, start_workflow/2, start_workflow/3, workflow_status/2
+    ],
+    set_module(synod_lent:base(system)),
+    forall(member(PI, PIs), @(import(synod:PI), synod_lent)),
+    add_import_module(user, synod_lent, end).
 
 directive(agent(Options), Module, []) :-
     \+ current_predicate(Module:agent/1),
