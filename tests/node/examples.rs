@@ -140,6 +140,22 @@ fn an_order_is_paid() {
 }
 
 #[test]
+fn a_trip_is_booked_and_one_without_a_car_is_undone() {
+    // The agency has a fixed port.
+    in_namespace("examples::a_trip_is_booked_and_one_without_a_car_is_undone", "true", || {
+        let mut command = Command::new("python3");
+        command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/agency.py"));
+        let mut agency = Process::start(command, true);
+        agency.until("listening");
+        let world = World::new();
+        let _run = run_stated(&world, "examples/trip.pl");
+        world.run_ok(["transact", "request(13)"]);
+        agency.until("/cancel/hotel/13");
+        agency.until("/cancel/flight/13");
+    });
+}
+
+#[test]
 fn devices_are_watched() {
     let world = World::new();
     drop(run_stated(&world, "examples/devices.pl"));

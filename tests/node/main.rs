@@ -176,4 +176,5 @@ mod versions;
 #[cfg(feature = "web")]
 mod web;
 mod why;
+mod workflows;
 mod world;

@@ -19,6 +19,7 @@ due(expire, Key) :-
 read_mail(start, Key) :-
     first(Key, run, _-run(Goal, _, N, _)),
     ( N > 0 -> clear(Key, timeline) ; true ),
+    host_do(workflow(keep_cause(Key))),
     record(Key, none, start, ok(Goal)),
     beginning('$main', Goal, Next),
     take_step(at(Key, 0, N, forward), ready, none, ok(true), Next).
@@ -93,6 +94,7 @@ close_run(Key, N0, Result) :-
     host(event_time, Now),
     take(Key, run, _-run(Goal, Keep, _, _)),
     add(Key, run, ended-run(Goal, Keep, N, ended(Now, Result))),
+    clear(Key, cause),
     clear(Key, compensation),
     clear(Key, signal),
     clear(Key, mail),

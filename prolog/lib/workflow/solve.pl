@@ -91,6 +91,7 @@ solve_form(Goal, Env, Out) :-
     Env = env(Module, _, _, _),
     kind(Goal, Module, Kind),
     (   Kind == rules -> by_rules(Goal, Module, Out)
+    ;   Kind = meta(Modes) -> qualified(Goal, Modes, Module, Qualified), by_rules(Qualified, Module, Out)
     ;   Kind == word, meaning(Goal, Module, Meaning) -> body(Meaning, Env, Out)
     ;   call_goal(Module, Goal), Out = done
     ).
@@ -113,6 +114,18 @@ by_rules(Goal, Module, Out) :-
     ;   Out1 = Out0
     ),
     framed(Out1, Env, Out).
+
+qualified(Goal, Modes, Stored, Qualified) :-
+    ( Stored == '$main' -> host(workflow(module), Module) ; Module = Stored ),
+    Goal =.. [Name|Given],
+    Modes =.. [_|Each],
+    with_module(Given, Each, Module, Arguments),
+    Qualified =.. [Name|Arguments].
+
+with_module([], [], _, []).
+with_module([Given|Others], [Mode|Modes], Module, [Argument|Arguments]) :-
+    ( ( integer(Mode) ; member(Mode, [(:), (^), (//)]) ) -> Argument = Module:Given ; Argument = Given ),
+    with_module(Others, Modes, Module, Arguments).
 
 rule(Module, Head, Env, Body) :-
     functor(Head, Name, Arity),

@@ -39,7 +39,7 @@ impl Source {
             let text = text_of(file).filter(|_| body.predicate() != Some(("true", 0)));
             let Written { variables, words } =
                 text.and_then(|it| written_clause(it, *line, &of.name)).unwrap_or_default();
-            let numbers = variables_of([body, head]);
+            let numbers = variables_of(&[body, head]);
             let names = (numbers.len() == variables.len())
                 .then(|| numbers.into_iter().zip(variables).filter(|it| it.1 != "_").collect());
             let (module, so_far, sites) = (&*of.module, blake3::Hasher::new(), &mut sites);
@@ -92,11 +92,14 @@ impl Marker<'_> {
             }
             _ => {
                 let line = self.pass(goal);
-                let call = self.call(goal);
+                let call = match goal {
+                    Term::Var(_) => Term::structure("call", [goal.clone()]),
+                    _ => goal.clone(),
+                };
                 if level > MAX_LEVELS || !self.may_wait(goal) {
                     return call;
                 }
-                self.mark(line, call)
+                self.mark(self.so_far.finalize(), line, call)
             }
         }
     }
@@ -108,11 +111,15 @@ impl Marker<'_> {
 
     /// Marks a goal whose bindings have to be undone if it fails or throws.
     fn apart(&mut self, goal: &Term, level: usize) -> Term {
-        self.so_far.update(b"(");
+        // What follows the goal depends only on which variables it has, so a fix may change the rest of it.
+        let (mut outer, own) = (self.so_far.update(b"(").clone(), variables_of(&[goal]));
+        for (_, name) in self.names.iter().flatten().filter(|it| own.contains(&it.0)) {
+            outer.update(name.as_bytes()).update(b" ");
+        }
         let inner = self.goal(goal, level);
         self.so_far.update(b")");
         match self.may_wait(goal) {
-            true => self.mark(self.line, Term::structure("$apart", [inner])),
+            true => self.mark(outer.finalize(), self.line, Term::structure("$apart", [inner])),
             false => inner,
         }
     }
@@ -121,27 +128,8 @@ impl Marker<'_> {
         self.source.goal_waits(self.module, goal) > Waits::Never
     }
 
-    /// Returns a goal as the engine would call it: a variable by `call/1`, and with modules on the arguments of a meta-predicate.
-    fn call(&self, goal: &Term) -> Term {
-        let Some(key) = goal.predicate() else { return Term::structure("call", [goal.clone()]) };
-        let callee = self.source.resolve(self.module, key).map(|n| &self.source.predicates[n]);
-        let is_interpreted =
-            callee.is_some_and(|it| it.waits > Waits::Never && it.module != self.module);
-        let modes =
-            self.source.modes.iter().find(|it| is_interpreted && it.predicate() == Some(key));
-        let mut goal = goal.clone();
-        for (argument, mode) in goal.parts_mut().zip(modes.into_iter().flat_map(Term::parts)) {
-            if matches!(mode, Term::Integer(_))
-                || matches!(mode.predicate(), Some((":" | "^" | "//", 0)))
-            {
-                *argument = Term::structure(":", [Term::atom(self.module), argument.clone()]);
-            }
-        }
-        goal
-    }
-
-    fn mark(&mut self, line: u32, goal: Term) -> Term {
-        let [a, b, c, d, ..] = *self.so_far.finalize().as_bytes();
+    fn mark(&mut self, digest: blake3::Hash, line: u32, goal: Term) -> Term {
+        let [a, b, c, d, ..] = *digest.as_bytes();
         let mut site = u32::from_le_bytes([a, b, c, d]);
         while !self.sites.insert(site) {
             site = site.wrapping_add(1);
@@ -179,7 +167,7 @@ impl Marker<'_> {
 }
 
 /// Returns the variables of some terms in the order of the text, of which the last term is the first.
-fn variables_of(terms: [&Term; 2]) -> Vec<u32> {
+fn variables_of(terms: &[&Term]) -> Vec<u32> {
     let (mut open, mut seen, mut found) = (terms.to_vec(), BTreeSet::new(), Vec::new());
     while let Some(part) = open.pop() {
         match part {

@@ -154,12 +154,18 @@ impl Source {
 }
 
 impl Compiled {
-    /// Returns how the interpreter solves a goal: by its `rules`, as a `word` of its own, or as a `plain` call.
-    pub(crate) fn kind(&self, module: &str, key: (&str, usize)) -> &'static str {
-        match self.source.resolve(module, key) {
-            Some(n) if self.source.predicates[n].waits > Waits::Never => "rules",
-            None if is_word(key) => "word",
-            _ => "plain",
+    /// Returns how the interpreter solves a goal: by its `rules`, as a `word` of its own, or as a `plain` call. `meta(Modes)`
+    /// stands for the rules of a meta-predicate in another module.
+    pub(crate) fn kind(&self, module: &str, key: (&str, usize)) -> Term {
+        let Source { predicates, modes, main, .. } = &self.source;
+        match self.source.resolve(module, key).map(|n| &predicates[n]) {
+            Some(own) if own.waits > Waits::Never => {
+                let is_foreign = own.module != if module == MAIN { main } else { module };
+                let modes = modes.iter().find(|it| is_foreign && it.predicate() == Some(key));
+                modes.map_or(Term::atom("rules"), |it| Term::structure("meta", [it.clone()]))
+            }
+            None if is_word(key) => Term::atom("word"),
+            _ => Term::atom("plain"),
         }
     }
 

@@ -192,7 +192,7 @@ impl Host {
             (_, Term::Var(_)) => return Err(unbound()),
             _ => return Err(errors::domain("http_request_or_goal", work.clone())),
         };
-        let (rule, cause) = (policy.term(), cause_of(&self.cause()?));
+        let (rule, cause) = (policy.term(), self.cause_of_activity(key)?);
         let progress = Progress { cause, failed: 0, error: String::new() }.term();
         // The first attempt waits for no clock.
         Ok(Entry {

@@ -17,6 +17,7 @@ use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
+use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::kb::Indicator;
 use synod_core::migration::{MAX_MIGRATIONS, Migration};
 use synod_term::Term;
@@ -245,7 +246,10 @@ impl Host {
 
     /// Declares how the arguments of a fact or an event are read.
     pub(super) fn declare_rule(&mut self, pattern: &Term) -> Result<(), Ball> {
-        let rule = Rule::of(pattern).ok_or_else(|| {
+        // The rest of a clause has both lists and strings.
+        let is_of_workflows =
+            pattern.predicate().is_some_and(|it| it.0.starts_with(WORKFLOW_FACTS));
+        let rule = Rule::of(pattern).filter(|_| !is_of_workflows).ok_or_else(|| {
             let why = "read_as takes a fact or an event whose arguments are _, list, string, term or list(…) of the last three";
             let formal = Term::structure("domain_error", [Term::atom("read_as"), pattern.clone()]);
             Term::structure("error", [formal, Term::atom(why)])

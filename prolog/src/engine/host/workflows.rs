@@ -38,11 +38,12 @@ impl Host {
         };
         let term = match (&*name, &mut *args) {
             ("kind", [Term::Atom(module), name, arity]) => {
-                Term::atom(program.kind(module, (&chars(name), index(arity)?)))
+                program.kind(module, (&chars(name), index(arity)?))
             }
             ("rules", [Term::Atom(module), name, arity]) => {
                 Term::List(program.rules(module, (&chars(name), index(arity)?)).to_vec())
             }
+            ("module", []) => Term::atom(&*program.source.main),
             ("handlers", []) => Term::List(program.handlers.clone()),
             ("digest", [term]) => {
                 // Short, so that it tells nothing about work that is encrypted.

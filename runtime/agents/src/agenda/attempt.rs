@@ -11,7 +11,7 @@ use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed};
 use synod_agent_core::goals::Share;
 use synod_api::{ErrorBody, Scope, lock};
-use synod_core::agenda::Entry;
+use synod_core::agenda::{Entry, WORKFLOW};
 use synod_core::command::Op;
 use synod_http::{Answer, Request};
 use synod_net::Rights;
@@ -56,7 +56,8 @@ impl Attempts {
             }
             None => {
                 let Entry { owner, key, .. } = &activity.entry;
-                let queue = format!("{owner} {:?}", key.functor());
+                let step = key.parts().nth(2).filter(|_| key.predicate() == Some((WORKFLOW, 3)));
+                let queue = format!("{owner} {:?}", step.unwrap_or(key).functor());
                 let _turn = self.wait_for_rate(&activity, queue, self.goals.acquire()).await;
                 self.attempt(&activity, self.solve(&activity)).await
             }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use synod_api::{Code, ErrorBody, error};
+use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::kb::Indicator;
 use synod_prolog::reading::{Form, Native, Reading};
 use synod_term::Term;
@@ -26,6 +27,12 @@ pub(super) struct Changes {
     found: BTreeMap<Indicator, (BTreeSet<usize>, BTreeSet<Kind>)>,
 }
 
+/// Whether a fact of a workflow is one that no program reads.
+fn is_of_timeline(fact: &Term) -> bool {
+    let slot = fact.parts().next().and_then(|it| it.parts().nth(1));
+    fact.parts().count() == 3 && slot.and_then(Term::predicate) == Some(("timeline", 0))
+}
+
 impl Changes {
     pub(super) fn new(now: Reading, handled: Option<Vec<String>>) -> Self {
         Self { now, handled, found: BTreeMap::new() }
@@ -37,6 +44,7 @@ impl Changes {
         let Some((name, arity)) = term.predicate().filter(|_| !changed.is_empty()) else { return };
         let is_handled = |all: &Vec<String>| all.contains(&format!("{name}/{arity}"));
         if name.starts_with('$')
+            || name.starts_with(WORKFLOW_FACTS) && is_of_timeline(term)
             || kind == Kind::Event && !self.handled.as_ref().is_none_or(is_handled)
         {
             return;
@@ -67,7 +75,11 @@ impl Changes {
             let kinds = kinds.iter().map(|it| if *it == Kind::Fact { "facts" } else { "events" });
             let kinds = kinds.collect::<Vec<_>>().join(" and ");
             let rule = |form| self.now.extended(&of.name, of.arity as usize, arguments, form);
-            if is_swi {
+            if of.name.starts_with(WORKFLOW_FACTS) {
+                lines.push(format!(
+                    "  facts of {of}: no line can say this for workflows. Wait until they have ended, and their results have expired"
+                ));
+            } else if is_swi {
                 lines.push(format!("  {kinds} of {of}, one of:"));
                 lines.push(format!("    {}  % [a,b] and []", rule(Form::LIST)));
                 lines.push(format!("    {}  % \"ab\" and \"\"", rule(Form::STRING)));

@@ -1,9 +1,11 @@
 //! The facts of workflows: `Name(Key, Subject, Status, Run)` for the slot `run`, and `Name(Key-Slot, Subject, Value)` for all others.
 
+use crate::activity::cause_of;
 use crate::engine::host::{Host, Reply};
-use crate::terms::arguments::{chars, encoded, take, unknown};
+use crate::terms::arguments::{arguments, chars, encoded, take, unknown};
 use crate::terms::errors::{self, Ball};
 use crate::workflow::brief;
+use synod_core::agenda::WORKFLOW;
 use synod_core::kb::End;
 use synod_term::Term;
 
@@ -44,6 +46,12 @@ impl Host {
                 let end = if chars(end) == "a" { End::First } else { End::Last };
                 self.add_to_slot(end, key, slot, take(value))?;
             }
+            // A test sends no requests.
+            ("keep_cause", [_]) if self.run.recorded.is_some() => {}
+            ("keep_cause", [key]) => {
+                let cause = cause_of(&self.cause()?);
+                self.add_to_slot(End::Last, key, &Term::atom("cause"), cause)?;
+            }
             ("record", [key, place, what, outcome]) => {
                 let (slot, time) = (Term::atom("timeline"), Term::integer(self.cause()?.time));
                 let pattern = self.slot_pattern(key, &slot, None);
@@ -57,6 +65,19 @@ impl Host {
             _ => return Err(unknown(name)),
         }
         Ok(Reply::Done)
+    }
+
+    /// Returns what the idempotency key of an activity follows from. For that of a workflow it is the workflow's start: after
+    /// a restore, another branch of a join may be the last, and so another trigger may begin the same activity.
+    pub(in crate::engine::host) fn cause_of_activity(&mut self, key: &Term) -> Result<Term, Ball> {
+        if key.predicate() == Some((WORKFLOW, 3)) && self.workflows.compiled.is_some() {
+            let pattern = self.slot_pattern(&arguments(key)[1], &Term::atom("cause"), None);
+            let page = self.facts.find_here(pattern)?;
+            if let [cause] = arguments(&self.value_of(page.facts.first().map(|it| &*it.fact))?) {
+                return Ok(cause.clone());
+            }
+        }
+        Ok(cause_of(&self.cause()?))
     }
 
     fn add_to_slot(&mut self, end: End, key: &Term, slot: &Term, value: Term) -> Result<(), Ball> {
