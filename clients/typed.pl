@@ -10,6 +10,8 @@
 :- exported(same(+value:json, -same:json)).
 :- exported(notes(+topic:string, -value:json)).
 :- exported(add_note(+topic:string, +value:json, -count:integer), [writes]).
+:- exported(request(+topic:string, -count:integer), [writes, result(verdict)]).
+:- exported(verdict(+topic:string, -value:integer)).
 :- exported(secrets(-text:string), [to(users)]).
 :- exported(add_secret(+text:string), [to(users), writes]).
 
@@ -21,6 +23,10 @@ add_note(Topic, Value, Count) :-
     assertz(note(Topic, Value)),
     findall(x, note(Topic, _), All),
     length(All, Count).
+
+request(Topic, Count) :- ( Topic == "" -> refuse(empty) ; add_note(Topic, null, Count) ).
+
+verdict(Topic, Value) :- note(Topic, Value), integer(Value), ( Value < 0 -> refuse(declined) ; true ).
 
 secrets(Text) :- caller(user(User)), secret(User, Text).
 

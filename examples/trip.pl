@@ -19,7 +19,9 @@ docs/guides/workflows.md explains the rules.
 :- replicated(agency(url:string, seconds_to_approve:number)).
 :- replicated(approved(trip:integer, by:atom) + unique(trip)).
 :- workflow(trip/2).
-:- exported([request(+id:integer), approve(+id:integer, +by:atom), withdraw(+id:integer)], [writes]).
+:- exported(request(+id:integer), [writes, result(seat)]).
+:- exported(seat(+id:integer, -seat:string)).
+:- exported([approve(+id:integer, +by:atom), withdraw(+id:integer)], [writes]).
 
 trip(Id, Seat) :-
     book(flight, Id, Seat),
@@ -45,6 +47,7 @@ ask(Path, Answer) :-
     await_activity(http(Url, [method(post), path(Path)]), [timeout(2), retries(inf), backoff(0.1, 30)], response(_, _, Answer)).
 
 request(Id) :- ( approved(Id, _) -> refuse(booked(Id)) ; start_workflow(trip(Id), trip(Id, _)) ).
+seat(Id, Seat) :- workflow_status(trip(Id), Status), ( Status = error(Why) -> refuse(Why) ; Status = ok(trip(_, Seat)) ).
 approve(Id, By) :- workflow_status(trip(Id), running), signal_workflow(trip(Id), approved(By)).
 withdraw(Id) :- cancel_workflow(trip(Id)).
 

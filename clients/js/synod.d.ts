@@ -178,6 +178,8 @@ export type Request = {
     json?: string;
     /** Its `Idempotency-Key`. */
     key?: string;
+    /** For how many seconds the node is to wait for a result. */
+    wait?: number;
 };
 /** An error of the API, or `unreachable`, `closed`, `unknown`, `other_log`, `other_user` or `no_token` from the client itself. */
 export declare class SynodError extends Error {
@@ -197,6 +199,10 @@ export declare class SynodError extends Error {
     once: Once | undefined;
     /** The key of a call by `rpc`, to send it again. */
     key: string | undefined;
+    /** From `waitRpc`: the answer of the call, if that has committed. */
+    started: any;
+    /** From `waitRpc`: what to wait for again. */
+    pending: { name: string; inputs: object } | undefined;
     /** With the code `event`: what has become of the event. */
     reply: Reply | undefined;
     /** With the code `event`: where the event is committed. */
@@ -263,6 +269,11 @@ export declare class Synod {
      * Integers beyond 2^53 are `BigInt`s, both ways.
      */
     rpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable & { key?: string }): Promise<T[] & { readonly index: number }>;
+    /**
+     * Calls a typed export, and waits for its `result`, or for the first answers of a read. After `timeout` milliseconds it throws
+     * the code `pending`. The answers and any error have `started` if the call has committed.
+     */
+    waitRpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable & { key?: string; timeout?: number }): Promise<T[] & { readonly index: number; readonly started: any }>;
     /** Follows the answers of a typed export that only reads, as `live` does those of a goal. */
     liveRpc<T = any>(agent: string, name: string, inputs?: object, options?: Stoppable): AsyncGenerator<LiveChange<T>, void, void>;
     /**

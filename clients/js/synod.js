@@ -9,7 +9,7 @@ import { followAnswers, followGoal, solve } from './synod/goals.js';
 import { Http } from './synod/http.js';
 import { LogReader } from './synod/log.js';
 import { get, getOutcome, post } from './synod/requests.js';
-import { call, route } from './synod/rpc.js';
+import { call, callAndWait, route } from './synod/rpc.js';
 import { Streams } from './synod/streams.js';
 import { returnable } from './synod/tasks.js';
 import { withWarnings } from './synod/warnings.js';
@@ -63,6 +63,11 @@ export class Synod {
   /** @type {Declared['rpc']} */
   rpc(agent, name, inputs = {}, { signal, key } = {}) {
     return this.#http.tasks.within(signal, (signal) => call(this.#http.forCall(), route(agent, name, inputs), this.#patience, signal, key));
+  }
+
+  /** @type {Declared['waitRpc']} */
+  waitRpc(agent, name, inputs = {}, { signal, ...rest } = {}) {
+    return this.#http.tasks.within(signal, (signal) => callAndWait(this.#http.forCall(), { ...rest, agent, name, inputs }, this.#patience, signal));
   }
 
   /** @type {Declared['liveRpc']} */

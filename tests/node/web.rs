@@ -18,6 +18,7 @@ mod proxied;
 #[cfg(feature = "backup")]
 mod repair;
 mod restored_cluster;
+mod results;
 mod rpc;
 mod scaling;
 mod shares;

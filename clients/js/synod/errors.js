@@ -39,6 +39,10 @@ export class SynodError extends Error {
     this.once = body.once;
     /** The key of a call by `rpc`, to send it again. */
     this.key = body.key;
+    /** From `waitRpc`: the answer of the call, if that has committed. @type {any} */
+    this.started = undefined;
+    /** From `waitRpc`: what to wait for again. @type {{ name: string, inputs: object } | undefined} */
+    this.pending = undefined;
     /** With the code `event`: what has become of the event, and where it is committed. */
     this.reply = body.reply;
     this.index = body.index;

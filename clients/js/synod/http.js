@@ -207,12 +207,13 @@ export class Http {
    * @param {AbortSignal} signal
    */
   async #respond(url, request, accept, signal) {
-    const { method, path, key, json } = request;
+    const { method, path, key, json, wait } = request;
     /** @type {Record<string, string>} */
     const headers = { authorization: `Bearer ${await this.bearer.token(signal)}`, accept };
     const body = json ?? (request.body && JSON.stringify(this.nodes.bodyOf(this.bearer.identity, request)));
     if (body) headers['content-type'] = 'application/json';
     if (key) headers['idempotency-key'] = key;
+    if (wait !== undefined) headers.prefer = `wait=${wait}`;
     signal.throwIfAborted();
     const response = await this.#heard(url, this.#fetch(url + path, { method, headers, signal, body }), signal);
     if (response.ok) return response;

@@ -38,6 +38,25 @@ test('a write whose answer is lost happens once, and an unknown outcome has its 
   assert.deepEqual(await client(t).rpc('bank', 'add_note', note, { key }), [{ count: 2 }]);
 });
 
+test('errors of a wait say whether the call has committed', async (t) => {
+  const [synod, topic] = [client(t), randomUUID()];
+  await assert.rejects(synod.waitRpc('bank', 'request', { topic: '' }), { code: 'refused', started: undefined });
+  const pending = { name: 'verdict', inputs: { topic } };
+  await assert.rejects(synod.waitRpc('bank', 'request', { topic }, { timeout: 0 }), { code: 'pending', started: { count: 1 }, pending });
+  const later = assert.rejects(synod.waitRpc('bank', pending.name, pending.inputs), { message: 'declined' });
+  await synod.rpc('bank', 'add_note', { topic, value: -1 });
+  await later;
+  await assert.rejects(synod.waitRpc('bank', 'request', { topic }), { code: 'refused', started: { count: 3 } });
+});
+
+test('a wait goes on at another node, and starts nothing twice', async (t) => {
+  const [first, topic] = [await proxy(t), randomUUID()];
+  await client(t).rpc('bank', 'add_note', { topic, value: 1 });
+  first.losesAnswer = () => true;
+  const answers = await client(t, {}, [first.url, url]).waitRpc('bank', 'request', { topic });
+  assert.deepEqual([answers, answers.started], [[{ value: 1 }], { count: 2 }]);
+});
+
 test('a query passes a dead node, and is not sent twice', async (t) => {
   const [dead, losing] = [await proxy(t), await proxy(t)];
   dead.isDown = true;

@@ -128,6 +128,18 @@ class AsyncClient(Base):
         """Like `Client.rpc`. It does not wait for earlier calls."""
         return await self._run(rpc.call(self._link.for_call(), agent, name, inputs, key))
 
+    async def wait_rpc(
+        self,
+        agent: str,
+        name: str,
+        inputs: Mapping[str, Any] | None = None,
+        *,
+        key: str | None = None,
+        timeout: float | None = None,
+    ) -> Answers:
+        """Like `Client.wait_rpc`."""
+        return await self._run(rpc.wait(self._link.for_call(), agent, name, inputs, key, timeout))
+
     def live_rpc(
         self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
     ) -> AsyncStream[RpcChange]:

@@ -138,6 +138,22 @@ class Client(Base):
         """Calls a typed export. A write happens once for its `key`, by default a new one."""
         return self._run(rpc.call(self._link.for_call(), agent, name, inputs, key))
 
+    def wait_rpc(
+        self,
+        agent: str,
+        name: str,
+        inputs: Mapping[str, Any] | None = None,
+        *,
+        key: str | None = None,
+        timeout: float | None = None,
+    ) -> Answers:
+        """Calls a typed export, and waits for its `result`, or for the first answers of a read.
+
+        After `timeout` seconds it raises the code `pending`.
+        An error has `started` if the call has committed.
+        """
+        return self._run(rpc.wait(self._link.for_call(), agent, name, inputs, key, timeout))
+
     def live_rpc(
         self, agent: str, name: str, inputs: Mapping[str, Any] | None = None
     ) -> Stream[RpcChange]:

@@ -26,6 +26,10 @@ class SynodError(Exception):
     data: Any = None
     # That of a call by `rpc`, to send it again.
     key: str | None = None
+    # From `wait_rpc`: the answer of the call, if that has committed.
+    started: dict[str, Any] | None = None
+    # From `wait_rpc`: the `name` and the `inputs` with which to wait again.
+    pending: dict[str, Any] | None = None
 
     def __init__(
         self,

@@ -51,6 +51,9 @@ class Change:
 class Answers(list[dict[str, Any]]):
     """The answers of a typed export, as of `log_index`."""
 
+    # From `wait_rpc`: the answer of the call whose result these are.
+    started: dict[str, Any] | None = None
+
     def __init__(self, answers: Iterable[dict[str, Any]], log_index: int) -> None:
         super().__init__(answers)
         self.log_index = log_index

@@ -54,6 +54,30 @@ class Several(NodeTest):
             answers = self.client.rpc("bank", "same", {"value": value})
             self.assertEqual(repr(answers), repr([{"same": value}]))
 
+    def failure(self, topic: str, timeout: float | None = None) -> synod.SynodError:
+        with self.assertRaises(synod.SynodError) as caught:
+            self.client.wait_rpc("bank", "request", {"topic": topic}, timeout=timeout)
+        return caught.exception
+
+    def test_errors_of_a_wait_say_whether_the_call_has_committed(self) -> None:
+        topic = str(self.note["topic"])
+        self.assertIsNone(self.failure("").started)
+        late = self.failure(topic, 0)
+        self.assertEqual((late.code, late.started), ("pending", {"count": 1}))
+        self.assertEqual(late.pending, {"name": "verdict", "inputs": {"topic": topic}})
+        self.client.rpc("bank", "add_note", {"topic": topic, "value": -1})
+        declined = self.failure(topic)
+        self.assertEqual((declined.code, declined.started), ("refused", {"count": 3}))
+
+    def test_a_wait_goes_on_at_another_node_and_starts_nothing_twice(self) -> None:
+        inputs = {"topic": self.note["topic"]}
+        self.client.rpc("bank", "add_note", self.note)
+        with Proxy() as proxy:
+            proxy.lose("/v1/rpc/bank/request", "all")
+            answers = self.of(proxy.url, URL).wait_rpc("bank", "request", inputs)
+        self.assertEqual((answers, answers.started), ([{"value": 1}], {"count": 2}))
+        self.assertEqual(self.client.wait_rpc("bank", "verdict", inputs), answers)
+
     def test_writes_whose_answers_are_lost_happen_once(self) -> None:
         name = self.account()
         with Proxy() as proxy:

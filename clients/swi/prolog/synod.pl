@@ -4,7 +4,7 @@
               synod/run,
               synod/writes
             ]).
-:- reexport(synod/rpc, [synod_rpc/4, synod_rpc/5]).
+:- reexport(synod/rpc, [synod_rpc/4, synod_rpc/5, synod_wait_rpc/4, synod_wait_rpc/5]).
 :- reexport(synod/client, [synod_connect/3, synod_request/4, synod_request/5]).
 
 /** <module> Ask Synod nodes, follow what changes there, and write

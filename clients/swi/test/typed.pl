@@ -36,6 +36,23 @@ test(unknown_has_the_key, [Answers = [_{count:1}], cleanup(lose_answers(0))]) :-
     catch(synod_rpc(bank, add_note, Inputs, _, [node(proxy), timeout(1)]), error(synod(unknown, _), Details), true),
     get_dict(key, Details, Key),
     synod_rpc(bank, add_note, Inputs, Answers, [key(Key)]).
+test(errors_of_a_wait, [Name, Inputs, Started] = ["verdict", _{topic:_}, _{count:3}]) :-
+    uuid(Topic),
+    catch(synod_wait_rpc(bank, request, _{topic:""}, _), error(synod(refused, _), Unwritten), true),
+    \+ get_dict(started, Unwritten, _),
+    catch(synod_wait_rpc(bank, request, _{topic:Topic}, _, [wait(0)]), error(synod(pending, _), Late), true),
+    get_dict(pending, Late, _{name:Name, inputs:Inputs}),
+    synod_rpc(bank, add_note, _{topic:Topic, value: -1}, _),
+    catch(synod_wait_rpc(bank, request, Inputs, _), error(synod(refused, _), Declined), true),
+    get_dict(started, Declined, Started).
+test(a_wait_starts_nothing_twice, Answers-Started = [_{value:1}]-_{count:2}) :-
+    uuid(Topic), synod_rpc(bank, add_note, _{topic:Topic, value:1}, _), proxy_first, lose_answers(1),
+    synod_wait_rpc(bank, request, _{topic:Topic}, Answers, [node(several), started(Started)]).
+test(a_wait_goes_on_at_another_node, Answers-Started = [_{same:1}]-_{id:7}) :-
+    canned(['application/json'-'{"answers":[{"id":7}],"pending":{"name":"same","inputs":{"value":1}}}',
+            'application/json'-'{"answ'], Stopping),
+    before_node([Stopping]),
+    synod_wait_rpc(bank, request, _{}, Answers, [node(several), started(Started)]).
 test(refused, all(X == [1])) :- bound(_, Dead), before_node([Dead]), synod_query(X = 1, [node(several)]).
 test(hung, Answers = [_]) :-
     bound(Socket, Hung), tcp_listen(Socket, 5), before_node([Hung]),

@@ -30,6 +30,7 @@
 % | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws beyond this time per answer, inference count or engine memory |
 % | `answers(N)` | stops after N answers |
 % | `writes` | requires a transaction (`synod transact`), and answers only after a commit |
+% | `result(Name)` | with `writes`: names the typed export whose answer a caller can [wait for](../guides/rpc.md#wait-for-a-result) |
 %
 % Errors with `writes`: `permission_error(call, outside_transaction, PI)` for queries, live goals, pengines and other
 % agents; `permission_error(call, combined_goals, PI)` if a remote goal calls anything else as well. The program's own
@@ -50,6 +51,7 @@ export_options([Option|Options], To, Limits) :-
     (   var(Option) -> instantiation_error(exported/2)
     ;   Option = to(Who), is_caller(Who) -> To = [Who|To1], Limits = Limits1
     ;   Option == writes -> To = To1, Limits = [writes|Limits1]
+    ;   Option = result(Export), atom(Export) -> To = To1, Limits = [Option|Limits1]
     ;   Option = time(Seconds) ->
         seconds_micros(Seconds, exported/2, Micros),
         Millis is max(1, Micros // 1000),

@@ -10,6 +10,7 @@ mod calls;
 mod cron_warnings;
 mod evaluated;
 mod explaining;
+mod export_results;
 mod exported;
 mod fallback;
 mod forked;

@@ -58,7 +58,7 @@ pub use agenda::schedules::fire_schedules;
 pub use agent::missed::FILE as MISSED_FILE;
 pub use begun::Expected;
 pub use clients::goals::{Goals, SolveKind};
-pub use clients::rpc::{Answered, Rpc};
+pub use clients::rpc::{Answered, Rpc, RpcRoute};
 pub use clients::term_goal::TermGoal;
 pub use clients::webhook::{Undelivered, Webhook};
 use context::Context;

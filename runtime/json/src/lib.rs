@@ -13,6 +13,7 @@ mod error;
 mod path;
 mod read;
 mod relation;
+mod result;
 mod shape;
 mod signature;
 mod types;

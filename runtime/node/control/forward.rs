@@ -25,15 +25,16 @@ use synod_space::Space;
 pub(super) const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// What is passed on of a request, beside its body.
+#[derive(Clone)]
 pub(super) struct Head {
     method: Method,
-    uri: Uri,
+    pub(super) uri: Uri,
     accept: Option<HeaderValue>,
     pub(super) key: Option<HeaderValue>,
     pub(super) visitor: Option<Visitor>,
     /// Further headers that the route needs.
     pub(super) headers: HeaderMap,
-    is_forwarded: bool,
+    pub(super) is_forwarded: bool,
 }
 
 /// An agent, and the other members that have it. The one that runs it comes first.
@@ -143,6 +144,25 @@ impl Head {
             }
         }
         None
+    }
+
+    /// Returns the response of another member to a typed call, or `None` if this node is to answer.
+    pub(super) async fn pass_on(
+        &self,
+        node: &Node,
+        agent: &str,
+        body: &Bytes,
+    ) -> Result<Option<Response>, ErrorBody> {
+        // Boxed, since every request would otherwise be moved with room for these.
+        let to = Box::pin(self.elsewhere(node, Some(agent), None, Presence::Alive)).await;
+        let Some(to) = to else { return Ok(None) };
+        let response = Box::pin(self.send(node, &to, body.clone())).await;
+        if response.is_none() && node.agents.presence(Some(agent), None) == Presence::Absent {
+            let why =
+                format!("no member within reach has {agent}: try again, or see `synod status`");
+            return Err(error(Code::Busy, why));
+        }
+        Ok(response)
     }
 
     /// Returns the response of the first member that takes the request, if any does.

@@ -28,7 +28,7 @@ const MAX_GOAL_BYTES: usize = 256 << 20;
 const WEBHOOKS: &str = "/v1/webhooks/";
 /// What a goal counts for at least, in bytes.
 const MIN_GOAL_BYTES: usize = 8 << 10;
-/// Maximum number of clients that wait for events: gossip, changes, a reply or an agent's log. They are mostly idle, so they do
+/// Maximum number of clients that wait for events: gossip, changes, a reply, a result or an agent's log. They are mostly idle, so they do
 /// not count as requests.
 pub const MAX_LISTENING: usize = 192;
 /// The same for clients over the network, who take no slots of those on the socket.

@@ -3,21 +3,22 @@
 use super::forward::{Head, unless_coming};
 use super::handler::{InPath, stopping};
 use super::marks::following;
+use super::prefer::Preferred;
 use super::rpc_document::document;
+use super::rpc_response::respond;
+use super::rpc_wait::call_and_wait;
 use super::streaming::{sse, until_stopped};
 use crate::node::Node;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::HeaderValue;
-use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use synod_agents::{Answered, Presence, Rpc};
+use synod_agents::Rpc;
 use synod_api::{Answer, Code, ErrorBody, LiveEvent, error};
 use synod_capability::Role::{Ask, Read};
 use synod_capability::{ApiError, RawBody, Routes, mark_listening};
@@ -48,22 +49,17 @@ async fn call(
     State(node): State<Node>,
     names: Names,
     head: Head,
+    Preferred(wait): Preferred,
     RawBody(body): RawBody,
 ) -> Result<Response, ApiError> {
     let Path((agent, name)) = names?;
     let head = head.with_user_of_query()?;
-    let here = async {
-        let Answered { answers, index, is_replayed } =
-            node.agents.goals.rpc(rpc(&agent, name, &head, &body)?).await?;
-        let mut response = format!("{{\"answers\":[{}]}}", answers.join(",")).into_response();
-        let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        headers.insert("synod-index", index.into());
-        if is_replayed {
-            headers.insert("idempotent-replayed", HeaderValue::from_static("true"));
-        }
-        Ok(response)
-    };
+    if let Some(wait) = wait {
+        let call = rpc(&agent, name, &head, &body)?;
+        return Ok(Box::pin(call_and_wait(&node, head, call, wait)).await?);
+    }
+    let here =
+        async { Ok(respond(node.agents.goals.rpc(rpc(&agent, name, &head, &body)?).await?, None)) };
     wherever(&node, &agent, &head, &body, here).await
 }
 
@@ -106,18 +102,8 @@ async fn wherever(
     body: &Bytes,
     here: impl Future<Output = Result<Response, ErrorBody>>,
 ) -> Result<Response, ApiError> {
-    // Boxed, since every request would otherwise be moved with room for these.
-    if let Some(to) = Box::pin(head.elsewhere(node, Some(agent), None, Presence::Alive)).await {
-        match Box::pin(head.send(node, &to, body.clone())).await {
-            Some(response) => return Ok(response),
-            None if node.agents.presence(Some(agent), None) == Presence::Absent => {
-                return Err(ApiError::new(
-                    Code::Busy,
-                    format!("no member within reach has {agent}: try again, or see `synod status`"),
-                ));
-            }
-            None => {}
-        }
+    if let Some(response) = head.pass_on(node, agent, body).await? {
+        return Ok(response);
     }
     match here.await {
         Ok(response) => Ok(response),

@@ -1,7 +1,7 @@
 //! The OpenAPI document of an agent's typed exports. It is of version 3.0, which more generators take than 3.1.
 
 use serde_json::{Map, Value, json};
-use synod_api::ExportInfo;
+use synod_agents::RpcRoute;
 
 /// Each is listed, since some generators pass over ranges and defaults.
 const ERRORS: [(&str, &str); 8] = [
@@ -15,13 +15,13 @@ const ERRORS: [(&str, &str); 8] = [
     ("504", "The outcome is unknown: send it again with the same Idempotency-Key."),
 ];
 
-pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
+pub(super) fn document(agent: &str, routes: &[RpcRoute]) -> Value {
     let (text, mut paths) = (json!({"type": "string"}), json!({}));
     let mut schemas =
         json!({"Error": object([("code", text.clone()), ("message", text.clone())], false)});
     schemas["Error"]["properties"]["data"] =
         json!({"description": "The reason of a refusal, if it is JSON."});
-    for (name, route) in routes {
+    for RpcRoute { name, export: route, result } in routes {
         let of = |input: bool| {
             object(
                 route
@@ -49,10 +49,29 @@ pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
             operation["responses"][status] =
                 json!({"description": about, "content": content("Error")});
         }
+        let mut headers = Vec::new();
         if route.writes {
-            operation["parameters"] =
-                json!([{"name": "Idempotency-Key", "in": "header", "schema": text}]);
+            headers.push(json!({"name": "Idempotency-Key", "in": "header", "schema": text}));
         }
+        if let Some(result) = result {
+            schemas[&response]["properties"]["result"] = result_schema(result);
+        }
+        if let Some(read) = if route.writes { result.as_ref() } else { Some(name) } {
+            let about = format!("`wait=SECONDS` waits for the first answer or refusal of {read}.");
+            headers.push(
+                json!({"name": "Prefer", "in": "header", "description": about, "schema": text}),
+            );
+            // Both statuses share a schema, so that a generated client has one type for a success.
+            schemas[&response]["properties"]["pending"] = object(
+                [("name", text.clone()), ("inputs", named(&format!("{read}_request")))],
+                false,
+            );
+            let about =
+                "The wait has ended without a result. `pending` has the export to call later.";
+            operation["responses"]["202"] =
+                json!({"description": about, "content": content(&response)});
+        }
+        operation["parameters"] = headers.into();
         paths[format!("/v1/rpc/{agent}/{name}")]["post"] = operation;
     }
     json!({
@@ -63,6 +82,15 @@ pub(super) fn document(agent: &str, routes: &[(String, ExportInfo)]) -> Value {
         "security": [{"token": []}],
         "paths": paths,
         "components": {"schemas": schemas, "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}}},
+    })
+}
+
+fn result_schema(read: &str) -> Value {
+    let answers = json!({"type": "array", "items": named(&format!("{read}_answer"))});
+    json!({
+        "type": "object",
+        "description": format!("After a wait: the answers or the error of {read}. The call has committed."),
+        "properties": {"answers": answers, "error": named("Error")},
     })
 }
 

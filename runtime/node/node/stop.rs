@@ -7,17 +7,27 @@ use tokio::sync::Notify;
 #[derive(Default)]
 pub struct Stop {
     is_stopping: AtomicBool,
+    beginnings: Notify,
     requests: Notify,
 }
 
 impl Stop {
-    /// Tells those who ask from here on. Those who wait already go on.
+    /// Tells those who ask from here on. Those who wait in [`Stop::requested`] already go on.
     pub(super) fn begin(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
+        self.beginnings.notify_waiters();
     }
 
     pub(crate) fn has_begun(&self) -> bool {
         self.is_stopping.load(Ordering::Relaxed)
+    }
+
+    /// Resolves as soon as the node begins to stop, while it can still answer.
+    pub(crate) async fn begun(&self) {
+        let notified = self.beginnings.notified();
+        if !self.has_begun() {
+            notified.await;
+        }
     }
 
     /// Makes [`Stop::requested`] resolve, so that the node is shut down.

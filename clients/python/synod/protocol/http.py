@@ -30,6 +30,8 @@ class Request:
     # In place of `body`: the JSON for a typed export, where `null` is a value.
     inputs: str | None = None
     key: str | None = None
+    # For how many seconds the node is to wait for a result.
+    wait: int | None = None
 
     def encode(self, prefix: str, host: str, token: str) -> bytes:
         query = urlencode({name: _text(v) for name, v in self.query.items() if v is not None})
@@ -38,6 +40,8 @@ class Request:
         lines.append(f"Authorization: Bearer {token}")
         if self.key is not None:
             lines.append(f"Idempotency-Key: {self.key}")
+        if self.wait is not None:
+            lines.append(f"Prefer: wait={self.wait}")
         body = (self.inputs or "").encode()
         if self.body is not None:
             given = {name: value for name, value in self.body.items() if value is not None}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import time
 import uuid
 from collections.abc import Iterable, Mapping
@@ -10,7 +11,7 @@ from dataclasses import replace
 from typing import Any
 from urllib.parse import quote
 
-from ..errors import OutcomeUnknown, SynodError
+from ..errors import OutcomeUnknown, SynodError, error_of
 from ..results import Answers, RpcChange
 from .effects import Flow, Sleep, Steps
 from .http import Request
@@ -20,6 +21,8 @@ from .streams import STREAM, Live, watch
 Inputs = Mapping[str, Any] | None
 # Codes that settle a call, whatever has become of earlier attempts.
 VERDICTS = frozenset({"refused", "threw", "exists", "bad_request"})
+# For how many seconds one request waits for a result. Proxies end those that are silent for long.
+MAX_WAIT = 20
 
 
 def _route(agent: str, name: str, inputs: Inputs, suffix: str = "") -> Request:
@@ -28,19 +31,61 @@ def _route(agent: str, name: str, inputs: Inputs, suffix: str = "") -> Request:
 
 
 def call(link: Link, agent: str, name: str, inputs: Inputs, key: str | None) -> Steps[Answers]:
+    answer = yield from _send(link, _route(agent, name, inputs), key)
+    return Answers(answer["answers"], answer.get("index", 0))
+
+
+def wait(
+    link: Link, agent: str, name: str, inputs: Inputs, key: str | None, timeout: float | None
+) -> Steps[Answers]:
+    """Makes a call, and then those that the node names as pending, until there is a result."""
+    end = time.monotonic() + (math.inf if timeout is None else timeout)
+
+    def ask(name: str, inputs: Inputs) -> Steps[Any]:
+        seconds = math.ceil(max(0, min(MAX_WAIT, end - time.monotonic())))
+        return _send(link, replace(_route(agent, name, inputs), wait=seconds), key)
+
+    asked, answer = time.monotonic(), (yield from ask(name, inputs))
+    has_result = "pending" in answer or "result" in answer
+    started = next(iter(answer["answers"]), None) if has_result else None
+    pending, gaps = answer.get("pending"), pauses(1.0)
+    try:
+        while pending and ("pending" in answer or not answer["answers"]):
+            if time.monotonic() >= end:
+                raise SynodError("pending", f"{pending['name']} has no answer yet: wait again")
+            # A node that stops, or has too many waiters, answers at once.
+            yield Sleep(max(0, asked + next(gaps) - time.monotonic()))
+            asked = time.monotonic()
+            try:
+                answer = yield from ask(pending["name"], pending["inputs"])
+            except SynodError as error:
+                if not is_passing(error):
+                    raise
+        result = answer.get("result", answer)
+        if "error" in result:
+            raise error_of(result["error"])
+    except SynodError as error:
+        error.started, error.pending = started, pending
+        raise
+    answers = Answers(result["answers"], answer.get("index", 0))
+    answers.started = started
+    return answers
+
+
+def _send(link: Link, request: Request, key: str | None) -> Steps[Any]:
     """Sends a call until its outcome is known or the time is up."""
     key = str(uuid.uuid4()) if key is None else key
     if not (key and key.isascii() and key.isprintable()):
         raise ValueError("a key is to be printable ASCII, such as a UUID")
     # An answer that got lost has to be noticed here, so the link may not repeat the request.
-    request = replace(_route(agent, name, inputs), key=key, is_repeatable=False)
-    end = None if link.timeout is None else time.monotonic() + link.timeout
+    request = replace(request, key=key, is_repeatable=False)
+    waits = request.wait or 0
+    end = None if link.timeout is None else time.monotonic() + link.timeout + waits
     in_doubt = False
     for pause in pauses(1.0):
         try:
             left = None if end is None else max(end - time.monotonic(), 0.1)
-            answer = yield from link.fetch(request, left)
-            return Answers(answer["answers"], answer.get("index", 0))
+            return (yield from link.fetch(request, left))
         except SynodError as error:
             in_doubt |= is_passing(error) and not is_unbegun(error)
             if not is_passing(error) or (end is not None and time.monotonic() + pause > end):
@@ -51,6 +96,9 @@ def call(link: Link, agent: str, name: str, inputs: Inputs, key: str | None) -> 
                 unknown.key = key
                 raise unknown from error
         yield Sleep(pause)
+        if waits:
+            # The repeat only has to settle the call, in the time that is left.
+            request = replace(request, wait=0)
     raise AssertionError("the pauses do not end")
 
 

@@ -257,7 +257,12 @@ open_at(Accept, In, Index, Connection, Request, URL) :-
     Request = request(Method, Path, Body0),
     not_older(Connection, Path, Body0, Body),
     string_concat(URL, Path, Address),
-    attempt_time(Connection, Request, Timeout),
+    attempt_time(Connection, Request, Attempt),
+    (   option(prefer_wait(Wait), Options)
+    ->  atom_concat('wait=', Wait, Preference), Prefer = [request_header('Prefer'=Preference)],
+        ( Attempt == infinite -> Timeout = Attempt ; Timeout is Attempt + Wait )
+    ;   Prefer = [], Timeout = Attempt
+    ),
     token(Connection, Token),
     (   option(key(Key), Options) -> Keyed = [request_header('Idempotency-Key'=Key)] ; Keyed = [] ),
     (   option(ca(File), Options) -> Trust = [cacert_file(File)] ; Trust = [] ),
@@ -266,7 +271,7 @@ open_at(Accept, In, Index, Connection, Request, URL) :-
     ;   with_output_to(string(Json), json_write_dict(current_output, Body, [width(0)])),
         Content = [post(string('application/json', Json))]
     ),
-    append([Trust, Keyed, Content,
+    append([Trust, Keyed, Prefer, Content,
             [ method(Method), status_code(Status), authorization(bearer(Token)), redirect(false),
               request_header('Accept'=Accept), header(content_type, Type), header(synod_index, Index),
               timeout(Timeout) ]],
@@ -274,7 +279,7 @@ open_at(Accept, In, Index, Connection, Request, URL) :-
     debug(synod, "~w ~w ~p", [Method, Address, Body]),
     catch(http_open(Address, In, HttpOptions), Error, broken(Error)),
     set_stream(In, encoding(utf8)),
-    (   Status == 200
+    (   memberchk(Status, [200, 202])
     ->  assertz(source(In, Connection, URL)),
         ( sub_atom(Type, _, _, _, 'marks=1') -> assertz(awaits_end(In)) ; true )
     ;   call_cleanup(refused(In, Status), close_events(In))

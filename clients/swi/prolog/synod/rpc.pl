@@ -1,6 +1,8 @@
 :- module(synod_rpc,
           [ synod_rpc/4,        % +Agent, +Name, +Inputs, -Answers
             synod_rpc/5,        % +Agent, +Name, +Inputs, -Answers, +Options
+            synod_wait_rpc/4,   % +Agent, +Name, +Inputs, -Answers
+            synod_wait_rpc/5,   % +Agent, +Name, +Inputs, -Answers, +Options
             rpc_path/3          % +Agent, +Name, -Path
           ]).
 :- use_module(library(crypto)).
@@ -39,6 +41,80 @@ synod_rpc(Agent, Name, Inputs, Answers, Options) :-
     send(fetch(Connection, post, Path, Inputs, Answer), Key, sure, End, 0.02),
     ( option(index(Index), Options) -> Index = Answer.index ; true ),
     Answers = Answer.answers.
+
+%!  synod_wait_rpc(+Agent, +Name, +Inputs:dict, -Answers:list(dict)) is det.
+%!  synod_wait_rpc(+Agent, +Name, +Inputs:dict, -Answers:list(dict), +Options) is det.
+%
+%   Calls a typed export, and waits for its `result`, or for the first answers of a read. Options are
+%   those of synod_rpc/5, and:
+%
+%     - wait(+Seconds)
+%       Default is `infinite`.
+%     - started(-Answer)
+%       The answer of the call whose result Answers are, or `null`.
+%
+%   @throws error(synod(pending, Message), Details) when the time is up. Details.pending has the `name`
+%   and the `inputs` with which to wait again. Any error has Details.started if the call has committed.
+
+synod_wait_rpc(Agent, Name, Inputs, Answers) :- synod_wait_rpc(Agent, Name, Inputs, Answers, []).
+synod_wait_rpc(Agent, Name, Inputs, Answers, Options) :-
+    must_be(dict, Inputs),
+    key(Options, Key),
+    connection(Options, Connection),
+    option(wait(Seconds), Options, infinite),
+    ( Seconds == infinite -> End = infinite ; get_time(Now), End is Now + Seconds ),
+    Ask = ask(Connection, Agent, Key, End),
+    call(Ask, Name, Inputs, First),
+    findall(Pair, known(First, Pair), Known),
+    catch(( last_answer(First, Ask, End, 0.02, Last), result(Last, Found) ),
+          error(synod(Code, Message), Details0),
+          ( put_dict(Known, Details0, Details), throw(error(synod(Code, Message), Details)) )),
+    ( option(index(Index), Options) -> Index = Last.index ; true ),
+    ( option(started(Started), Options) -> option(started(Started), Known, null) ; true ),
+    Answers = Found.
+
+known(First, pending(Pending)) :- get_dict(pending, First, Pending).
+known(First, started(Started)) :-
+    ( get_dict(pending, First, _) ; get_dict(result, First, _) ),
+    get_dict(answers, First, [Started]).
+
+% For how many seconds one request waits for a result. Proxies end those that are silent for long.
+max_wait(20).
+
+seconds_to_wait(infinite, Seconds) :- !, max_wait(Seconds).
+seconds_to_wait(End, Seconds) :- max_wait(Max), get_time(Now), Seconds is ceiling(max(0, min(Max, End - Now))).
+
+ask(connection(URLs, Bearer, Own), Agent, Key, End, Name, Inputs, Answer) :-
+    rpc_path(Agent, Name, Path),
+    seconds_to_wait(End, Seconds),
+    deadline(connection(URLs, Bearer, Own), Deadline0),
+    ( Deadline0 =:= inf -> Deadline = Deadline0 ; Deadline is Deadline0 + Seconds ),
+    Fetch = ( seconds_to_wait(End, Left),
+              fetch(connection(URLs, Bearer, [key(Key), prefer_wait(Left)|Own]), post, Path, Inputs, Answer) ),
+    send(Fetch, Key, sure, Deadline, 0.02).
+
+last_answer(Answer, Ask, End, Pause, Last) :-
+    get_dict(pending, Answer, Pending), !,
+    _{name:Name, inputs:Inputs} :< Pending,
+    (   seconds_to_wait(End, 0)
+    ->  format(string(Why), "~w has no answer yet: wait again", [Name]),
+        throw(error(synod(pending, Why), _{}))
+    ;   true
+    ),
+    get_time(Asked),
+    (   catch(call(Ask, Name, Inputs, Next), Error, ( \+ is_passing(Error), throw(Error) )),
+        get_dict(answers, Next, [_|_])
+    ->  Last = Next
+    ;   % A node that stops, or has too many waiters, answers at once.
+        get_time(Now), Rest is Asked + Pause - Now, sleep(Rest),
+        Longer is min(1, Pause * 2),
+        last_answer(Answer, Ask, End, Longer, Last)
+    ).
+last_answer(Answer, _, _, _, Answer).
+
+result(Answer, Answers) :-
+    ( get_dict(result, Answer, Result) -> true ; Result = Answer ),
+    ( get_dict(error, Result, Error) -> api_error(Error) ; get_dict(answers, Result, Answers) ).
 
 rpc_path(Agent, Name, Path) :-
     uri_encoded(segment, Agent, First),

@@ -4,7 +4,7 @@ use super::Host;
 use crate::engine::conversions;
 use crate::engine::run::Phase;
 use crate::frame::{Answer, Caller, Export};
-use crate::terms::arguments::{arguments, items};
+use crate::terms::arguments::{arguments, chars, items};
 use crate::terms::errors::{self, Ball};
 use std::sync::Arc;
 use synod_json::Signature;
@@ -60,12 +60,19 @@ impl Host {
             }
             _ => {}
         }
+        let options = items(limits);
+        let mut results = options.iter().filter(|it| it.predicate() == Some(("result", 1)));
+        let result = results.next().and_then(|it| it.parts().next()).map(chars);
+        if results.next().is_some() {
+            return Err(wrong("an export can have only one result"));
+        }
         self.loading.exports.push(Export {
             predicate: format!("{name}/{arity}"),
             about: String::new(),
             to: items(to).iter().map(Term::to_string).collect(),
             writes: items(limits).contains(&Term::atom("writes")),
             signature: signature.as_ref().and_then(|_| head.encode().ok()),
+            result,
         });
         access.signatures.extend(signature.map(Arc::new));
         access.add(name, arity, to, limits);

@@ -300,6 +300,7 @@ impl Host {
     pub(crate) fn loaded(&mut self, text: &str) -> bool {
         let (partitions, key_rule) = self.partitions(text);
         self.declare_references(text);
+        self.check_export_results();
         if self.loading.has_errors() {
             self.report_not_loaded();
             return false;

@@ -18,6 +18,8 @@ pub(crate) struct Exports {
     pub(crate) infos: Vec<ExportInfo>,
     /// The typed ones, each with all that is declared of its predicate.
     pub(crate) routes: Vec<(Signature, ExportInfo)>,
+    /// The name in each `result/1`, by the predicate that has the option.
+    results: BTreeMap<String, String>,
     /// One for each exported predicate.
     pub(crate) meters: Vec<Arc<Meter>>,
     /// The turn of the calls that run again only for the list of failures. Each that waits has a clone.
@@ -38,7 +40,8 @@ impl Exports {
             schema: it.column.schema(),
         };
         let mut all = Self::default();
-        for Export { predicate, about, to, writes, signature } in exports {
+        for Export { predicate, about, to, writes, signature, result } in exports {
+            all.results.extend(result.map(|it| (predicate.clone(), it)));
             let signature =
                 signature.and_then(|it| Signature::of(&Term::decode_spelled(&it).ok()?).ok());
             let fields = signature.as_ref().map(|it| it.fields.iter().map(field).collect());
@@ -66,6 +69,11 @@ impl Exports {
 
     pub(crate) fn route(&self, name: &str) -> Option<&(Signature, ExportInfo)> {
         self.routes.iter().find(|it| it.0.name == name)
+    }
+
+    /// Returns the route that has the result of an export.
+    pub(crate) fn result_of(&self, export: &ExportInfo) -> Option<&(Signature, ExportInfo)> {
+        self.route(self.results.get(&export.predicate)?)
     }
 
     pub(crate) fn meter(&self, (name, arity): (&str, usize)) -> Option<&Arc<Meter>> {

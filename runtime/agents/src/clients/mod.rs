@@ -2,6 +2,7 @@
 
 pub(crate) mod goals;
 pub(crate) mod predicates;
+mod results;
 pub(crate) mod rpc;
 pub(crate) mod term_goal;
 pub(crate) mod udp;

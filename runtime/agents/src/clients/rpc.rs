@@ -58,6 +58,17 @@ pub struct Answered {
     pub is_replayed: bool,
 }
 
+/// A typed export, as one client may call it.
+#[derive(Debug)]
+pub struct RpcRoute {
+    /// The name in its path.
+    pub name: String,
+    /// Its declaration.
+    pub export: ExportInfo,
+    /// The route that has its result.
+    pub result: Option<String>,
+}
+
 /// Why a call has ended before its last answer.
 enum Unanswered {
     Threw(Thrown, Box<Goal>),
@@ -82,21 +93,31 @@ impl Goals {
     pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
         let began = Instant::now();
         let (agent, checked) = self.checked(&rpc).await?;
+        self.answer_metered(&agent, rpc, checked, began).await
+    }
+
+    pub(super) async fn answer_metered(
+        &self,
+        agent: &AgentHandle,
+        rpc: Rpc,
+        checked: Checked,
+        began: Instant,
+    ) -> Result<Answered, ErrorBody> {
         let via = if rpc.is_webhook() { Via::Webhook } else { Via::Route };
-        let call = metering::begin_route(&agent, &rpc.name, via, began);
-        match self.answer(&agent, rpc, checked).await {
+        let call = metering::begin_route(agent, &rpc.name, via, began);
+        match self.answer(agent, rpc, checked).await {
             Ok(done) => {
                 call.end(if done.answers.is_empty() { Outcome::NoAnswer } else { Outcome::Ok });
                 Ok(done)
             }
             Err(Unanswered::Failed(why)) => {
-                metering::failed(&agent, &call, &why);
+                metering::failed(agent, &call, &why);
                 Err(why)
             }
             Err(Unanswered::Threw(thrown, goal)) => {
-                metering::threw(&self.context, &agent, &goal, &call, &thrown);
+                metering::threw(&self.context, agent, &goal, &call, &thrown);
                 // Boxed, since every call would otherwise be moved with room for it.
-                Err(Box::pin(thrown.report(&self.context, &agent, &goal, call.destroyed)).await)
+                Err(Box::pin(thrown.report(&self.context, agent, &goal, call.destroyed)).await)
             }
         }
     }
@@ -142,7 +163,14 @@ impl Goals {
 
     /// Returns the answers of a call, and then how they change. The text of each is its JSON.
     pub async fn live_rpc(&self, rpc: Rpc) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
-        let (agent, checked) = self.checked(&rpc).await?;
+        let agent = self.agent_to_follow(&rpc).await?;
+        live::follow(&self.context, &agent, Asked::Typed(rpc.name, rpc.body), rpc.visitor, None)
+            .await
+    }
+
+    /// Returns the agent of a call, if the caller may have the call solved again and again.
+    pub(super) async fn agent_to_follow(&self, rpc: &Rpc) -> Result<AgentHandle, ErrorBody> {
+        let (agent, checked) = self.checked(rpc).await?;
         let refusal = || {
             error(
                 Code::BadRequest,
@@ -154,21 +182,25 @@ impl Goals {
             metering::failed(&agent, &call, &why);
             return Err(why);
         }
-        live::follow(&self.context, &agent, Asked::Typed(rpc.name, rpc.body), rpc.visitor, None)
-            .await
+        Ok(agent)
     }
 
-    /// Returns the typed exports that a client may call, with their names.
+    /// Returns the typed exports that a client may call.
     pub async fn routes(
         &self,
         agent: &str,
         visitor: Option<&Visitor>,
-    ) -> Result<Vec<(String, ExportInfo)>, ErrorBody> {
+    ) -> Result<Vec<RpcRoute>, ErrorBody> {
         let agent = self.loaded_agent(agent, visitor)?;
         switch::wait_for_program(&agent).await?;
         let exports = agent.status.routes();
         let open = exports.routes.iter().filter(|it| is_open_to(&it.1, visitor));
-        Ok(open.map(|(signature, info)| (signature.name.clone(), info.clone())).collect())
+        let routes = open.map(|(signature, export)| {
+            let result = exports.result_of(export).filter(|it| is_open_to(&it.1, visitor));
+            let result = result.map(|it| it.0.name.clone());
+            RpcRoute { name: signature.name.clone(), export: export.clone(), result }
+        });
+        Ok(routes.collect())
     }
 
     pub(super) fn loaded_agent(
@@ -196,7 +228,7 @@ impl Goals {
     }
 
     /// Returns the agent of a call, and what its program says to the call.
-    async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, Checked), ErrorBody> {
+    pub(super) async fn checked(&self, rpc: &Rpc) -> Result<(AgentHandle, Checked), ErrorBody> {
         swapped::wait(&self.context, &rpc.agent).await;
         let agent = self.loaded_agent(&rpc.agent, rpc.visitor.as_ref())?;
         let checked = match check(&agent, rpc) {

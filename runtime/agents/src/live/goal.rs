@@ -28,6 +28,8 @@ const MAX_CHUNK: u32 = 1024;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after a goal was solved.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
+/// How many of the first runs of a goal have no pause after them if they find no answer, since a caller may be waiting for one.
+const PROMPT_RUNS: u64 = 4;
 
 /// The answers. `index` is that of the facts, as far as it is known.
 struct Solution {
@@ -56,7 +58,7 @@ impl LiveGoal {
     /// Keeps the answers up to date as long as somebody is told of them.
     pub(super) async fn keep(self: Arc<Self>, context: Arc<Context>, goals: Arc<SpaceGoals>) {
         let (mut logged, mut callees) = (None, Callees::default());
-        loop {
+        for run in 0.. {
             let started = Instant::now();
             // What has changed until now is read.
             let _ = self.changed.notified().now_or_never();
@@ -66,6 +68,7 @@ impl LiveGoal {
                 solution = self.solve(&context, &goals, &reads, &mut logged) => solution,
                 () = self.solved.closed() => if goals.forget(&self) { return } else { continue },
             };
+            let is_prompt = run < PROMPT_RUNS && answers.as_ref().is_ok_and(Vec::is_empty);
             let has_failed = answers.is_err();
             logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
@@ -84,7 +87,9 @@ impl LiveGoal {
                     () = self.changed.notified() => {}
                     () = callees.changed() => {}
                 }
-                sleep_until(next).await;
+                if !is_prompt {
+                    sleep_until(next).await;
+                }
             };
             let polled = async {
                 match has_failed || sources.needs_polling {

@@ -19,7 +19,7 @@ use goal::subscribe;
 use std::sync::Arc;
 use synod_api::{ErrorBody, LiveEvent, Visitor};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 pub(crate) use watches::WatchedGoals;
 
 /// Tells a client of a goal's answers. What changes while it is busy is told as one change.
@@ -58,6 +58,27 @@ pub(crate) async fn follow(
         }
     });
     Ok(receiver)
+}
+
+/// Waits for the first answers of a goal, and returns their texts and their index. Returns none once the node is cut off.
+pub(crate) async fn first(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    goal: Asked,
+    visitor: Option<Visitor>,
+) -> Result<(Vec<String>, u64), ErrorBody> {
+    let mut subscription = subscribe(context, agent, goal, visitor)?;
+    loop {
+        match timeout(CHECK_INTERVAL, subscription.next()).await {
+            Ok(Some(News::Change { index, added, .. })) if !added.is_empty() => {
+                return Ok((added.into_iter().map(|it| it.answer.text).collect(), index));
+            }
+            Ok(Some(News::Error(why))) => return Err(why),
+            Ok(None) => return Err(crate::stopping()),
+            Err(_) if is_cut_off(&agent.space) => return Ok((Vec::new(), 0)),
+            _ => {}
+        }
+    }
 }
 
 fn event(news: News, agent: Option<String>) -> LiveEvent {

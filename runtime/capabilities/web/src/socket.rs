@@ -85,6 +85,9 @@ struct Asked {
     /// Its `Idempotency-Key`.
     #[serde(default)]
     key: Option<String>,
+    /// The seconds of its `Prefer: wait`.
+    #[serde(default)]
+    wait: Option<u64>,
     /// Whether the request with this id is to end.
     #[serde(default)]
     end: bool,
@@ -228,6 +231,8 @@ fn request_of(asked: Asked) -> Result<Request<Body>, String> {
     let body = asked.body.map_or_else(Body::empty, |body| Body::from(body.to_string()));
     let request = Request::builder().method(method).uri(path).header(HOST, "synod");
     let request = asked.key.into_iter().fold(request, |it, key| it.header("idempotency-key", key));
+    let request =
+        asked.wait.into_iter().fold(request, |it, n| it.header("prefer", format!("wait={n}")));
     let request = request.header(ACCEPT, format!("{MARKED_EVENTS}, application/json")).body(body);
     request.map_err(|e| e.to_string())
 }

@@ -340,6 +340,8 @@ wire_struct! {
         pub writes: bool,
         /// Its encoded signature, if it has one.
         pub signature: Option<Vec<u8>>,
+        /// The export that its option `result/1` names.
+        pub result: Option<String>,
     }
 }
 

@@ -162,6 +162,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             exports: vec![Export {
                 writes: true,
                 signature: Some(vec![1]),
+                result: Some("seat".into()),
                 predicate: "book/2".into(),
                 about: "the books".into(),
                 to: vec!["members".into()],
