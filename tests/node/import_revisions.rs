@@ -76,6 +76,20 @@ fn an_update_changes_only_what_its_file_says() {
 }
 
 #[test]
+fn a_dry_run_refuses_what_the_import_would() {
+    let world = World::new();
+    let taken = world.program("taken.pl", "item(1, \"rye\", null, false).\n");
+    let alone = world.run(["import", "--dry-run", &taken]);
+    assert!(alone.code == 0 && alone.stdout.starts_with("item(1,"), "{alone:?}");
+    let _node = world.up_with("shop", SHOP);
+    assert_eq!(world.run_ok(["import", "--dry-run", &taken]), alone.stdout);
+    assert_eq!(revise(&world, "--update", "id,title\n1,tea\n"), [1, 0, 0, 0]);
+    refused(&world, "--dry-run", "id,title\n9,ham\n1,rye\n", "line 3: invariant_violated(unique");
+    assert_eq!(world.run(["import", "--dry-run", &taken]).code, 2);
+    assert!(alone.stderr.contains("not checked against a space"), "{alone:?}");
+}
+
+#[test]
 fn watches_live_goals_and_rebuilds_follow_small_and_large_steps() {
     let world = World::new();
     let node = world.up_with("shop", SHOP);

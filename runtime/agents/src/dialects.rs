@@ -3,6 +3,7 @@
 //! They mean what they do in the program's Prolog only from the third feature level on. Until then a member may run Synod 0.3, so
 //! they are stored as that version stores them, and all members give them that version's meaning.
 
+use crate::levels::has_level;
 use bytes::Bytes;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::invariant::{Definition, is_in_dialect};
@@ -61,11 +62,7 @@ pub(crate) async fn key_rule_of(
 
 /// Whether the space can store invariants and key rules with their dialect.
 pub(crate) async fn has_dialects(space: &Space) -> bool {
-    // No member is known to be older, so the space is new, or this node has only just started.
-    if space.level() < Level::THIRD && space.level_remark().is_none() {
-        space.wait_for_level().await;
-    }
-    space.level() >= Level::THIRD
+    has_level(space, Level::THIRD).await
 }
 
 fn too_new(space: &Space, what: &str) -> ErrorBody {

@@ -24,6 +24,7 @@ mod import;
 pub mod invariants;
 mod keys;
 mod letters;
+mod levels;
 mod lifecycle;
 mod live;
 mod load;

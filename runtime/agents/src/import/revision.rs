@@ -7,7 +7,7 @@ use super::difference::{Difference, Key};
 use super::rows::Rows;
 use super::{present, shapes};
 use crate::context::Context;
-use crate::dialects::has_dialects;
+use crate::levels::has_level;
 use crate::load::subjects::declare_subjects;
 use crate::newest::catch_up;
 use crate::staging::batches::{self, Batch, MAX_BYTES, MAX_FACTS};
@@ -24,6 +24,7 @@ use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Exchange, MAX_DECLARATIONS, Op};
 use synod_core::invariant;
 use synod_core::kb::{End, Indicator, key};
+use synod_core::level::Level;
 use synod_core::migration::marks;
 use synod_core::subject::FORGOTTEN;
 use synod_space::Space;
@@ -170,7 +171,7 @@ impl Revision<'_> {
             return Ok(difference);
         }
         // The watches and rebuilds of an older member would miss the exchange.
-        if !has_dialects(space).await {
+        if !has_level(space, Level::THIRD).await {
             let why = "replacements and updates of this size need feature level 3: upgrade all members of the space, see `synod space members`";
             return Err(error(Code::Refused, why));
         }

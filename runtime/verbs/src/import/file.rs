@@ -104,11 +104,11 @@ impl FileArgs {
         if self.is_stdin() { "stdin".to_owned() } else { self.file.display().to_string() }
     }
 
-    /// Returns the body of the request, or the text of the facts.
+    /// Returns the body of the request. `each` sees every fact.
     pub(super) fn check(
         &self,
         mut destination: Option<Destination>,
-        as_text: Option<fn(&Term) -> String>,
+        mut each: impl FnMut(&Term) -> Result<(), Failure>,
     ) -> Result<(Spool, Summary), Failure> {
         let file = match self.is_stdin() {
             true => std::io::stdin().as_fd().try_clone_to_owned().map(File::from),
@@ -127,13 +127,13 @@ impl FileArgs {
             let fact = fact.and_then(|mut fact| {
                 destination.as_mut().map_or(Ok(()), |it| it.admit(line, &mut fact)).map(|()| fact)
             });
-            match (fact.and_then(|fact| Ok((summary.add(line, &fact)?, fact))), as_text) {
-                (Ok((_, fact)), Some(text)) => written = spool.write(text(&fact).as_bytes()),
-                (Ok((bytes, _)), None) => {
+            match fact.and_then(|fact| Ok((summary.add(line, &fact)?, fact))) {
+                Ok((bytes, fact)) => {
                     let mut row = Writer::onto(Vec::with_capacity(bytes.len() + 16));
-                    written = spool.write(row.array(2).uint(line as u64).bytes(&bytes).as_slice());
+                    row.array(2).uint(line as u64).bytes(&bytes);
+                    written = each(&fact).and_then(|()| spool.write(row.as_slice()));
                 }
-                (Err(why), _) => wrong.push(ReadError { line, why }),
+                Err(why) => wrong.push(ReadError { line, why }),
             }
             written.is_ok() && wrong.len() < MAX_WRONG
         });

@@ -59,7 +59,7 @@ pub(crate) struct Import {
     #[arg(long, env = "SYNOD_AGAIN", hide_env = true, value_parser = units::switch())]
     #[arg(hide_short_help = true)]
     again: bool,
-    /// Write nothing: print the facts, or what --replace or --update would change
+    /// Write nothing: check and print the facts, or what --replace or --update would change
     #[arg(long, env = "SYNOD_DRY_RUN", hide_env = true, value_parser = units::switch())]
     dry_run: bool,
 }
@@ -74,24 +74,32 @@ impl Import {
             ));
         }
         let only_prints = self.dry_run && !self.revises();
-        if only_prints && self.columns.into.is_none() {
-            return self.print(global, None);
-        }
-        let client = global.client()?;
-        let info = self.space.find(&client).await?;
-        let schema = Schema::of(&client, &info.name).await?;
+        let reached = async {
+            let client = global.client()?;
+            let info = self.space.find(&client).await?;
+            Ok::<_, Failure>((Schema::of(&client, &info.name).await?, info, client))
+        };
+        let (schema, info, client) = match reached.await {
+            Err(why) if only_prints && self.columns.into.is_none() => {
+                return self.print_unchecked(global, None, &why);
+            }
+            reached => reached?,
+        };
         let destination = self.columns.find(&schema, self.update.then_some(&self.by))?;
-        if only_prints {
-            return self.print(global, destination);
-        }
         let in_space = format!("?space={}", encode(&info.name));
-        let has_modes = probe(&client, &in_space).await?;
+        let has_modes = match probe(&client, &in_space).await {
+            Err(why) if only_prints => return self.print_unchecked(global, destination, &why),
+            probed => probed?,
+        };
         if self.revises() && !has_modes {
             return Err(Failure::error(
                 "the node runs a release that can only add facts: upgrade it",
             ));
         }
-        let (mut spool, summary) = self.file.check(destination, None)?;
+        let (mut spool, summary) = match only_prints {
+            true => self.print(global, destination)?,
+            false => self.file.check(destination, |_| Ok(()))?,
+        };
         if let Some(line) = summary.swi_line
             && let Some(why) = swi_terms::refusal(&client, &self.space).await?
         {
@@ -103,6 +111,12 @@ impl Import {
             self.revise(&client, &(path + &self.revision(&summary, &schema)?), &mut spool).await?
         } else {
             let mode = if has_modes && !self.only_new { "&mode=missing" } else { "" };
+            if only_prints {
+                return self
+                    .rehearse(&client, &(path + mode), &mut spool)
+                    .await
+                    .map(|()| Verdict::Yes);
+            }
             self.add(&client, &(path + mode), &in_space, &mut spool, &summary).await?
         };
         LastIndex::load(global, &info).update(imported.index);
@@ -151,6 +165,18 @@ impl Import {
         })
     }
 
+    /// Has the node check an addition, and write nothing.
+    async fn rehearse(
+        &self,
+        client: &Client,
+        path: &str,
+        spool: &mut Spool,
+    ) -> Result<(), Failure> {
+        let sent = send(client, &format!("{path}&check=true"), spool, "checking against the space")
+            .await?;
+        sent.map(drop).map_err(|error| told(error, &self.file.name(), "nothing was imported"))
+    }
+
     async fn add(
         &self,
         client: &Client,
@@ -167,10 +193,7 @@ impl Import {
         if summary.predicates.len() > 1
             || summary.predicates.iter().map(ToString::to_string).any(is_guarded)
         {
-            let sent =
-                send(client, &format!("{path}&check=true"), spool, "checking against the space")
-                    .await;
-            sent?.map_err(|error| told(error, &name, "nothing was imported"))?;
+            self.rehearse(client, path, spool).await?;
         }
         let sent = send(client, path, spool, "importing").await?;
         sent.map_err(|error| match error {
@@ -223,15 +246,33 @@ impl Import {
         format!("{added} {facts} imported{rest}")
     }
 
-    fn print(&self, global: &Global, destination: Option<Destination>) -> Result<Verdict, Failure> {
+    /// Checks the file, and prints its facts if no line is wrong.
+    fn print(
+        &self,
+        global: &Global,
+        destination: Option<Destination>,
+    ) -> Result<(Spool, Summary), Failure> {
         let text: fn(&Term) -> String = match global.out().is_json() {
             true => |fact| format!("{}\n", json!({"term": fact.to_string()})),
             false => |fact| format!("{fact}.\n"),
         };
-        std::io::copy(
-            &mut self.file.check(destination, Some(text))?.0.reread()?,
-            &mut std::io::stdout(),
-        )?;
+        let mut texts = Spool::new()?;
+        let checked = self.file.check(destination, |fact| texts.write(text(fact).as_bytes()))?;
+        std::io::copy(&mut texts.reread()?, &mut std::io::stdout())?;
+        Ok(checked)
+    }
+
+    /// A dry run shows how a file is read also without a node, or without the right to import.
+    fn print_unchecked(
+        &self,
+        global: &Global,
+        destination: Option<Destination>,
+        why: &Failure,
+    ) -> Result<Verdict, Failure> {
+        self.print(global, destination)?;
+        if let Failure::Error { line, .. } | Failure::No(line) = why {
+            say(format_args!("synod: the facts were not checked against a space: {line}"));
+        }
         Ok(Verdict::Yes)
     }
 }
