@@ -11,6 +11,11 @@ is_now(State, Stock) :-
     expect(order(1, tea, 2, 900, State)),
     expect(item(tea, _, Stock)).
 
+books_balance :-
+    expect(findall(S, order(1, _, _, _, S), [State])),
+    expect(findall(S-N, total(S, N, _), [State-1])),
+    ( State == paid -> is_now(paid, 8) ; is_now(cancelled, 10) ).
+
 test(an_order_reserves_stock_and_is_charged) :-
     ordered,
     is_now(open, 8),
@@ -79,3 +84,13 @@ test(totals_are_reported_each_night) :-
     findall(Time, effect(broadcast(totals(Time, [total(paid, 1, 900)]))), Times),
     expect(Times = [First, _]),
     expect(round(First) mod 86400 =:= 3600).    % 02:00 in Berlin's winter
+
+test(the_books_balance_in_every_order) :-
+    given([shop("https://pay.example", 900), item(tea, 450, 10)]),
+    explore([event(order(1, tea, 2)), event(order(1, tea, 2))], [      % The customer clicks twice.
+        result(_, ok(response(200, [], ""))),
+        result(_, error(response(401, [], ""))),
+        result(charge(_), error(response(402, [], ""))),
+        result(void(_), error(response(409, [], ""))),
+        finally(books_balance)
+    ]).

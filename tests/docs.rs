@@ -47,6 +47,7 @@ fn the_language_reference_is_what_the_libraries_say() {
     page.push_str(&documented(&read("prolog/lib/cbor.pl")));
     page.push_str("\n## library(synod_test)\n");
     page.push_str(&documented(&read("prolog/lib/synod_test.pl")));
+    page.push_str(&documented(&read("prolog/lib/test/explore.pl")));
     page.push_str("\n## library(swi)\n");
     let swi = documented(&read("prolog/lib/scryer/swi/module.pl"));
     page.push_str(swi.split("\n####").next().unwrap());

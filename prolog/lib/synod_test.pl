@@ -29,19 +29,22 @@ has one answer, invariants are checked at its end, and a failure, error or refus
 another such export or `transaction/1`, it is part of that transaction. All other writes are checked against the
 invariants before the next event or `given/1`, and at the end of the test. Only the facts of `given/1` are exempt.
 
+Workflows take their steps by themselves, and one that parks throws `failed([parked(Key, Why, Place)])`. The
+[guide](../guides/testing.md) shows how to test them, and how `explore/2` finds races.
+
 `use_module(net(fees))` loads `fees.pl` from the program's directory. No other agents run: define stubs in the test file
 for the predicates that the program imports from them.
 */
 
-:- module(synod_test, [called_by/1, called_by/2, deliver/0, deliver/1, effect/1, elapse/1, event/1, expect/1, given/1,
-                       pending/1, result/2, start/0, trigger/1]).
+:- module(synod_test, [called_by/1, called_by/2, deliver/0, deliver/1, effect/1, elapse/1, event/1, expect/1, explore/2,
+                       given/1, in_order/1, pending/1, result/2, result/3, start/0, trigger/1]).
 
-:- use_module(library(lists), [nth1/3]).
+:- use_module(library(lists), [nth1/3, reverse/2]).
 :- use_module(library(synod)).
 :- use_module(library(synod_printing), [ball_chars/2]).
 :- use_module(library(synod_system)).
 
-:- dynamic(case/2).             % Name, Goal
+:- dynamic(case/3).             % Name, Goal, the goal as it is written
 
 :- meta_predicate(expect(0)).
 
@@ -79,11 +82,24 @@ called_by(Who, Claims) :-
 %
 % Handles Term as an event, and throws if no handler accepts it. Positions are `1-1`, `2-1` and so on.
 event(Term) :-
-    event_from(test, Term).
+    event_trigger(test, Term, Trigger),
+    trigger(Trigger).
 
-event_from(From, Term) :-
-    next_index(Index),
-    trigger(event(Index-1, From, Term)).
+event_trigger(From, Term, event(Index-1, From, Term)) :-
+    host(test_agenda(index), Index).
+
+% arrival(+What, -Trigger): for what has been pending. Fails if the agent ignores it.
+arrival(What, Trigger) :-
+    (   ( What = broadcast(Term), From = test ; What = event(Term), From = schedule ) ->
+        (   is_of_workflow(Term) -> \+ drops_result(Term), Trigger = event(0-0, From, Term)
+        ;   \+ \+ used_head(event(_, From, Term)), event_trigger(From, Term, Trigger)
+        )
+    ;   ( What = activity(Key, Result), ( is_of_workflow(Key) ; Result = error(_) ) -> true ; \+ \+ used_head(What) ),
+        Trigger = What
+    ).
+
+arrive(What) :-
+    ( arrival(What, Trigger) -> \+ \+ trigger(Trigger) ; true ).
 
 %% start is det.
 %
@@ -99,14 +115,15 @@ start :-
 % Each is delivered once, from `test`. Skips events that match no clause. Throws if a handler fails, or if events are left
 % after 1000.
 deliver :-
+    run_workflows,
     max_deliveries(Most),
     deliver_up_to(Most).
 
 max_deliveries(1000).
 
 deliver_up_to(Left) :-
-    (   host(test_broadcast, broadcast(Term)) ->
-        ( Left > 0 -> \+ \+ handle_broadcast(Term) ; throw(failed([endless(Term)])) ),
+    (   host(test_agenda(broadcast), broadcast(Term)) ->
+        ( Left > 0 -> arrive(broadcast(Term)) ; throw(failed([endless(Term)])) ),
         Fewer is Left-1,
         deliver_up_to(Fewer)
     ;   true
@@ -116,75 +133,106 @@ deliver_up_to(Left) :-
 %
 % As `deliver/0` for only the next event, which is then unified with Term. Fails if there is none.
 deliver(Term) :-
-    host(test_broadcast, broadcast(Next)),
-    \+ \+ handle_broadcast(Next),
+    run_workflows,
+    host(test_agenda(broadcast), broadcast(Next)),
+    arrive(broadcast(Next)),
     Term = Next.
-
-handle_broadcast(Term) :-
-    (   \+ used_head(event(_, test, Term)) -> true
-    ;   event_from(test, Term)
-    ).
 
 %% elapse(+Seconds) is det.
 %
 % Advances the test clock, which starts at 2026-01-01T00:00:00Z: `elapse(30*86400)`. Due schedules and timers that match
-% a clause are handled, each at its own `event_time/1`. The program's declared schedules begin with each test.
+% a clause are handled, each at its own `event_time/1`. So are the deadlines of workflows. The program's declared
+% schedules begin with each test.
 elapse(Expression) :-
     Seconds is Expression,
+    run_workflows,
     host(test_agenda(after(Seconds)), Until),
     repeat,
     host(test_agenda(next(Until)), Due),
     (   Due == none -> !
-    ;   Due = event(Term) -> \+ \+ used_head(event(_, schedule, Term)), event_from(schedule, Term), fail
-    ;   \+ \+ used_head(Due), trigger(Due), fail
+    ;   arrive(Due), fail
     ).
 
 %% pending(?What) is nondet.
 %
 % Enumerates the pending work that the test has caused: `event(Term)`, `timer(Term)` or `activity(Key, Work)`. Declared
-% schedules are left out.
+% schedules are left out. The waits of the workflow Key are `activity(Key, Work)`, `signal(Key, Pattern)`, and
+% `time(Key, SecondsLeft)` for `await_time/1` or a timeout.
 pending(What) :-
-    (   \+ member(What, [event(_), timer(_), activity(_, _)]) -> domain_error(event_or_timer_or_activity, What, pending/1)
-    ;   true
+    (   member(Form, [event(_), timer(_), activity(_, _), signal(_, _), time(_, _)]), \+ Form \= What -> true
+    ;   domain_error(event_or_timer_or_activity, What, pending/1)
     ),
+    run_workflows,
+    ( planned(_, _, What) ; What = signal(Key, Pattern), awaits_signal(Key, Pattern) ).
+
+% The host numbers the variables of each entry from 0.
+planned(Number, What, Shown) :-
     host(test_agenda(pending), All),
-    member(What, All).
+    member(Entry, All),
+    copy_term(Entry, entry(Number, Due, _, What)),
+    shown(What, Due, Shown).
 
 %% result(?Key, +Result) is det.
 %
 % Finishes the first pending activity that matches Key with `ok(Value)` or `error(Why)`, and runs its handler. The test
-% fails if there is no such activity, or no clause for its error.
+% fails if there is no such activity, or no clause for its error. The activities of a workflow have the workflow's key.
 result(Key, Result) :-
-    expect(synod_test:pending(activity(Key, Work))),
-    (   Work = http(_, _), nonvar(Result), Result = ok(Value),
-        \+ ( Value = response(Status, _, _), integer(Status), Status // 100 =:= 2 ) ->
-        domain_error(response_with_status_2xx, Value, result/2)
+    finish_activity(Key, _, Result, result/2).
+
+%% result(?Key, ?Work, +Result) is det.
+%
+% As `result/2` for the first activity that also matches Work: `result(order(1), charge(_, Cents), error(declined))`.
+result(Key, Work, Result) :-
+    finish_activity(Key, Work, Result, result/3).
+
+finish_activity(Key, Work, Result, Context) :-
+    run_workflows,
+    (   planned(Number, activity(Own, _), activity(Key, Work)) -> true
+    ;   throw(failed([expected(synod_test:pending(activity(Key, Work)))]))
+    ),
+    must_be_result(Work, Result, Context),
+    host(test_agenda(take(Number, 0)), _),
+    ( arrival(activity(Own, Result), Trigger) -> trigger(Trigger) ; true ).
+
+must_be_result(Work, Result, Context) :-
+    (   \+ ( nonvar(Result), ( Result = ok(_) ; Result = error(_) ) ) -> domain_error(ok_or_error, Result, Context)
+    ;   Work = http(_, _), Result = ok(Value), \+ ( Value = response(Status, _, _), integer(Status), Status // 100 =:= 2 ) ->
+        domain_error(response_with_status_2xx, Value, Context)
     ;   true
-    ),
-    (   nonvar(Result), ( Result = ok(_) ; Result = error(_) ) -> host(test_agenda(ended(Key)), _)
-    ;   throw(error(domain_error(ok_or_error, Result), result/2))
-    ),
-    (   Result = ok(_), \+ used_head(activity(Key, Result)) -> true
-    ;   trigger(activity(Key, Result))
     ).
 
 %% trigger(+Trigger) is det.
 %
 % As `event/1`, for any trigger of `on/1`, such as `timer(Term)`.
 trigger(Trigger) :-
+    run_workflows,
+    handle(Trigger, located, _),
+    run_workflows.
+
+% handle(+Trigger, +Failures, -Ending): Ending is `done` or `declined`. Failures is `located`, or `expected` to save the search
+% for their place.
+handle(Trigger, Failures, Ending) :-
     host_do(test_check),
-    handler_goal(Trigger, Goal),
     fresh_tables,
+    (   nonvar(Trigger), synod:is_workflow_trigger(Trigger) -> step_workflow(Trigger, Failures), Ending = done
+    ;   run_handler(Trigger, Failures, Ending)
+    ).
+
+run_handler(Trigger, Failures, Ending) :-
+    handler_goal(Trigger, Goal),
     (   catch(synod:transaction(Goal), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
     ;   Why = [no_handler(Trigger)]
     ),
     fresh_tables,
-    (   host(has_refused, true) -> true
-    ;   var(Why) -> true
+    (   host(has_refused, true) -> Ending = declined
+    ;   var(Why) -> Ending = done
     ;   ( Why = [threw(Error)|_] -> Result = threw(Error) ; Result = no ),
-        ( host(locate, explain) -> explain(tested(Result, Goal)) ; true ),
+        locate(Failures, Result, Goal),
         throw(failed(Why))
     ).
+
+locate(Failures, Result, Goal) :-
+    ( Failures == located, host(locate, explain) -> explain(tested(Result, Goal)) ; true ).
 
 % Written inside of a meta-call, Scryer would run this goal in `user`, whatever the module is.
 handler_goal(Trigger, Module:on(Trigger)) :-
@@ -197,6 +245,8 @@ handler_goal(Trigger, Module:on(Trigger)) :-
 % `datagram_send(To, bytes(String))`, `subscribe(Topic)`,
 % `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
 effect(Effect) :-
+    run_workflows,
+    note_read(Effect),
     host(effects, Effects),
     member(Effect, Effects).
 
@@ -204,6 +254,7 @@ effect(Effect) :-
 %
 % Calls Goal and keeps its bindings. If Goal fails, the test fails with a message.
 expect(Goal) :-
+    run_workflows,
     (   call(Goal) -> true
     ;   throw(failed([expected(Goal)]))
     ).
@@ -215,6 +266,11 @@ is_client :-
 
 % A client is told of a refusal even if the export has caught the exception.
 as_client(Goal) :-
+    run_workflows,
+    client_transaction(Goal),
+    run_workflows.
+
+client_transaction(Goal) :-
     fresh_tables,
     (   synod:transaction(Goal) -> host_do(test_unrefused), fresh_tables
     ;   host_do(test_unrefused), fail
@@ -222,12 +278,14 @@ as_client(Goal) :-
 
 % names(-Names): those of all tests, as strings.
 names(Names) :-
-    findall(Text, ( case(Name, _), ball_chars(Name, Text) ), Names).
+    findall(Text, ( case(Name, _, _), ball_chars(Name, Text) ), Names).
 
 % tested(+N, -Why): runs the Nth test. Why is empty if it has passed.
 tested(N, Why) :-
-    findall(Goal, case(_, Goal), Goals),
+    findall(Goal, case(_, Goal, _), Goals),
     nth1(N, Goals, Goal),
+    set_value(synod_test_case, N),
+    set_value(synod_test_searches, 0-none),
     catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
     (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
     ;   ball_chars(Ball, Why)
@@ -236,12 +294,11 @@ tested(N, Why) :-
 % What is thrown rolls the transaction back.
 attempt(Goal) :-
     host_do(test),
+    follow_workflows,
     begin_test,
     (   catch(checked(Goal), Ball, true) ->
         (   var(Ball) -> Why = []
-        ;   why(Ball, Why0),
-            with_place(Ball, Why0, Why1),
-            with_hint(Ball, Why1, Why)
+        ;   failure_text(Ball, Why)
         )
     ;   Why = "a goal of the test failed; wrap goals in expect(Goal) to see which one"
     ),
@@ -249,7 +306,13 @@ attempt(Goal) :-
 
 checked(Goal) :-
     call(user:Goal),
+    run_workflows,
     host_do(test_check).
+
+failure_text(Ball, Why) :-
+    why(Ball, Why0),
+    with_place(Ball, Why0, Why1),
+    with_hint(Ball, Why1, Why).
 
 why(Ball, Why) :-
     (   Ball = failed([expected(Goal0)]) ->
@@ -268,11 +331,15 @@ why(Ball, Why) :-
     ;   Ball = failed([threw(Error), handling(event(_, _, Term))]) ->
         said("the handler of ", Term, " threw ", Why0),
         said(Why0, Error, "", Why)
+    ;   Ball = failed([threw(Error), handling(Trigger)]) -> sentence(["on(", q(Trigger), ") threw ", q(Error)], Why)
+    ;   Ball = failed([Reason|More]), nonvar(Reason), ( workflow_words(Reason, Words) ; search_words(Reason, More, Words) ) ->
+        sentence(Words, Why)
     ;   said("the test threw ", Ball, "", Why)
     ).
 
 with_place(Ball, Why0, Why) :-
-    (   ( Ball = failed([no_handler(_)]) ; Ball = failed([threw(_)|_]) ), host(place, at(Place)) -> joined([Why0, " at ", Place], Why)
+    (   member(Ball, [failed([no_handler(_)]), failed([threw(_)|_]), failed([parked(_, _, _)])]), host(place, at(Place)) ->
+        joined([Why0, " at ", Place], Why)
     ;   Why = Why0
     ).
 
@@ -286,5 +353,15 @@ with_hint(Ball, Why0, Why) :-
 with_hint(_, Why, Why).
 
 said(Before, Term, After, Text) :-
-    ball_chars(Term, Chars),
-    joined([Before, Chars, After], Text).
+    sentence([Before, q(Term), After], Text).
+
+% Words are texts, q(Term) to be quoted, and a(Atom) for its bare name.
+sentence(Words, Text) :-
+    findall(Part, ( member(Word, Words), word_text(Word, Part) ), Parts),
+    joined(Parts, Text).
+
+word_text(Word, Text) :-
+    (   Word = q(Term) -> ball_chars(Term, Text)
+    ;   Word = a(Atom) -> atom_text(Atom, Text)
+    ;   Text = Word
+    ).

@@ -32,6 +32,13 @@ macro_rules! workflow {
     };
 }
 
+/// The text of `library(synod_test)`, in the same way.
+macro_rules! testing {
+    ($machine:literal) => {
+        text!(".": "synod_test"; "test": "workflows" "explore" "orders" "steps" "report"; $machine: "synod_test")
+    };
+}
+
 /// Scryer's `library(synod)`.
 pub const SYNOD: &str = synod!("scryer/synod": "expansions" "facts" "sources" "hooks");
 
@@ -42,7 +49,7 @@ pub(crate) const SWI_BOOT: &str = text!("swi": "synod_boot");
 pub(crate) const FOR_SWI: &[(&str, &str)] = &[
     module!(".", "cbor"),
     ("synod", synod!("swi/synod": "sources")),
-    ("synod_test", text!(".": "synod_test"; "swi": "synod_test")),
+    ("synod_test", testing!("swi")),
     ("synod_explain", text!(".": "synod_explain"; "swi": "synod_explain")),
     ("synod_counters", text!(".": "synod_counters"; "swi": "synod_counters")),
     ("synod_workflow", workflow!(; "swi": "synod_workflow")),
@@ -131,7 +138,7 @@ pub(crate) const ON_DEMAND: &[(&str, &str)] = &[
     module!("scryer/workarounds", "synod_negation"),
     module!("scryer/workarounds", "synod_tabling"),
     module!("scryer/workarounds", "when"),
-    ("synod_test", text!(".": "synod_test"; "scryer": "synod_test")),
+    ("synod_test", testing!("scryer")),
 ];
 
 /// A library of Scryer's evaluator.

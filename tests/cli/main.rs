@@ -9,6 +9,7 @@ mod consent;
 #[cfg(feature = "web")]
 mod dev;
 mod edges;
+mod exploring;
 mod http;
 mod limits;
 mod lines;

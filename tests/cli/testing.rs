@@ -49,7 +49,7 @@ test(handler_fails) :- event(relay(bad)), deliver.
 test(endless) :- event(loop), deliver.
 ";
 
-fn engines(test: &str) -> impl Iterator<Item = &'static str> {
+pub(super) fn engines(test: &str) -> impl Iterator<Item = &'static str> {
     ["scryer", "swi"].into_iter().take(1 + usize::from(has_swi(test)))
 }
 

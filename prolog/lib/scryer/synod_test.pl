@@ -18,13 +18,29 @@ used_head(Trigger) :-
 
 begin_test :-
     host(store_changes, Changes),
-    bb_put(synod_test_changes, Changes),
-    bb_put(synod_test_index, 0).
+    bb_put(synod_test_changes, Changes).
 
-next_index(Index) :-
-    bb_get(synod_test_index, Index0),
-    Index is Index0+1,
-    bb_put(synod_test_index, Index).
+set_value(Name, Value) :- bb_put(Name, Value).
+get_value(Name, Value) :- bb_get(Name, Value).
+
+% Only a program with workflows has that module.
+in_workflows(Goal) :-
+    '$module_call'(synod_workflow, Goal).
+
+% The loader has not seen a goal that stands in data.
+test_goal(Goal, user:Expanded) :-
+    synod_imports:import_for_goal(Goal, user, Imported),
+    synod_control:expanded_goal(Imported, user, Expanded).
+
+dynamic_version(Changes) :-
+    host(store_changes, Changes).
+
+dynamic_clauses(Name/Arity, Clauses) :-
+    (   synod_dynamic:moved(Name, Arity, Module)
+    ;   Module = user, synod_program:is_dynamic(Name, Arity), is_dynamic(Name, Arity), \+ synod_dynamic:moved(Name, Arity, user)
+    ),
+    functor(Head, Name, Arity),
+    findall(Head-Body, synod_dynamic:look(Module, Head, Body), Clauses).
 
 % Ends the engine if the last test has changed dynamic predicates, which no transaction rolls back.
 clean_up :-
@@ -42,9 +58,15 @@ as_written(Expanded, Goal) :-
 joined(Parts, Text) :-
     lists:append(Parts, Text).
 
+atom_text(Atom, Text) :-
+    atom_chars(Atom, Text).
+
+source_text(Term, Names, Text) :-
+    synod_printing:term_chars(Term, Names, Text).
+
 add_case(Name, Body) :-
     loader:expand_goal(Body, user, Expanded),
-    assertz(case(Name, Expanded)).
+    assertz(case(Name, Expanded, Body)).
 
 % The declaration of an export may follow its clauses.
 is_writer(PI) :-

@@ -19,7 +19,6 @@ used_head(Trigger) :-
     clause(Module:on(Trigger), _).
 
 begin_test :-
-    flag(synod_test_index, _, 1),
     forall(writer(Head), '$wrap_predicate'(Head, synod_test, _, Clauses, synod_test:call_writer(Clauses))).
 
 writer(Module:Head) :-
@@ -30,8 +29,29 @@ writer(Module:Head) :-
 call_writer(Clauses) :-
     ( is_client -> as_client(Clauses) ; call(Clauses) ).
 
-next_index(Index) :-
-    flag(synod_test_index, Index, Index+1).
+set_value(Name, Value) :- nb_setval(Name, Value).
+get_value(Name, Value) :- nb_getval(Name, Value).
+
+in_workflows(Goal) :-
+    call(synod_workflow:Goal).
+
+test_goal(Goal, Module:Expanded) :-
+    running_case(Name, Home:_, _),
+    ( Home == synod_test -> Name = Unit:_, atom_concat(plunit_, Unit, Module) ; Module = Home ),
+    expand_goal(Goal, Expanded).
+
+dynamic_version(Generations) :-
+    (   nb_current(synod_test_modules, Modules) -> true
+    ;   findall(Module, synod_program:is_own_module(Module), Modules), nb_setval(synod_test_modules, Modules)
+    ),
+    findall(Last, ( member(Own, Modules), module_property(Own, last_modified_generation(Last)) ), Generations).
+
+dynamic_clauses(Name/Arity, Clauses) :-
+    synod_program:own_predicate(Module:Head),
+    predicate_property(Module:Head, dynamic),
+    functor(Head, Name, Arity),
+    \+ is_replicated(Name, Arity),
+    findall(Head-Body, clause(Module:Head, Body), Clauses).
 
 clean_up.
 
@@ -43,9 +63,15 @@ as_written(Goal, Goal).
 joined(Parts, Text) :-
     atomics_to_string(Parts, Text).
 
+atom_text(Atom, Text) :-
+    atom_string(Atom, Text).
+
+source_text(Term, Names, Text) :-
+    synod_printing:term_text(Term, 1200, Names, Text).
+
 % Programs are likely to have predicates with these names. SWI-Prolog lets neither another import nor an assertion replace an
 % import, so `user` only inherits them.
-lent([deliver/0, deliver/1, start/0]).
+lent([deliver/0, deliver/1, explore/2, in_order/1, result/3, start/0]).
 
 lend :-
     (   default_module(user, synod_test_lent) -> true
@@ -81,7 +107,7 @@ note_case(Clause, Clauses) :-
     synod_program:is_own_file(File),
     prolog_load_context(module, Module),
     (   atom_concat(plunit_, Unit, Module) ->
-        ( case(Unit:Name, _) -> true ; assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name))) ),
+        ( case(Unit:Name, _, _) -> true ; assertz(case(Unit:Name, synod_test:run_unit_test(Unit:Name), Body)) ),
         % run_tests/1 also succeeds for a test that is blocked, that has a false condition, or that is known to fail.
         \+ ( flatten(Options, All), memberchk(fixme(_), All) ),
         Clauses = [(Head :- system:set_flag(synod_test_ran, 1), Body)]
@@ -89,7 +115,7 @@ note_case(Clause, Clauses) :-
         ;   sub_atom(File, _, _, 0, '_test.pl'),
             Goal = throw(failed([said("a test with options must be between begin_tests/1 and end_tests/1")]))
         ),
-        assertz(case(Name, Goal)),
+        assertz(case(Name, Goal, Body)),
         Clauses = []
     ).
 

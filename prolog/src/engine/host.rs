@@ -33,6 +33,7 @@ mod requests;
 mod retract;
 mod taking;
 mod tape;
+mod test_states;
 mod transact;
 mod trial;
 mod workflows;
@@ -104,6 +105,8 @@ pub(crate) struct Host {
     ids: ids::Ids,
     workflows: workflows::Workflows,
     explaining: explaining::Explaining,
+    /// Only while a test runs `explore/2`.
+    search: Option<Box<test_states::Search>>,
     /// Only in a fork: the way of its tables to the engine.
     handover: Option<forked::Handover>,
     /// Only in a copy of the engine that explains something.
@@ -178,6 +181,7 @@ impl Host {
             ids: Default::default(),
             workflows: Default::default(),
             explaining: Default::default(),
+            search: None,
             handover: None,
             trial: None,
             called: BTreeMap::new(),

@@ -47,7 +47,6 @@ pub(super) struct Mark {
     pub(super) savepoint: Savepoint,
     effects: usize,
     recorded: usize,
-    delivered: usize,
     planned: usize,
     bytes: usize,
 }
@@ -63,13 +62,13 @@ pub(super) struct RunState {
     pub(super) recorded: Option<Vec<Term>>,
     /// How many of them are of handlers that have ended.
     pub(super) recorded_earlier: usize,
-    /// How many of the broadcasts among them the test has delivered.
-    delivered: usize,
     /// Why the running handler or transaction has refused, or what is wrong with its reason.
     pub(super) refusal: Option<Result<Term, Ball>>,
     /// The answers of `once_outside/2` in the running test, by their encoded keys. The space would keep them for the next.
     pub(super) test_answers: BTreeMap<Vec<u8>, Term>,
     pub(super) test_agenda: super::test_agenda::TestAgenda,
+    /// The error of the invariant that the running test has broken last. A workflow takes it as a reason to compensate.
+    pub(super) test_violation: Option<Ball>,
     /// Up to where the running test's writes were checked against the invariants, or were given.
     pub(super) test_checked: Savepoint,
     /// The bytes of the effects and of the messages about failed handlers.
@@ -111,7 +110,7 @@ impl RunState {
         self.answers.clear();
         self.has_conflicted = false;
         (self.recorded, self.recorded_earlier, self.refusal) = (None, 0, None);
-        (self.bytes, self.delivered) = (0, 0);
+        self.bytes = 0;
         self.marks.clear();
     }
 
@@ -157,8 +156,8 @@ impl RunState {
     pub(super) fn mark(&self, facts: &Facts) -> Mark {
         let (savepoint, effects) = (facts.savepoint(), self.effects.len());
         let recorded = self.recorded.as_ref().map_or(0, Vec::len);
-        let (delivered, planned) = (self.delivered, self.test_agenda.mark());
-        Mark { savepoint, effects, recorded, delivered, planned, bytes: self.bytes }
+        let planned = self.test_agenda.mark();
+        Mark { savepoint, effects, recorded, planned, bytes: self.bytes }
     }
 
     /// Returns the effects since a mark.
@@ -179,7 +178,6 @@ impl RunState {
         facts.rollback(mark.savepoint);
         if let Some(recorded) = &mut self.recorded {
             recorded.truncate(mark.recorded);
-            self.delivered = mark.delivered;
             self.test_agenda.roll_back(mark.planned);
         }
         let since = self.effects.split_off(mark.effects.min(self.effects.len()));
@@ -216,14 +214,6 @@ impl RunState {
     /// Whether a test runs, outside of its events and transactions.
     pub(super) fn is_in_test_body(&self) -> bool {
         self.recorded.is_some() && self.marks.is_empty()
-    }
-
-    /// Takes the oldest `broadcast(Term)` that the running test has not delivered, or returns `none`.
-    pub(super) fn next_broadcast(&mut self) -> Term {
-        let is_broadcast = |effect: &&Term| effect.predicate() == Some(("broadcast", 1));
-        let next = self.recorded.iter().flatten().filter(is_broadcast).nth(self.delivered).cloned();
-        self.delivered += usize::from(next.is_some());
-        next.unwrap_or_else(|| Term::atom("none"))
     }
 
     /// Ends a nested transaction, and keeps what it did.

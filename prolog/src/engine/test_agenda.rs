@@ -1,25 +1,33 @@
-//! The virtual clock of a program's test, with the schedules, timers and activities that are pending in it.
+//! The virtual clock of a program's test, with the schedules, timers, activities and broadcasts that are pending in it.
 
 use crate::activity::micros;
 use crate::frame::Effect;
-use crate::terms::arguments::{arguments, number, unknown};
+use crate::terms::arguments::{arguments, index, number, unknown};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
 use synod_calendar::When;
-use synod_core::agenda::{BY_DECLARATION, Entry, ONCE, SCHEDULES};
+use synod_core::agenda::{BY_DECLARATION, Entry, ONCE, SCHEDULES, WORKFLOW};
 use synod_term::Term;
 
 /// 2026-01-01T00:00:00Z.
 const BEGINNING: u64 = 1_767_225_600_000_000;
 /// The owner of timers, which is the name of no agent.
 const TIMERS: &str = "\0";
+/// The owner of the events that the test has not delivered.
+const BROADCASTS: &str = "\0\0";
+/// Where these events stand, behind all times: those of the program, and those that wake workflows.
+const UNDELIVERED: u64 = u64::MAX - 1;
+const WAKES: u64 = u64::MAX;
 
-/// When an entry is due, and what orders it among others of that time.
+/// When an entry is due, and its number, which orders it among others of that time.
 type Place = (u64, usize);
 
 #[derive(Debug, Default)]
 pub(super) struct TestAgenda {
     elapsed: u64,
+    /// How many entries there have been, and how many events the program has been given.
+    added: usize,
+    events: u64,
     entries: BTreeMap<Place, Entry>,
     /// What was at each place before it changed.
     undo: Vec<(Place, Option<Entry>)>,
@@ -42,14 +50,26 @@ impl TestAgenda {
         BEGINNING + self.elapsed
     }
 
+    /// Returns a copy that cannot be rolled back.
+    pub(super) fn snapshot(&self) -> Self {
+        Self { entries: self.entries.clone(), undo: Vec::new(), ..*self }
+    }
+
+    /// Keeps an event until the test delivers it.
+    pub(super) fn broadcast(&mut self, event: &Term) {
+        let entry = Entry::schedule(event.clone(), 0, Term::atom(ONCE));
+        let queue = if is_of_workflow(event) { WAKES } else { UNDELIVERED };
+        self.add_at(queue, Entry { owner: BROADCASTS.to_owned(), ..entry });
+    }
+
     /// Plans or cancels an entry as a space does.
     pub(super) fn set(&mut self, owner: &str, key: &Term, new: Option<Entry>) {
         let is_it = |it: &Entry| it.owner == owner && has_key(it, key);
         if let Some(new) = new.as_ref().filter(|it| repeats(it))
             && self
                 .entries
-                .values()
-                .any(|it| is_it(it) && (&it.rule, &it.work) == (&new.rule, &new.work))
+                .range(..(UNDELIVERED, 0))
+                .any(|(_, it)| is_it(it) && (&it.rule, &it.work) == (&new.rule, &new.work))
         {
             return;
         }
@@ -75,20 +95,35 @@ impl TestAgenda {
 
     /// Answers a request of `library(synod_test)`.
     pub(super) fn answer(&mut self, request: &Term) -> Result<Term, Ball> {
+        let none = || Term::atom("none");
         Ok(match (request.predicate().unwrap_or_default().0, arguments(request)) {
             ("after", [seconds]) => {
                 let delay =
                     micros(seconds).ok_or_else(|| errors::domain("seconds", seconds.clone()));
-                Term::integer(self.now().saturating_add(delay?))
+                Term::integer(self.now().saturating_add(delay?).min(UNDELIVERED - 1))
             }
-            ("next", [until]) => self.next(number(until)?).unwrap_or(Term::atom("none")),
+            ("next", [until]) => self.next(number(until)?).unwrap_or_else(none),
+            ("broadcast", []) => self.take_first(UNDELIVERED).unwrap_or_else(none),
+            ("wake", []) => self.take_first(WAKES).unwrap_or_else(none),
             ("pending", []) => {
-                let is_of_test = |it: &&Entry| it.progress.predicate() != Some((BY_DECLARATION, 0));
-                Term::List(self.entries.values().filter(is_of_test).map(shown).collect())
+                let planned = self.entries.range(..(UNDELIVERED, 0));
+                let own =
+                    planned.filter(|(_, it)| it.progress.predicate() != Some((BY_DECLARATION, 0)));
+                Term::List(own.map(listed).collect())
             }
-            ("ended", [key]) => {
-                self.remove(|it| is_activity(it) && has_key(it, key));
-                Term::EMPTY
+            ("entries", []) => Term::List(self.entries.iter().map(listed).collect()),
+            // Replies the highest number so far, which is that of the next occurrence if the entry recurs.
+            ("take", [wanted, time]) => {
+                let wanted = index(wanted)?;
+                self.advance(number(time)?);
+                if let Some(place) = self.entries.keys().find(|it| it.1 == wanted).copied() {
+                    self.take(place);
+                }
+                Term::integer(self.added)
+            }
+            ("index", []) => {
+                self.events += 1;
+                Term::integer(self.events)
             }
             (name, _) => return Err(unknown(name)),
         })
@@ -98,22 +133,41 @@ impl TestAgenda {
     fn next(&mut self, until: u64) -> Option<Term> {
         let first = self.entries.range(..=(until, usize::MAX)).find(|(_, it)| !is_activity(it));
         let place = first.map(|(place, _)| *place);
-        self.elapsed = place.map_or(until, |(due, _)| due).max(self.now()) - BEGINNING;
-        let entry = self.entries.remove(&place?)?;
+        self.advance(place.map_or(until, |(due, _)| due));
+        self.take(place?)
+    }
+
+    fn advance(&mut self, time: u64) {
+        self.elapsed = time.max(self.now()) - BEGINNING;
+    }
+
+    fn take_first(&mut self, queue: u64) -> Option<Term> {
+        let (place, _) = self.entries.range((queue, 0)..=(queue, usize::MAX)).next()?;
+        self.take(*place)
+    }
+
+    /// Removes an entry, and plans its next occurrence.
+    fn take(&mut self, place: Place) -> Option<Term> {
+        let entry = self.entries.remove(&place)?;
         let next = When::read(&entry.rule).ok().and_then(|it| it.next(entry.due, self.now()));
         next.into_iter().for_each(|due| self.add(Entry { due, ..entry.clone() }));
         let trigger = shown(&entry);
-        self.undo.push((place?, Some(entry)));
+        self.undo.push((place, Some(entry)));
         Some(trigger)
     }
 
     fn add(&mut self, entry: Entry) {
-        let place = (entry.due, self.undo.len());
+        self.add_at(entry.due, entry);
+    }
+
+    fn add_at(&mut self, time: u64, entry: Entry) {
+        self.added += 1;
+        let place = (time, self.added);
         self.undo.push((place, self.entries.insert(place, entry)));
     }
 
     fn remove(&mut self, is_it: impl Fn(&Entry) -> bool) {
-        let removed = self.entries.extract_if(.., |_, it| is_it(it));
+        let removed = self.entries.extract_if(..(UNDELIVERED, 0), |_, it| is_it(it));
         self.undo.extend(removed.map(|(place, it)| (place, Some(it))));
     }
 
@@ -136,13 +190,26 @@ fn repeats(entry: &Entry) -> bool {
 }
 
 fn is_activity(entry: &Entry) -> bool {
-    !matches!(&*entry.owner, SCHEDULES | TIMERS)
+    !matches!(&*entry.owner, SCHEDULES | TIMERS | BROADCASTS)
+}
+
+/// Whether an event or the key of an activity is a workflow's own, and so no effect that a test is shown.
+pub(super) fn is_of_workflow(term: &Term) -> bool {
+    term.predicate() == Some((WORKFLOW, 3))
+}
+
+/// Returns `entry(Number, Due, Rule, What)`. Rule is `once` unless the entry recurs.
+fn listed(((_, number), entry): (&Place, &Entry)) -> Term {
+    let recurs = repeats(entry) && !is_activity(entry);
+    let rule = if recurs { entry.rule.clone() } else { Term::atom("once") };
+    Term::structure("entry", [Term::integer(*number), Term::integer(entry.due), rule, shown(entry)])
 }
 
 fn shown(Entry { owner, key, work, .. }: &Entry) -> Term {
     match &**owner {
         SCHEDULES => Term::structure("event", [key.clone()]),
         TIMERS => Term::structure("timer", [key.clone()]),
+        BROADCASTS => Term::structure("broadcast", [key.clone()]),
         _ => Term::structure("activity", [key.clone(), work.clone()]),
     }
 }

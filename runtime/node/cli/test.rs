@@ -53,8 +53,10 @@ Predicates for tests:
                           tests record these effects instead of performing them
   elapse(Seconds)         Advance a virtual clock, and handle the scheduled
                           events and timers that become due
-  result(Key, ok(Value))  Complete an activity
-  pending(What)           Find what is still pending")]
+  result(Key, ok(Value))  Complete an activity, or that of the workflow Key
+  pending(What)           Find what is still pending
+  explore(Steps, Options) Try every order of these events and calls, and of the
+                          results and deadlines that follow from them")]
 pub(crate) struct Test {
     /// Prolog program to test [default: the program of synod.toml]
     file: Option<PathBuf>,

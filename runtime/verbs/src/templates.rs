@@ -10,7 +10,7 @@ use synod_cli::{Failure, Global, Table, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 15] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
     ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
     ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
     ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
@@ -22,6 +22,14 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 15] = [
             ("orders.pl", include_str!("../../../examples/orders.pl")),
             ("orders_test.pl", include_str!("../../../examples/orders_test.pl")),
             ("provider.py", include_str!("../../../examples/provider.py")),
+        ],
+    ),
+    (
+        "trip",
+        &[
+            ("trip.pl", include_str!("../../../examples/trip.pl")),
+            ("trip_test.pl", include_str!("../../../examples/trip_test.pl")),
+            ("agency.py", include_str!("../../../examples/agency.py")),
         ],
     ),
     (

@@ -3,6 +3,7 @@
 use super::Host;
 use crate::activity::{Policy, Progress, cause_of, http_in};
 use crate::engine::run::Phase;
+use crate::engine::test_agenda::is_of_workflow;
 use crate::frame::{Ask, Effect, Position, Role, Trigger};
 use crate::terms::arguments::{encoded, encoded_within, indicator, number, unknown};
 use crate::terms::errors::{self, Ball};
@@ -113,7 +114,9 @@ impl Host {
         };
         let entry = entry.map_err(|ball| in_context(ball, name, args.len()))?;
         if let Some(recorded) = &mut self.run.recorded {
-            recorded.push(Term::Compound(name.into(), args.to_vec()));
+            if !is_of_workflow(key) {
+                recorded.push(Term::Compound(name.into(), args.to_vec()));
+            }
             self.run.test_agenda.set(&owner, key, entry);
             return Ok(());
         }

@@ -22,7 +22,7 @@ pub(super) struct Ids {
     used: u64,
     used_before: u64,
     /// The last id that was made up, if the engine commits nothing.
-    made_up: Option<u64>,
+    pub(super) made_up: Option<u64>,
 }
 
 impl Ids {

@@ -64,7 +64,10 @@ impl Host {
                 );
             }
         }
-        if self.is_part_of_past_writes() { Ok(()) } else { self.facts.check(since) }
+        let checked = if self.is_part_of_past_writes() { Ok(()) } else { self.facts.check(since) };
+        checked.inspect_err(|it| {
+            self.run.test_violation = self.run.recorded.as_ref().map(|_| it.clone())
+        })
     }
 
     /// Adds to the replica what new invariants read and the program does not declare.

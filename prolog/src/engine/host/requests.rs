@@ -2,7 +2,7 @@
 
 use super::{Host, Reply};
 use crate::engine::run::Phase;
-use crate::engine::test_agenda::TestAgenda;
+use crate::engine::test_agenda::{TestAgenda, is_of_workflow};
 use crate::engine::{cbor, conversions, descriptors, exit};
 use crate::frame::{Ask, Effect, Trigger};
 use crate::terms::arguments::{
@@ -48,7 +48,7 @@ impl Host {
             ("threw", [text]) => self.handler_ended(Some(chars(text))),
             ("skipped", []) => self.handler_skipped(),
             ("in_test_body", []) => Ok(self.run.is_in_test_body().into()),
-            ("test_broadcast", []) => Ok(Reply::Term(self.run.next_broadcast())),
+            ("test_states", [request]) => self.test_states(take(request)),
             ("has_refused", []) => self.end_tested_handler(),
 
             ("twin", []) => self.fork(),
@@ -94,6 +94,12 @@ impl Host {
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
             ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?.time as f64 / 1e6))),
+            ("test_caller", []) => {
+                Ok(Reply::Term(self.goals.tested_caller.clone().unwrap_or(Term::EMPTY)))
+            }
+            ("test_violation", []) => {
+                Ok(Reply::Term(self.run.test_violation.take().unwrap_or(Term::EMPTY)))
+            }
             ("test_agenda", [request]) => self.run.test_agenda.answer(request).map(Reply::Term),
             ("time", []) => {
                 let since = UNIX_EPOCH.elapsed().unwrap_or_default();
@@ -141,7 +147,10 @@ impl Host {
             }
             ("emit", [event]) => {
                 if let Some(recorded) = &mut self.run.recorded {
-                    recorded.push(Term::structure("broadcast", [event.clone()]));
+                    self.run.test_agenda.broadcast(event);
+                    if !is_of_workflow(event) {
+                        recorded.push(Term::structure("broadcast", [event.clone()]));
+                    }
                 }
                 let (event, origin) = (encoded(event)?, self.next_origin());
                 self.write_facts(|facts| {
@@ -189,7 +198,7 @@ impl Host {
                 self.run.recorded = Some(Vec::new());
                 self.run.test_answers.clear();
                 self.ids.make_up_after(0);
-                self.goals.tested_caller = None;
+                (self.goals.tested_caller, self.search) = (None, None);
                 self.run.test_agenda = TestAgenda::with_declared(&self.loading.schedules);
                 self.accept_test_writes();
             }
