@@ -9,6 +9,7 @@ import './layout.test.js';
 import './letters.test.js';
 import './log.test.js';
 import './pending.test.js';
+import './workflows.test.js';
 import './proxy.test.js';
 import './sign-in.test.js';
 import './text.test.js';

@@ -176,5 +176,6 @@ mod versions;
 #[cfg(feature = "web")]
 mod web;
 mod why;
+mod workflow_verbs;
 mod workflows;
 mod world;

@@ -47,3 +47,12 @@ keep(Clause, M, Whole, From) :-
     (   catch(synod_host:host_do(workflow(rule(M, Head, Body, File, Line))), _, fail) -> true
     ;   functor(Head, Name, Arity), host_do(workflow(opaque(M, Name/Arity)))
     ).
+
+origin(Stored, Name, Arity, Origin) :-
+    ( Stored == '$main' -> main_module(Module) ; Module = Stored ),
+    (   synod_program:replicated_pi(Name, Arity) -> Origin = own
+    ;   ( synod_program:defines(Module, Name, Arity) ; synod_program:defines(user, Name, Arity) ) ->
+        ( synod_program:seen(_, Name/Arity) -> Origin = own ; Origin = library )
+    ;   ( '$built_in_property'(Name, Arity) ; synod_calls:known(Name, Arity) ; host(imports([Name/Arity], []), [_|_]) ) -> Origin = library
+    ;   Origin = missing
+    ).

@@ -33,3 +33,12 @@ send_clauses(M, Head) :-
             host_do(workflow(rule(M, Head, Body, File, Line)))
         )
     ).
+
+origin(Stored, Name, Arity, Origin) :-
+    ( Stored == '$main' -> main_module(Module) ; Module = Stored ),
+    functor(Head, Name, Arity),
+    (   \+ predicate_property(Module:Head, visible) -> Origin = missing
+    ;   predicate_property(Module:Head, meta_predicate(_)) -> Origin = library
+    ;   predicate_property(Module:Head, implementation_module(From)), synod_program:is_own_module(From) -> Origin = own
+    ;   Origin = library
+    ).

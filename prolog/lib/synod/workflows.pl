@@ -108,6 +108,9 @@ cannot_wait(PI) :-
 % For the operator's verbs. Command is cancel, abort, resume, skip or drop.
 command_workflow(Key, Command) :- workflows(command(Key, Command)).
 
+% For the plan of a deployment: whether each p(Module, Name, Arity) is the program's `own`, a `library`'s, or `missing`.
+workflow_origins(Predicates, Origins) :- workflows(origins(Predicates, Origins)).
+
 % These triggers are not for on/1.
 is_workflow_trigger(Trigger) :-
     ( Trigger = event(_, _, Term) -> true ; Trigger = activity(Term, _) ),

@@ -6,7 +6,7 @@ is a fact with the rest of its work, which is a goal. A *step* solves that goal 
 Only the agent's handlers take steps. Other transactions leave *mail* in a fact, and broadcast an event for each piece. Any
 writer can forge that event, so the event carries nothing but the key. docs/reference/formats.md describes all these terms.
 
-Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)` and `send_program/0`.
+Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)`, `origin/4` and `send_program/0`.
 */
 
 :- module(synod_workflow, []).
@@ -31,10 +31,17 @@ request(signal(Key, Term)) :-
 request(command(Key, Command)) :-
     must_be_key(Key, cancel_workflow/1),
     atomically(synod_workflow:command(Key, Command)).
+request(origins(Predicates, Origins)) :-
+    origins(Predicates, Origins).
 request(status(Key, Status)) :-
     must_be_key(Key, workflow_status/2),
     first(Key, run, Listed-run(_, _, _, State)),
     ( State = ended(_, Result) -> Status = Result ; Status = Listed ).
+
+origins([], []).
+origins([p(Module, Name, Arity)|Predicates], [Origin|Origins]) :-
+    origin(Module, Name, Arity, Origin),
+    origins(Predicates, Origins).
 
 default_keep(86400).
 

@@ -53,6 +53,7 @@ mod subscriptions;
 mod task;
 mod thrown;
 mod why;
+pub mod workflows;
 
 pub use agenda::pending;
 pub use agenda::schedules::fire_schedules;

@@ -19,6 +19,9 @@ pub struct DeployPlan {
     pub start_schedules: Vec<String>,
     /// The pending work that only the previous program has clauses for.
     pub unhandled: Vec<UnhandledWork>,
+    /// The workflows whose stored goals use a predicate that the program lacks or migrates.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub workflows: Vec<String>,
     /// For a new agent: the other agents that handle the same events.
     pub overlaps: Vec<String>,
     /// The permissions that the program needs, each as `KIND:ARGUMENT`.
@@ -36,7 +39,8 @@ pub struct DeployPlan {
 impl DeployPlan {
     /// Returns its sentences about what may be a mistake. A reply also has them among its warnings.
     pub fn warnings(&self) -> Vec<String> {
-        let texts = self.orphaned_facts.iter().chain(&self.start_schedules).cloned();
+        let texts =
+            self.orphaned_facts.iter().chain(&self.start_schedules).chain(&self.workflows).cloned();
         texts.chain(self.unhandled.iter().map(UnhandledWork::to_string)).collect()
     }
 }

@@ -40,6 +40,7 @@ mod solved;
 mod space;
 mod visitor;
 mod why;
+pub mod workflows;
 
 pub use acting::*;
 pub use agent::*;
@@ -410,6 +411,9 @@ pub struct SpaceInfo {
     /// The number of pending activities.
     #[serde(default)]
     pub activities: u64,
+    /// The numbers of workflows, by agent and status. Their schedules and activities are not counted above.
+    #[serde(default, skip_serializing_if = "workflows::Counts::is_empty")]
+    pub workflows: workflows::Counts,
     /// The size of its log on disk, in bytes.
     pub log_bytes: u64,
     /// The index of the first available command.

@@ -285,6 +285,7 @@ fn plan_lines(plan: &DeployPlan) -> Vec<(&'static str, String)> {
         ("schedule", plan.schedules.iter().map(ToString::to_string).collect()),
         ("schedule", plan.start_schedules.clone()),
         ("pending work", plan.unhandled.iter().map(ToString::to_string).collect()),
+        ("workflows", plan.workflows.clone()),
         ("same events", plan.overlaps.clone()),
         ("missing grant", plan.missing_grants.clone()),
     ];

@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 /// The headings of the overview with their verbs, the everyday ones first. Verbs that a build lacks are skipped.
 const HEADINGS: &[(&str, &[&str])] = &[
-    ("Run agents", &["run", "up", "down", "status", "agent", "deploy"]),
+    ("Run agents", &["run", "up", "down", "status", "agent", "deploy", "workflow"]),
     ("Send events and query facts", &["broadcast", "query", "facts", "transact", "call", "import"]),
     (
         "Write and debug programs",

@@ -128,6 +128,7 @@ pub(super) fn judge(name: &str, request: &DeployRequest, tried: &mut Deployed) {
     let reasons = [
         (!plan.orphaned_facts.is_empty(), "it would leave facts orphaned"),
         (!plan.unhandled.is_empty(), "it has no clause for pending work"),
+        (!plan.workflows.is_empty(), "waiting workflows need what it removes"),
         (warnings.iter().any(|it| it.text == NO_EXPORTS), "it would open all of its predicates"),
         (
             warnings.iter().any(|it| it.line > 0 && request.files.contains_key(&it.file)),

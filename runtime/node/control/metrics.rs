@@ -238,6 +238,7 @@ fn text(status: &Status, is_ready: bool, node: &Node) -> String {
     }
     out.family("space", SPACES, &status.spaces, |space| vec![("space", &space.name)]);
     writes(&mut out, &status.spaces);
+    workflows(&mut out, &status.spaces);
     out.family("agent", AGENTS, &status.agents, |agent| {
         vec![("space", &agent.space), ("agent", &agent.name)]
     });
@@ -289,6 +290,29 @@ fn fallbacks(out: &mut Metrics, agents: &[AgentInfo]) {
         for (reason, count) in fallbacks {
             let labels = [("space", &**space), ("agent", &**agent), ("reason", &**reason)];
             out.value(name, &labels, *count as f64);
+        }
+    }
+}
+
+/// Adds the numbers of workflows, which all members report alike.
+fn workflows(out: &mut Metrics, spaces: &[SpaceInfo]) {
+    let name = "synod_space_workflows";
+    if spaces.iter().any(|space| !space.workflows.is_empty()) {
+        out.head(
+            name,
+            Kind::Gauge,
+            "Workflows by status; ended ones while their results are kept.",
+        );
+    }
+    for SpaceInfo { name: space, workflows, .. } in spaces {
+        for (agent, counts) in workflows {
+            for (status, count) in counts {
+                out.value(
+                    name,
+                    &[("space", space), ("agent", agent), ("status", status.name())],
+                    *count as f64,
+                );
+            }
         }
     }
 }

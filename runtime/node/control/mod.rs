@@ -44,6 +44,7 @@ mod spaces;
 mod streaming;
 mod webhooks;
 mod why;
+mod workflows;
 
 use crate::node::Node;
 use limits::{DRAIN_TIMEOUT, MAX_CONNECTIONS, Slots};

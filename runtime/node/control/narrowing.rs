@@ -10,6 +10,7 @@ pub(super) fn scope_of(by: &By) -> Option<&Scope> {
 pub(super) fn status(by: &By, mut status: Status) -> Status {
     let Some(scope) = scope_of(by) else { return status };
     status.spaces.retain(|space| space.name == scope.space);
+    status.spaces.iter_mut().for_each(|it| it.workflows.retain(|agent, _| scope.has_agent(agent)));
     Status {
         agents: agents(by, status.agents),
         // Its requests are for its space, whichever is the node's default.

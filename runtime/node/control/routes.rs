@@ -67,6 +67,7 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .merge(facts::router())
         .merge(super::import::router())
         .merge(super::pending::router())
+        .merge(super::workflows::router())
         .merge(live::router())
         .merge(super::why::router())
         .merge(rebuild::router())

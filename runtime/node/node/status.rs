@@ -8,6 +8,7 @@ use super::spaces::losses::{loss_warnings, lost_end};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use synod_agents::module_users;
+use synod_api::workflows::WorkflowStatus;
 use synod_api::{MonitorInfo, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
 use synod_space::Space;
@@ -17,7 +18,8 @@ use synod_store::folder::LOCAL;
 pub(crate) async fn status(node: &Node) -> Status {
     let mut spaces = Vec::new();
     for space in node.spaces.all().values() {
-        let info = space.info().await;
+        let workflows = synod_agents::workflows::counts(space).await;
+        let info = space.info().await.map(|info| SpaceInfo { workflows, ..info });
         spaces.extend(info.map(|info| with_members(&node.network, space, info)));
     }
     let forecast = node.spaces.disk_forecast();
@@ -68,6 +70,14 @@ pub(crate) async fn status(node: &Node) -> Status {
             let (name, letters) = (&agent.name, agent.letters);
             let noun = if letters == 1 { "dead letter" } else { "dead letters" };
             warnings.push(format!("{name}: {letters} {noun}: see `synod agent letters {name}`"));
+        }
+    }
+    for (agent, counts) in spaces.iter().flat_map(|space| &space.workflows) {
+        if let Some(parked @ 1..) = counts.get(&WorkflowStatus::Parked) {
+            let noun = if *parked == 1 { "workflow" } else { "workflows" };
+            warnings.push(format!(
+                "{agent}: {parked} parked {noun}: see `synod workflow list --agent {agent}`"
+            ));
         }
     }
     let goals = node.agents.goals_info();

@@ -43,8 +43,8 @@ impl Space {
             self.read_state(read_sizes).await?;
         let mut agenda = self.agenda().borrow().clone();
         let first = agenda.remove(synod_core::agenda::SCHEDULES);
-        let schedules = first.map_or(0, |it| it.len as u64);
-        let activities = agenda.values().map(|it| it.len as u64).sum();
+        let schedules = first.map_or(0, |it| it.plain as u64);
+        let activities = agenda.values().map(|it| it.plain as u64).sum();
         let shared = &self.inner.shared;
         let Leader { role, term, .. } = shared.leader();
         let (proposals, proposal_bytes) = shared.pending.get();
@@ -105,6 +105,7 @@ impl Space {
             schedules,
             overdue_ms: first.map_or(0, |it| self.time().saturating_sub(it.due) / 1000),
             activities,
+            workflows: BTreeMap::new(),
             log_bytes: shared.log_bytes(),
             first: shared.first_index(),
             retain: retention.in_force().to_string(),

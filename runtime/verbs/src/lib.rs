@@ -47,6 +47,7 @@ mod text_args;
 mod transact;
 mod user_args;
 mod why;
+mod workflow;
 
 use clap::{ArgMatches, Command, Subcommand};
 pub use examples::EXAMPLES;
@@ -64,6 +65,8 @@ enum Verb {
     Why(why::Why),
     Facts(facts::Facts),
     Pending(pending::Pending),
+    #[command(subcommand)]
+    Workflow(workflow::Workflow),
     Repl(repl::Repl),
     Transact(transact::Transact),
     Broadcast(broadcast::Broadcast),
@@ -112,6 +115,7 @@ impl Verb {
             Self::Why(why) => why.run(global).await,
             Self::Facts(facts) => facts.run(global).await,
             Self::Pending(pending) => pending.run(global).await,
+            Self::Workflow(workflow) => workflow.run(global).await,
             Self::Repl(repl) => repl.run(global).await,
             Self::Transact(transact) => transact.run(global).await,
             Self::Broadcast(broadcast) => broadcast.run(global).await,

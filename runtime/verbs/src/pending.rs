@@ -1,15 +1,23 @@
-//! `synod pending`: schedules and activities.
+//! `synod pending`: schedules, activities and workflows.
 
 use super::space_arg::SpaceArg;
+use super::workflow::lines;
 use clap::Args;
-use synod_api::{PendingEntry, PendingKind, PendingRequest};
-use synod_cli::{Failure, Global, Verdict, say, units};
+use serde_json::json;
+use synod_api::workflows::{MAX_LISTED, WorkflowStatus, Workflows, WorkflowsRequest};
+use synod_api::{Code, PendingEntry, PendingKind, PendingRequest};
+use synod_cli::{CallError, Failure, Global, Verdict, say, units};
 use synod_term::text::{Dialect, read_named_as_written};
 
-/// List or cancel pending activities and scheduled events
+const NOT_CANCELLED: &str =
+    "workflows are not cancelled by a pattern: use `synod workflow cancel KEY`";
+
+/// List pending activities, scheduled events and workflows
 ///
 /// Activities are listed first, with their failed attempts and last error. When an activity is cancelled, its agent
 /// receives on(activity(Key, error(cancelled))). Exits with 1 if nothing matches the pattern.
+///
+/// Workflows come last, each with its own activities and deadlines. --cancel leaves them alone: see `synod workflow`.
 #[derive(Debug, Args)]
 pub(crate) struct Pending {
     /// Select only items whose event or key unifies with this term, such as 'charge(_)'
@@ -17,16 +25,16 @@ pub(crate) struct Pending {
     #[command(flatten)]
     space: SpaceArg,
     /// Select only items of this kind
-    #[arg(long, env = "SYNOD_KIND", hide_env = true, value_parser = ["activity", "schedule"])]
+    #[arg(long, env = "SYNOD_KIND", hide_env = true, value_parser = ["activity", "schedule", "workflow"])]
     kind: Option<String>,
-    /// Select only the activities of this agent
+    /// Select only the activities and workflows of this agent
     #[arg(long, env = "SYNOD_OF", value_name = "AGENT", hide_env = true)]
     of: Option<String>,
-    /// Cancel all items that match the pattern
+    /// Cancel all activities and schedules that match the pattern
     #[arg(long, env = "SYNOD_CANCEL", hide_env = true, requires = "pattern", conflicts_with = "limit",
           value_parser = units::switch())]
     cancel: bool,
-    /// Maximum number of items to print [default: 1000]
+    /// Maximum number of items to print [default: 1000, and 100 workflows]
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<u64>,
 }
@@ -41,6 +49,28 @@ impl Pending {
             return Err(Failure::error(format!(
                 "{name} is a variable, which matches anything: write _ if that is meant, and put a name into quotes"
             )));
+        }
+        let of_workflows = WorkflowsRequest {
+            space: space.space.clone(),
+            agent: agent.clone(),
+            pattern: pattern.clone(),
+            status: WorkflowStatus::ALL
+                .into_iter()
+                .filter(|it| *it != WorkflowStatus::Ended)
+                .collect(),
+            limit: limit.map(|it| it.min(MAX_LISTED)),
+        };
+        if kind.as_deref() == Some("workflow") {
+            if cancel {
+                return Err(Failure::error(NOT_CANCELLED));
+            }
+            let found = global.client()?.post("/v1/workflows", &of_workflows).await;
+            let found = found.map_err(|e| e.in_text(pattern.as_deref().unwrap_or_default()))?;
+            return Ok(if print_workflows(global, &found)? || pattern.is_none() {
+                Verdict::Yes
+            } else {
+                Verdict::No
+            });
         }
         let kind = kind
             .map(|it| if it == "activity" { PendingKind::Activity } else { PendingKind::Schedule });
@@ -59,8 +89,36 @@ impl Pending {
             }
             _ => {}
         }
-        Ok(if found.total == 0 && request.pattern.is_some() { Verdict::No } else { Verdict::Yes })
+        let mut is_found = found.total > 0;
+        if kind.is_none() {
+            let left =
+                limit.map(|it| it.saturating_sub(found.entries.len() as u64).min(MAX_LISTED));
+            let request =
+                WorkflowsRequest { limit: if cancel { Some(0) } else { left }, ..of_workflows };
+            match global.client()?.post::<Workflows>("/v1/workflows", &request).await {
+                Ok(found) if !cancel => is_found |= print_workflows(global, &found)?,
+                Ok(found) if found.more => say(format_args!("synod: {NOT_CANCELLED}")),
+                Ok(_) => {}
+                // The agent has no workflows, or the node is from before them.
+                Err(CallError::ErrorReply(why))
+                    if matches!(why.code, Code::NotFound | Code::Forbidden) => {}
+                Err(why) => return Err(why.into()),
+            }
+        }
+        Ok(if is_found || request.pattern.is_none() { Verdict::Yes } else { Verdict::No })
     }
+}
+
+/// Returns whether there are any. In JSON they have the fields by which other lines are told apart.
+fn print_workflows(global: &Global, found: &Workflows) -> Result<bool, Failure> {
+    let mut out = global.out();
+    for it in &found.workflows {
+        let mut object = json!(it);
+        (object["kind"], object["term"]) = (json!("workflow"), json!(it.key));
+        out.either(&object, lines::details(it))?;
+    }
+    lines::tell_of_more(found);
+    Ok(found.more || !found.workflows.is_empty())
 }
 
 fn line(entry: &PendingEntry) -> String {

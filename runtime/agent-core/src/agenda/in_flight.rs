@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::PendingKind;
-use synod_core::agenda::{Entry, SCHEDULES, SENDER, ended_in};
+use synod_core::agenda::{Entry, SCHEDULES, SENDER, WORKFLOW, ended_in};
 use synod_core::command::MAX_LETTERS;
 use synod_core::kb::Pattern;
 use synod_core::subject::Subjects;
@@ -146,6 +146,10 @@ impl Work {
 
     /// Returns its trigger in the form of a head, if this head matches it. A result that is not there yet is the head's.
     fn matched_by(&self, head: &Head) -> Option<Term> {
+        // No clause of `on/1` gets the waits of workflows.
+        if self.term.predicate() == Some((WORKFLOW, 3)) {
+            return None;
+        }
         let trigger = match self.kind {
             PendingKind::Schedule => {
                 Term::structure("event", [Term::atom(SENDER), self.term.clone()])

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::json::text_of;
 use synod_core::agenda::time_in;
+use synod_core::agenda::workflow_about;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::{
     Command, Draft, MAX_RECORD_BYTES, MAX_RECORD_TERMS, OnCommit, Op, Origin, Record, Transaction,
@@ -418,7 +419,11 @@ fn cause(verdict: Verdict) -> String {
 
 /// Returns what is counted of a handler that has not succeeded, and what is logged.
 fn report(view: &impl View, (failed, item): (&Failed, &Item)) -> (Failure, Note) {
-    let mut of = trigger_term(&item.trigger).map_or_else(String::new, |term| text_of(&term));
+    let mut of =
+        trigger_term(&item.trigger).map_or_else(String::new, |term| match workflow_about(&term) {
+            Some([_, key, _]) => format!("a step of the workflow {}", text_of(key)),
+            None => text_of(&term),
+        });
     if of.len() > MAX_TEXT_BYTES {
         of.truncate(of.floor_char_boundary(MAX_TEXT_BYTES));
         of.push('…');

@@ -56,8 +56,10 @@ impl Attempts {
             }
             None => {
                 let Entry { owner, key, .. } = &activity.entry;
-                let step = key.parts().nth(2).filter(|_| key.predicate() == Some((WORKFLOW, 3)));
-                let queue = format!("{owner} {:?}", step.unwrap_or(key).functor());
+                let queue = format!(
+                    "{owner} {:?}",
+                    of_workflow(key).map_or(key, |(_, what)| what).functor()
+                );
                 let _turn = self.wait_for_rate(&activity, queue, self.goals.acquire()).await;
                 self.attempt(&activity, self.solve(&activity)).await
             }
@@ -148,9 +150,12 @@ impl Attempts {
         let (mut quiet_until, now) = (lock(&self.quiet_until), Instant::now());
         if *quiet_until <= now {
             *quiet_until = now + LOG_INTERVAL;
-            let what = match activity.is_sealed {
-                true => "an activity about a subject failed".to_owned(),
-                false => {
+            let what = match (activity.is_sealed, of_workflow(&activity.entry.key)) {
+                (true, _) => "an activity about a subject failed".to_owned(),
+                (_, Some((key, _))) => {
+                    format!("an activity of the workflow {key} failed: {}", failed.text())
+                }
+                _ => {
                     format!("the activity {} failed: {}", activity.entry.key, failed.text())
                 }
             };
@@ -161,4 +166,9 @@ impl Attempts {
             self.agent.log.line("warning", &line);
         }
     }
+}
+
+/// Returns the workflow and the wait that the key of an activity names, if it does.
+fn of_workflow(key: &Term) -> Option<(&Term, &Term)> {
+    key.parts().nth(1).zip(key.parts().nth(2)).filter(|_| key.predicate() == Some((WORKFLOW, 3)))
 }

@@ -1,4 +1,5 @@
-//! Lists and cancels pending schedules and activities, for clients.
+//! Lists and cancels pending schedules and activities, for clients. Those of workflows are left alone: a workflow would wait for
+//! a cancelled schedule for ever.
 
 use super::writer::Writer;
 use crate::stopping;
@@ -26,7 +27,7 @@ const MAX_CONFLICTS: usize = 20;
 const MAX_WORK_BYTES: usize = 1000;
 
 /// A search holds a reference to every entry.
-static SEARCHES: Semaphore = Semaphore::const_new(4);
+pub(crate) static SEARCHES: Semaphore = Semaphore::const_new(4);
 
 /// Returns the entries whose keys match: activities, and then schedules, each by the time at which they are due.
 pub async fn list(
@@ -119,12 +120,7 @@ async fn find(
     pattern: Option<Term>,
     limit: usize,
 ) -> Result<(Vec<Bytes>, usize), ErrorBody> {
-    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
-    let newest = space.read_index().await;
-    let no_quorum = || error(Code::NoQuorum, "this node reaches no quorum: ask another one");
-    if !space.wait_for_index(newest.ok_or_else(no_quorum)?).await {
-        return Err(no_quorum());
-    }
+    catch_up(space).await?;
     if space.subjects().lacks_keys() {
         return Err(Unavailable::NoKeys(SealError::NoKeys.to_string()).body());
     }
@@ -139,11 +135,9 @@ async fn find(
             if request.agent.as_ref().is_none_or(is_agent)
                 && request.kind.is_none_or(|it| it == kind)
             {
-                let slots = state.agenda().queues(&owner).flat_map(|it| it.iter().take(of_each));
-                let ended = state.agenda().ended(&owner).take(of_each).map(|it| (u64::MAX, it.0));
-                let slots = slots.copied().chain(ended);
+                let slots = state.agenda().plain(&owner, of_each).into_iter();
                 found.extend(slots.filter_map(|it| Some((kind, it, state.planned(it.1)?))));
-                total += summary.len;
+                total += summary.plain;
             }
         }
         (found, total)
@@ -163,6 +157,17 @@ async fn find(
         (found.into_iter().map(|(.., stored)| stored).collect(), total)
     });
     matched.await.map_err(|_| stopping())
+}
+
+/// Waits until this node has all that was committed before.
+pub(crate) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
+    space.check_reads(Reading::Newest).map_err(|why| why.body())?;
+    let newest = space.read_index().await;
+    let no_quorum = || error(Code::NoQuorum, "this node reaches no quorum: ask another one");
+    if !space.wait_for_index(newest.ok_or_else(no_quorum)?).await {
+        return Err(no_quorum());
+    }
+    Ok(())
 }
 
 fn kind_of(owner: &str) -> PendingKind {

@@ -15,6 +15,7 @@ use crate::program::marks::handlers_of;
 use crate::program::{Loaded, NO_EXPORTS, shapes, warning};
 use crate::reading::{self, Scope};
 use crate::rebuild::nodes::check_no_other_rebuild;
+use crate::workflows::fit;
 use crate::{DEPLOYED_FOLDER, invariants, migrate, stopping};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -104,9 +105,13 @@ async fn load_and_plan(
     let (space, name) = (&handle.space, &handle.definition.name);
     let role = Role::Side { agent: name.clone(), lasting: false };
     let hash = fixed(&version.hash).ok_or_else(stopping)?;
-    let (_, loaded) = load_known(context, handle, role, &[], hash).await.map_err(|e| e.body())?;
+    let (engine, loaded) =
+        load_known(context, handle, role, &[], hash).await.map_err(|e| e.body())?;
     let due = shapes::due(space, &loaded).await;
+    let workflows =
+        fit::problems(context, handle, engine, &loaded, due.as_deref().unwrap_or_default()).await?;
     let fits = async {
+        fit::check_declared(handle, &loaded).await?;
         let due = due.as_ref().map_err(ErrorBody::clone)?;
         // Where another member runs the agent, that one decides.
         if Seen::read(space, name).await?.holder.is_none_or(|it| it == context.node)
@@ -143,6 +148,7 @@ async fn load_and_plan(
             .iter()
             .map(ToString::to_string)
             .collect(),
+        workflows,
         refusal,
         comparison,
         ..left_behind::find(handle, &loaded).await?

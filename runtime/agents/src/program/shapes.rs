@@ -5,6 +5,7 @@ use super::Loaded;
 use super::columns::Columns;
 use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
+use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::apply::State;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::migration::{Migration, all_applied, applied, is_same_agent};
@@ -157,6 +158,8 @@ impl Shapes {
             !facts.is_empty()
                 && derived.iter().all(|it| it.from != **of)
                 && !is_bookkeeping(of)
+// Workflows that have not ended refuse the program.
+&& of.name.strip_prefix(WORKFLOW_FACTS) != Some(agent)
                 && !self.declared.contains(of)
         });
         let warnings = left.filter_map(|(of, facts)| {

@@ -6,6 +6,7 @@ use super::predicates::pairs;
 use crate::context::AgentHandle;
 use crate::program::rebuilt;
 use crate::stopping;
+use crate::workflows::compared;
 use bytes::Bytes;
 use std::collections::{BTreeSet, HashMap};
 use synod_api::json::text_of;
@@ -75,8 +76,15 @@ fn compare(
     let (mut recounted, mut reordered) = (Vec::new(), Vec::new());
     for ([known, stored], [old, new]) in pairs.into_iter().zip(moment.facts) {
         let mut balance = Balance::new();
-        let (old, old_order) = add(&old, -1, &mut balance);
-        let (new, new_order) = add(&new, 1, &mut balance);
+        let is_of_workflows = compared::is_of_workflows(&known.name);
+        let hash = |fact: &Bytes| match is_of_workflows {
+            true => Some(blake3::hash(
+                compared::fact("", &space.subjects().open_term(fact).of(fact)?)?.as_bytes(),
+            )),
+            false => Some(hash_of_arguments(fact)),
+        };
+        let (old, old_order) = add(&old, -1, hash, &mut balance);
+        let (new, new_order) = add(&new, 1, hash, &mut balance);
         let subjects = space.subjects().get();
         let named = subjects.declared.arguments(&stored).unwrap_or_default();
         // In the order of their text, so that the same facts are always shown alike.
@@ -96,7 +104,8 @@ fn compare(
                     revived
                         .extend(about.filter(|it| was_forgotten(&subjects.keys, it)).map(text_of));
                 }
-                differing.insert((text_of(&fact), sign));
+                let brief = is_of_workflows.then(|| compared::fact("", &fact)).flatten();
+                differing.insert((brief.unwrap_or_else(|| text_of(&fact)), sign));
                 if differing.len() > MAX_EXAMPLES {
                     differing.pop_last();
                 }
@@ -107,7 +116,8 @@ fn compare(
         if has_forgotten && removed + added > 0 {
             recounted.push(predicate.clone());
         }
-        if removed + added == 0 && old_order != new_order {
+        // The steps of different workflows may come in any order.
+        if removed + added == 0 && old_order != new_order && !is_of_workflows {
             reordered.push(predicate.clone());
         }
         all.push(FactsDifference { predicate, old, new, removed, added, examples });
@@ -128,17 +138,27 @@ pub fn was_forgotten(keys: &KeyRing, subject: &[u8]) -> bool {
 }
 
 /// Adds the facts of a predicate to the balance. Returns their number, and a hash of them in their order.
-fn add(facts: &[Bytes], sign: i64, balance: &mut Balance) -> (u64, blake3::Hash) {
+fn add(
+    facts: &[Bytes],
+    sign: i64,
+    hash_of: impl Fn(&Bytes) -> Option<blake3::Hash>,
+    balance: &mut Balance,
+) -> (u64, blake3::Hash) {
     let mut order = blake3::Hasher::new();
     for fact in facts {
-        let mut hasher = blake3::Hasher::new();
-        for argument in shape::arguments(fact) {
-            hasher.update(argument);
-        }
+        let Some(whole) = hash_of(fact) else { continue };
         let mut hash = [0; 16];
-        hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        hash.copy_from_slice(&whole.as_bytes()[..16]);
         order.update(&hash);
         balance.entry(hash).or_insert_with(|| (0, fact.to_vec())).0 += sign;
     }
     (facts.len() as u64, order.finalize())
+}
+
+fn hash_of_arguments(fact: &[u8]) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    for argument in shape::arguments(fact) {
+        hasher.update(argument);
+    }
+    hasher.finalize()
 }

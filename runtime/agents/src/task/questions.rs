@@ -287,6 +287,9 @@ async fn claim_migrated(
     ending: impl Future<Output = ()>,
 ) -> Result<(u64, Position), LoadError> {
     fitness::check_declared(context, handle, loaded)?;
+    crate::workflows::fit::check_declared(handle, loaded)
+        .await
+        .map_err(|why| LoadError::Migration(why.into()))?;
     reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
     let may_migrate = shapes::due(&handle.space, loaded).await.is_ok_and(|it| !it.is_empty());
     let prepared = tokio::select! {

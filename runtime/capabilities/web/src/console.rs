@@ -71,6 +71,7 @@ const FILES: &[(&str, &str)] = &[
     file!("calls.js"),
     file!("timeline.js"),
     file!("whole.js"),
+    file!("workflows.js"),
     file!("write.js"),
 ];
 

@@ -24,6 +24,8 @@ struct Owned {
     queues: BTreeMap<Option<Indicator>, Queue>,
     /// The activities that wait for the handlers of their results, by the positions of these.
     ended: BTreeMap<Position, (i64, Ended)>,
+    /// The entries that are waits of workflows, as [`slot`] gives them.
+    of_workflows: Queue,
     /// The highest number so far.
     last: i64,
 }
@@ -33,6 +35,8 @@ struct Owned {
 pub struct Summary {
     /// How many there are.
     pub len: usize,
+    /// How many of them are no waits of workflows.
+    pub plain: usize,
     /// When the first is due; `u64::MAX` if all have ended.
     pub due: u64,
     last: i64,
@@ -49,6 +53,15 @@ impl Agenda {
         self.owners.get(owner).into_iter().flat_map(|it| it.ended.values().copied())
     }
 
+    /// Returns an owner's entries without the waits of workflows: the first `max` of each queue, and of those that have ended.
+    pub fn plain(&self, owner: &str, max: usize) -> Vec<(u64, i64)> {
+        let Some(it) = self.owners.get(owner) else { return Vec::new() };
+        let max = max.min(it.numbers.len().saturating_sub(it.of_workflows.len()));
+        let due = it.queues.values().flat_map(|queue| queue.difference(&it.of_workflows).take(max));
+        let ended = it.ended.values().map(|(number, _)| (u64::MAX, *number));
+        due.copied().chain(ended.filter(|slot| !it.of_workflows.contains(slot)).take(max)).collect()
+    }
+
     /// Returns the number of the activity whose result is at a position.
     pub(crate) fn ended_at(&self, owner: &str, at: Position) -> Option<i64> {
         Some(self.owners.get(owner)?.ended.get(&at)?.0)
@@ -63,7 +76,9 @@ impl Agenda {
     pub fn summaries(&self) -> BTreeMap<String, Summary> {
         let of = |(owner, it): (&String, &Owned)| {
             let due = it.queues.values().filter_map(Queue::first).min().map_or(u64::MAX, |it| it.0);
-            (owner.clone(), Summary { len: it.numbers.len(), due, last: it.last })
+            let (len, plain) =
+                (it.numbers.len(), it.numbers.len().saturating_sub(it.of_workflows.len()));
+            (owner.clone(), Summary { len, plain, due, last: it.last })
         };
         self.owners.iter().filter(|(owner, _)| !is_held(owner)).map(of).collect()
     }
@@ -82,6 +97,7 @@ impl Agenda {
         } else {
             owned.queues.entry(kind(&head)).or_default().insert((head.due, number));
         }
+        owned.of_workflows.extend(workflow_in(head.key).map(|_| slot(&head, number)));
         owned.last = number;
         self.changes += 1;
     }
@@ -90,6 +106,7 @@ impl Agenda {
         let Some(head) = Head::of(stored) else { return };
         let (Some(owned), kind) = (self.owners.get_mut(head.owner), kind(&head)) else { return };
         owned.numbers.remove(&hash(head.key));
+        owned.of_workflows.remove(&slot(&head, number));
         let queue = owned.queues.get_mut(&kind);
         if queue.is_some_and(|it| it.remove(&(head.due, number)) && it.is_empty()) {
             owned.queues.remove(&kind);
@@ -102,6 +119,10 @@ impl Agenda {
         }
         self.changes += 1;
     }
+}
+
+fn slot(head: &Head<'_>, number: i64) -> (u64, i64) {
+    (if head.ended.is_some() { u64::MAX } else { head.due }, number)
 }
 
 fn kind(head: &Head<'_>) -> Option<Indicator> {

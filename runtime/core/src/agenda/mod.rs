@@ -29,7 +29,7 @@ pub use origins::{
     BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, origin,
     schedule_cause, schedule_progress,
 };
-pub use workflows::{WORKFLOW, WORKFLOW_FACTS, workflow_in};
+pub use workflows::{WORKFLOW, WORKFLOW_FACTS, workflow_about, workflow_in};
 
 /// The owner of all schedules. That of an activity is its agent.
 pub const SCHEDULES: &str = "";

@@ -12,3 +12,8 @@ pub fn workflow_in(term: &[u8]) -> Option<[&[u8]; 3]> {
     let mut all = (shape::predicate(term)? == (WORKFLOW, 3)).then(|| shape::arguments(term))?;
     Some([all.next()?, all.next()?, all.next()?])
 }
+
+/// The same for a term that is such an event or key, or has one as an argument, as triggers and notes do.
+pub fn workflow_about(term: &[u8]) -> Option<[&[u8]; 3]> {
+    [term].into_iter().chain(shape::arguments(term)).find_map(workflow_in)
+}

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use std::collections::binary_heap::PeekMut;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// The number of scans that an index of a bound argument would have avoided before the index is built.
 const SCANS_BEFORE_INDEX: u32 = 8;
@@ -120,6 +120,16 @@ impl Predicate {
         self.scan(after, Fact::clone, Layer::fact)
     }
 
+    /// Their clause orders alone.
+    pub fn orders_after(&self, after: Option<i64>) -> impl Iterator<Item = i64> {
+        self.scan(after, |_| (), |_, _| ()).map(|(order, ())| order)
+    }
+
+    /// Identifies the states of this predicate in which a clause order means the same fact.
+    pub fn lineage(&self) -> Weak<()> {
+        Arc::downgrade(&self.lineage)
+    }
+
     /// The clause orders after `after`, each with what is needed of its fact, which is either loose or in a table.
     fn scan<T>(
         &self,
@@ -209,11 +219,7 @@ impl Predicate {
     /// The clause orders after `after` that a prepared plan finds, ascending, at most `max`.
     pub fn orders(&self, plan: &Plan, after: Option<i64>, max: usize) -> Vec<i64> {
         let Some((index, keys)) = self.index(plan) else {
-            return self
-                .scan(after, |_| (), |_, _| ())
-                .take(max)
-                .map(|(order, ())| order)
-                .collect();
+            return self.orders_after(after).take(max).collect();
         };
         let mut orders = index.orders(keys, after, max);
         for layer in self.layers.iter().filter(|layer| Some(layer.ends.1) > after) {

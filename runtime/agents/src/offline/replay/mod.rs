@@ -345,7 +345,7 @@ impl Replay {
 /// Returns what a goal has done, as far as a replay does it again.
 fn lines_of(run: &Run, effects: &[(u32, Effect)]) -> Vec<Line> {
     match &run.trigger {
-        Trigger::PastWrites { writes, .. } => writes.iter().map(Line::of_write).collect(),
+        Trigger::PastWrites { writes, .. } => writes.iter().filter_map(Line::of_write).collect(),
         _ => effects[run.effects.clone()].iter().filter_map(|(_, it)| Line::of(it)).collect(),
     }
 }

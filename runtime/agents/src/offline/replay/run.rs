@@ -1,9 +1,10 @@
 //! Compares a recorded run of an agent with that of the changed program.
 
+use crate::workflows::compared;
 use std::collections::BTreeMap;
 use synod_api::LineMark as Mark;
 use synod_api::json::text_of;
-use synod_core::agenda::{Entry, is_bookkeeping, time_in};
+use synod_core::agenda::{Entry, is_bookkeeping, time_in, workflow_in};
 use synod_core::apply::Effect;
 use synod_core::command::Op;
 use synod_core::command::RangeRead;
@@ -13,7 +14,7 @@ use synod_core::replies::{Ending, Report};
 use synod_core::runs::RunNote;
 use synod_prolog::frame::{PastWrite, Trigger, What};
 use synod_prolog::trigger_term;
-use synod_term::Term;
+use synod_term::{Term, shape};
 
 /// Something that a run wrote, emitted or sent, as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,19 +63,20 @@ impl Line {
     pub(super) fn of(effect: &Effect) -> Option<Self> {
         Some(match effect {
             Effect::Noted { note } => return Self::of_note(note),
-            Effect::Asserted { order, fact, .. } if *order < 0 => Self(goal("asserta", fact)),
-            Effect::Asserted { fact, .. } => Self(goal("assertz", fact)),
-            Effect::Retracted { fact, .. } => Self(goal("retract", fact)),
-            Effect::Emitted { event } => Self(goal("broadcast", event)),
+            Effect::Asserted { order, fact, .. } if *order < 0 => Self(goal("asserta", fact)?),
+            Effect::Asserted { fact, .. } => Self(goal("assertz", fact)?),
+            Effect::Retracted { fact, .. } => Self(goal("retract", fact)?),
+            Effect::Emitted { event } => Self(goal("broadcast", event)?),
         })
     }
 
-    pub(super) fn of_write(PastWrite { what, fact }: &PastWrite) -> Self {
-        Self(match what {
+    pub(super) fn of_write(PastWrite { what, fact }: &PastWrite) -> Option<Self> {
+        let text = match what {
             What::Asserta => goal("asserta", fact),
             What::Assertz => goal("assertz", fact),
             What::Retract => goal("retract", fact),
-        })
+        };
+        text.map(Self)
     }
 
     /// Returns a line for a note, unless it only serves the replay.
@@ -89,30 +91,28 @@ impl Line {
         // The progress of an entry is Synod's own, and differs between its versions.
         if let Some(entry) = Entry::decode(note) {
             let asked = Entry { progress: Term::EMPTY, ..entry }.note();
-            return Some(Self(text_of(&asked.encode().ok()?)));
+            return Some(Self(text(&asked.encode().ok()?)));
         }
         let is_own = RangeRead::is_one(note) || is_bookkeeping(note) || RunNote::is_one(note);
-        (time_in(note).or(checked_in(note)).is_none() && !is_own).then(|| Self(text_of(note)))
+        (time_in(note).or(checked_in(note)).is_none() && !is_own).then(|| Self(text(note)))
     }
 
     /// Returns a line for an operation of a draft. `kb` has the facts that it retracts.
     pub(super) fn of_op(op: &Op, kb: &Kb) -> Option<Self> {
         Some(match op {
             Op::Note { note } => return Self::of_note(note),
-            Op::Assert { end: End::First, fact } => Self(goal("asserta", fact)),
-            Op::Assert { end: End::Last, fact } => Self(goal("assertz", fact)),
-            Op::Emit { event } => Self(goal("broadcast", event)),
+            Op::Assert { end: End::First, fact } => Self(goal("asserta", fact)?),
+            Op::Assert { end: End::Last, fact } => Self(goal("assertz", fact)?),
+            Op::Emit { event } => Self(goal("broadcast", event)?),
             Op::Retract { predicate, order } => {
                 let fact = kb.predicate(predicate).and_then(|it| it.fact(*order));
-                Self(fact.map_or_else(
-                    || {
-                        format!(
-                            "retract({}/{}) of a fact that no longer exists",
-                            predicate.name, predicate.arity
-                        )
-                    },
-                    |fact| goal("retract", &fact.bytes),
-                ))
+                Self(match fact {
+                    Some(fact) => goal("retract", &fact.bytes)?,
+                    None => format!(
+                        "retract({}/{}) of a fact that no longer exists",
+                        predicate.name, predicate.arity
+                    ),
+                })
             }
         })
     }
@@ -186,11 +186,21 @@ pub(super) fn trigger_text(trigger: &Trigger) -> String {
         return format!("call({},{})", text_of(goal), text_of(caller));
     }
     let term = trigger_term(trigger);
-    term.map_or_else(|| "a trigger that is too large".to_owned(), |term| text_of(&term))
+    term.map_or_else(|| "a trigger that is too large".to_owned(), |term| text(&term))
 }
 
-fn goal(name: &str, term: &[u8]) -> String {
-    format!("{name}({})", text_of(term))
+fn text(term: &[u8]) -> String {
+    compared::work(term).unwrap_or_else(|| text_of(term))
+}
+
+fn goal(name: &str, term: &[u8]) -> Option<String> {
+    let is_of_workflows = shape::predicate(term).is_some_and(|it| compared::is_of_workflows(it.0));
+    match name {
+        "broadcast" if workflow_in(term).is_some() => Some(text(term)),
+        "retract" if is_of_workflows => compared::fact("no longer ", term),
+        "asserta" | "assertz" if is_of_workflows => compared::fact("", term),
+        _ => Some(format!("{name}({})", text_of(term))),
+    }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use crate::agent::status::Status;
 use crate::draft::commit_draft;
 use crate::program::definition::Definition;
 use crate::stopping;
+use crate::workflows::compared;
 use compare::{Comparison, Mismatch};
 use entries::Agendas;
 use std::sync::Arc;
@@ -183,5 +184,6 @@ pub(super) async fn clear(space: &Space, agent: &str) -> Result<(), ErrorBody> {
 }
 
 fn text(term: &Term) -> String {
-    text_of(&term.encode().unwrap_or_default())
+    let term = term.encode().unwrap_or_default();
+    compared::work(&term).unwrap_or_else(|| text_of(&term))
 }

@@ -1,8 +1,9 @@
 // @ts-check
-/** The activities and scheduled events that are pending in a space. */
+/** The workflows, activities and scheduled events that are pending in a space. */
 
 import { fill, h, sync } from '../dom.js';
 import { carefulButton, choice, notice, repeated } from '../parts.js';
+import { workflows } from '../workflows.js';
 
 const MOST = 100;
 
@@ -17,7 +18,9 @@ export function create(panel, api) {
   let pattern;
   /** A search reads all entries, so it is repeated only on request. */
   let searched = '';
+  let requests = 0;
   const refresh = () => {
+    requests += 1;
     searched = '';
     void poll.now();
   };
@@ -39,17 +42,20 @@ export function create(panel, api) {
   }
 
   const cards = [card('Activities', 'activity', cancel), card('Schedules', 'schedule', cancel)];
-  fill(panel, form, error.element, result.element, ...cards.map((it) => it.element));
+  const flows = workflows(api, result, refresh);
+  fill(panel, form, error.element, result.element, flows.element, ...cards.map((it) => it.element));
 
   const poll = repeated(1000, async () => {
     try {
       const all = await api.ask('/v1/spaces');
-      const busy = all.find((/** @type {any} */ it) => it.schedules || it.activities);
+      const busy = all.find((/** @type {any} */ it) => it.schedules || it.activities || it.workflows);
       spaces.offer(all.map((/** @type {any} */ it) => it.name), spaces.select.value || busy?.name);
       const space = spaces.select.value;
       if (pattern && searched === space) return;
+      const asked = requests;
+      await flows.load(space, pattern);
       for (const { kind, show } of cards) show(space, await api.ask('/v1/pending', { space, kind, pattern, limit: MOST }));
-      searched = space;
+      if (asked === requests) searched = space;
       error.clear();
     } catch (why) {
       error.fail(why);

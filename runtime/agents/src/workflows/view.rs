@@ -1,0 +1,196 @@
+//! Puts together what is shown of one workflow, from one state.
+
+use super::stored::{Reader, Run, parts, runs_of};
+use super::words::{self, short, whole};
+use crate::stopping;
+use std::sync::Arc;
+use synod_api::workflows::{WorkflowBranch, WorkflowInfo, WorkflowResult, WorkflowStep};
+use synod_api::{ErrorBody, json, rfc3339};
+use synod_core::agenda::SCHEDULES;
+use synod_prolog::activity::Progress;
+use synod_space::Space;
+use synod_term::Term;
+
+/// The most items of each list about a workflow: among others, and by itself.
+pub(super) const BRIEF: usize = 8;
+pub(super) const FULL: usize = 200;
+/// For each branch that may be shown, so many are looked for. The goals of a join that have ended leave gaps.
+const PROBES_PER_BRANCH: usize = 16;
+
+/// Returns a workflow with at most `max` items in each list.
+pub(super) async fn read(
+    space: &Space,
+    agent: &str,
+    key: &Term,
+    max: usize,
+) -> Result<Option<WorkflowInfo>, ErrorBody> {
+    space.subjects().check_readable([&runs_of(agent)]).map_err(|why| why.body())?;
+    let (subjects, agent, key) = (Arc::clone(space.subjects()), agent.to_owned(), key.clone());
+    let look = space.read_state_mut(move |state| {
+        state.kb().predicate(&runs_of(&agent))?;
+        let index = state.index();
+        let mut reader = Reader::new(state, subjects.get(), &agent);
+        let run = reader.run(&key)?;
+        Some(View { reader, run: &run, max }.fill(outline(&agent, &run, index)))
+    });
+    look.await.ok_or_else(stopping)
+}
+
+/// Returns what the one fact of a workflow tells.
+pub(super) fn outline(agent: &str, run: &Run, index: u64) -> WorkflowInfo {
+    let (compensates_for, result) = match parts(&run.state) {
+        ("compensating", [why]) => (Some(short(why)), None),
+        ("ended", [time, result]) => {
+            let value = result.parts().next().map(json::of).unwrap_or_default();
+            let (ok, time) = (parts(result).0 == "ok", time_of(time, 1e6));
+            (None, Some(WorkflowResult { ok, text: whole(result), value, time }))
+        }
+        _ => (None, None),
+    };
+    WorkflowInfo {
+        agent: agent.to_owned(),
+        key: whole(&run.key),
+        status: run.status,
+        goal: short(&run.goal),
+        compensates_for,
+        result,
+        branches: Vec::new(),
+        compensations: Vec::new(),
+        signals: Vec::new(),
+        mail: Vec::new(),
+        timeline: Vec::new(),
+        is_cut: false,
+        index,
+    }
+}
+
+fn time_of(number: &Term, micros_per_unit: f64) -> String {
+    let units = match number {
+        Term::Integer(n) => *n as f64,
+        Term::Float(f) => *f,
+        _ => 0.0,
+    };
+    rfc3339::format((units * micros_per_unit).round() as u64)
+}
+
+struct View<'a> {
+    reader: Reader<'a>,
+    run: &'a Run,
+    max: usize,
+}
+
+impl View<'_> {
+    fn fill(mut self, mut info: WorkflowInfo) -> WorkflowInfo {
+        info.mail = self.values("mail").iter().map(short).collect();
+        info.branches = self.branches();
+        info.signals = self.values("signal").iter().map(short).collect();
+        info.compensations = self
+            .values("compensation")
+            .iter()
+            .filter_map(|it| it.parts().nth(1))
+            .map(short)
+            .collect();
+        // Until the start is read, the timeline is that of the run before.
+        if !info.mail.iter().any(|it| it == "start") {
+            let steps = self.reader.slot(self.run, Term::atom("timeline"), FULL);
+            self.reader.is_cut |= steps.len() > self.max;
+            info.timeline =
+                steps[steps.len().saturating_sub(self.max)..].iter().filter_map(step).collect();
+        }
+        WorkflowInfo { is_cut: self.reader.is_cut, ..info }
+    }
+
+    fn values(&mut self, slot: &str) -> Vec<Term> {
+        self.reader.slot(self.run, Term::atom(slot), self.max)
+    }
+
+    fn of_branch(&mut self, slot: &str, id: &Term) -> Option<Term> {
+        self.reader.slot(self.run, Term::structure(slot, [id.clone()]), 1).pop()
+    }
+
+    fn branches(&mut self) -> Vec<WorkflowBranch> {
+        let mut parked: Vec<Term> =
+            self.values("parked").iter().filter_map(|it| it.parts().next().cloned()).collect();
+        let (mut found, mut open) = (Vec::new(), vec![Term::Integer(0)]);
+        for _ in 0..self.max * PROBES_PER_BRANCH {
+            let Some(id) = open.pop_if(|_| found.len() < self.max) else { break };
+            parked.retain(|it| *it != id);
+            found.extend(self.branch(&id, &mut open));
+        }
+        self.reader.is_cut |= !open.is_empty();
+        // The branches that need the operator are shown however many others there are.
+        found.extend(parked.iter().filter_map(|id| self.branch(id, &mut open)));
+        found
+    }
+
+    /// Describes a branch, and adds the ids of those below it to `open`.
+    fn branch(&mut self, id: &Term, open: &mut Vec<Term>) -> Option<WorkflowBranch> {
+        let stored = self.of_branch("branch", id)?;
+        let [n, phase, wait, place, next] = parts(&stored).1 else { return None };
+        let mut clauses = words::clauses(next.parts().nth(2)?);
+        let mut branch = WorkflowBranch {
+            depth: std::iter::successors(id.parts().next(), |it| it.parts().next()).count() as u32,
+            phase: short(phase),
+            waits_for: words::wait(wait),
+            place: words::place(place),
+            clauses: clauses.by_ref().take(self.max).collect(),
+            ..WorkflowBranch::default()
+        };
+        self.reader.is_cut |= clauses.next().is_some();
+        let schedule = |name: &str| Term::structure(name, [id.clone(), n.clone()]);
+        match parts(wait) {
+            ("parked", [ending, last]) => {
+                (branch.parked, branch.waits_for) = (Some(words::fault(ending)), words::wait(last))
+            }
+            ("time", _) => self.add_planned(&mut branch, SCHEDULES, schedule("due")),
+            ("signal", [_, timeout]) if parts(timeout).0 != "none" => {
+                self.add_planned(&mut branch, SCHEDULES, schedule("timeout"))
+            }
+            ("activity", [_, _, name]) => {
+                let [group, digest] = parts(name).1 else { return None };
+                let what = Term::structure(parts(group).0, [id, n, digest].map(Term::clone));
+                self.add_planned(&mut branch, self.reader.agent, what);
+            }
+            ("join", _) => {
+                let join = self.of_branch("join", id)?;
+                let [kind, Term::Integer(count), left, _] = parts(&join).1 else { return None };
+                branch.waits_for = format!("{kind} of {count} goals ({left} left)");
+                let numbers = 1..=(*count).min((self.max * PROBES_PER_BRANCH) as i64);
+                open.extend(
+                    numbers
+                        .rev()
+                        .map(|it| Term::structure("b", [id.clone(), n.clone(), Term::Integer(it)])),
+                );
+            }
+            _ => {}
+        }
+        Some(branch)
+    }
+
+    fn add_planned(&self, branch: &mut WorkflowBranch, owner: &str, what: Term) {
+        let entry = self.reader.planned(self.run, owner, what);
+        branch.is_over = entry.is_none();
+        branch.due = entry.as_ref().filter(|it| it.due > 0).map(|it| rfc3339::format(it.due));
+        if let Some(progress) = entry.and_then(|it| Progress::read(&it.progress)) {
+            branch.attempts = Some(progress.failed);
+            branch.last_error = Some(progress.error).filter(|it| !it.is_empty());
+        }
+    }
+}
+
+fn step(entry: &Term) -> Option<WorkflowStep> {
+    let [time, place, what, outcome] = parts(entry).1 else { return None };
+    let outcome = match (parts(what).0, parts(outcome)) {
+        ("signal", ("failed", [])) => Some("timeout".to_owned()),
+        ("join", ("ok", _)) => None,
+        ("parked" | "compensate", _) => Some(words::fault(outcome)),
+        (_, ("ok", [value])) => Some(short(value)).filter(|it| it != "true"),
+        _ => Some(short(outcome)),
+    };
+    Some(WorkflowStep {
+        time: time_of(time, 1.0),
+        place: words::place(place),
+        what: words::wait(what),
+        outcome,
+    })
+}
