@@ -2,7 +2,8 @@
 
 use crate::group::{Group, Place, SPACE, ticket};
 use crate::rejoin::{damage, id, with_events};
-use crate::world::{json_lines, wait_for};
+use crate::world::{json_lines, kill, wait_for};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 const WORDS: &str = "recover shared and lose what others have";
@@ -194,6 +195,25 @@ fn a_learner_may_be_who_goes_on() {
     assert_eq!(fourth.try_broadcast("after").0, 200);
     assert_eq!(fourth.part("delta").as_deref(), Some("voter"));
     wait_for("the other to be told", || stale.members()["gone_on"] == 1);
+}
+
+#[test]
+fn a_connected_member_that_does_not_answer_is_not_given_up() {
+    let mut group = Group::of_three();
+    let mut fourth = Place::new("delta");
+    fourth.start();
+    assert_eq!(fourth.join(&ticket(&group.places[0], json!({}))).0, 200);
+    wait_for("a learner", || fourth.part("delta").as_deref() == Some("learner"));
+    store_members(&group);
+    group.places[1..].iter_mut().for_each(Place::kill);
+    let place = &group.places[0];
+    wait_for("it to notice", || place.members()["leader"].is_null());
+    kill(fourth.node().pid(), Signal::STOP);
+    let (status, answer) = recover(place, WORDS);
+    fourth.kill();
+    assert_eq!((status, &answer["code"]), (409, &json!("refused")), "{answer}");
+    assert!(answer["message"].as_str().unwrap().starts_with("delta is connected, but"), "{answer}");
+    assert_eq!(recover(place, WORDS).0, 200);
 }
 
 #[test]

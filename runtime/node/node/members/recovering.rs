@@ -6,18 +6,25 @@ use crate::node::spaces::Spaces;
 use crate::node::spaces::member_file::save_members_at_once;
 use crate::node::spaces::opening::{JOIN_TIMEOUT, POLL_INTERVAL, wait_for_leader};
 use futures_util::future::join_all;
+use std::io;
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, Members, error, recovery_words};
 use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
 use synod_core::log::OpenError;
-use synod_net::Net;
+use synod_net::{Net, Standing};
 use synod_space::{Space, Unavailable};
 use synod_store::past::{Past, PastError};
 use tokio::task::spawn_blocking;
 
 /// How long most voters may take to elect a leader.
 const MAX_ELECTION: Duration = Duration::from_secs(15);
+/// How long a member is asked again for the end of its log, and the pause between two attempts. A new connection may be
+/// replaced by one that the member has dialed, and a member that has just started may still be opening the space.
+const MAX_ASKING: Duration = Duration::from_secs(3);
+const ASKING_PAUSE: Duration = Duration::from_millis(100);
+/// How long a member may seem gone while one connection replaces another.
+const MAX_CONNECTION_GAP: Duration = Duration::from_millis(250);
 
 /// Whether a leader confirms a read, now or within some time.
 async fn has_leader(space: &Space, patience: Duration) -> bool {
@@ -150,26 +157,50 @@ async fn check_recovery(roster: &Roster<'_>) -> Result<(), ErrorBody> {
     Ok(())
 }
 
-/// Fails if a member that can be reached would lose less by a recovery. One that does not answer counts as lost.
+/// Fails if a connected member would lose less by a recovery, or does not say what it has.
 async fn check_nobody_has_more(space: &Space, net: &Net) -> Result<(), ErrorBody> {
-    let membership = space.membership();
-    let there = membership.members().values().filter(|m| net.reaches(&m.peer, &space.id()));
-    let asked = there.map(|member| async move {
-        let peer = PeerId::from_bytes(&member.peer).ok()?;
-        let theirs = net.standing_of(space, peer).await.ok()??;
-        let end = theirs.log_end.filter(|_| theirs.generation == space.generation())?;
-        Some((end, &member.node))
-    });
-    let most = join_all(asked).await.into_iter().flatten().max();
-    match (most, space.log_end().await) {
-        (Some((end, node)), Some(own)) if end > (own.term, own.index) => {
-            let text = format!(
-                "{node} has more of {} than this node: recover it there. To give up what only {node} has, stop that \
-                 node first",
-                space.name()
-            );
-            Err(error(Code::Refused, text))
+    let (name, membership) = (space.name(), space.membership());
+    let members = membership.members().values();
+    let asked = members.map(|it| async move { (log_end_of(space, net, it).await, &it.node) });
+    let answers = join_all(asked).await;
+    let own = space.log_end().await.map(|own| (own.term, own.index));
+    let most = answers.iter().filter_map(|(end, node)| Some(((*end.as_ref().ok()?)?, node))).max();
+    let silent = answers.iter().find_map(|(end, node)| Some((end.as_ref().err()?, node)));
+    let text = match (most, silent) {
+        (Some((end, node)), _) if own.is_some_and(|own| end > own) => format!(
+            "{node} has more of {name} than this node: recover it there. To give up what only {node} has, stop that \
+             node first"
+        ),
+        (_, Some((why, node))) => format!(
+            "{node} is connected, but does not say how much of {name} it has ({why}): try again. To give up what only \
+             {node} has, stop that node first"
+        ),
+        _ => return Ok(()),
+    };
+    Err(error(Code::Refused, text))
+}
+
+/// Asks a member where its log ends. Returns `None` if the member is gone, or if the space could not be recovered there.
+async fn log_end_of(space: &Space, net: &Net, member: &Member) -> io::Result<Option<(u64, u64)>> {
+    let peer = PeerId::from_bytes(&member.peer).map_err(io::Error::other)?;
+    // Not `Net::reaches`: the record of a node that has just joined does not name the space yet.
+    if !net.is_connected(&member.peer) {
+        tokio::time::sleep(MAX_CONNECTION_GAP).await;
+        if !net.is_connected(&member.peer) {
+            return Ok(None);
         }
-        _ => Ok(()),
+    }
+    let until = Instant::now() + MAX_ASKING;
+    loop {
+        match net.standing_of(space, peer).await {
+            Ok(Some(theirs)) if theirs.generation != space.generation() => return Ok(None),
+            Ok(Some(Standing { log_end: Some(end), .. })) => return Ok(Some(end)),
+            _ if Instant::now() < until => tokio::time::sleep(ASKING_PAUSE).await,
+            Err(why) if net.is_connected(&member.peer) => return Err(why),
+            Ok(None) if net.reaches(&member.peer, &space.id()) => {
+                return Err(io::Error::other("the space is not open there"));
+            }
+            _ => return Ok(None),
+        }
     }
 }
