@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 
 const PROGRAM: &str = ":- workflow([job/2, both/0]).
 job(N, By) :-
-    compensate(undo(N)),
+    compensate(void(N)),
     ask(N, By),
     finish(N), sum_list([N], _), assertz(done(N)).
 ask(N, By) :- M is N + 1, ( await_signal(go(By), [timeout(9000)]) -> true ; throw(late(M)) ).
 both :- await_all([await_time(after(9000)), await_activity(work, [backoff(900, 900)], _)]).
 work :- throw(busy).
 finish(N) :- ( broken(N) -> _ is N // 0 ; true ).
-undo(N) :- \\+ broken(N).
+void(N) :- \\+ broken(N).
 :- replicated([broken/1, done/1]).
 :- agent(record(all)).
 ";
@@ -57,7 +57,7 @@ fn sealed_workflows_are_shown_at_their_lines_and_their_waits_stay_theirs() {
             "workflow of shop  of(ann)  running",
             "waits at shop.pl:8 for signal go(_0) until 2",
             "in ask/2 at shop.pl:8  M = 2, N = 1\n    in job/2 at shop.pl:6  N = 1",
-            "compensation: undo(1)",
+            "compensation: void(1)",
             "s),halt,('",
             "start: job(1,_0)",
             "for time after(9000) until 2",
@@ -139,7 +139,7 @@ fn a_deployment_names_the_workflows_that_it_would_break() {
         let less = ":- workflow([]).\n:- replicated([broken/1, done/2]).\n:- migration(m, done/1, done/2).\nm(done(N), done(N, x)).";
         let texts = [
             "(a) would call finish/1",
-            "(a) would call undo/1",
+            "(a) would call void/1",
             "(b) would call work/0",
             "(a) would use done/1",
         ];
@@ -167,18 +167,18 @@ fn lines_and_file_names_are_no_differences() {
         let moved = world.program("moved.pl", &text);
         expect(world, &format!("replay --agent {moved}"), 0, &["replayed; 0 "]);
         let other =
-            world.program("other.pl", &text.replace("compensate(undo(N))", "compensate(undo(7))"));
+            world.program("other.pl", &text.replace("compensate(void(N))", "compensate(void(7))"));
         expect(
             world,
             &format!("replay --agent {other}"),
             1,
-            &["workflow a: has the compensation undo(7)"],
+            &["workflow a: has the compensation void(7)"],
         );
         shop("p.");
         expect(world, "agent reload shop", 2, &["1 workflow (a)"]);
         expect(world, &format!("rebuild shop {other}"), 0, &[]);
         let said =
-            expect(world, "rebuild diff shop", 0, &["+workflow a: has the compensation undo(7)"]);
+            expect(world, "rebuild diff shop", 0, &["+workflow a: has the compensation void(7)"]);
         assert_eq!(
             said.matches("workflow a:").count() + said.matches("workflow b:").count(),
             2,
