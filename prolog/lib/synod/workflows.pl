@@ -90,7 +90,7 @@ await_all(_) :- cannot_wait(await_all/1).
 %% await_first(+Goals) is semidet.
 %
 % Runs a list of goals concurrently until one succeeds or throws, and does as that goal did. Fails if all fail. The others
-% are abandoned at once, and their activities cancelled as by `cancel_activity/1`.
+% are abandoned at once, even if they are parked, and their activities cancelled as by `cancel_activity/1`.
 await_first(_) :- cannot_wait(await_first/1).
 
 %% compensate(+Goal) is det.

@@ -134,7 +134,7 @@ branch_ended(at(Key, Id, N, Phase), Ending) :-
 % may have such a result, too, so only a cancellation gives it up.
 stop(Key, Id, Cause) :-
     (   take(Key, branch(Id), branch(N, _, Wait, Place, Next)) ->
-        (   ( Wait = activity(_, _, _) ; Wait = join(all, _, _) ; Wait = parked(_, _), Cause \== cancel ) ->
+        (   ( Wait = activity(_, _, _) ; Wait = join(_, _, _) ; Wait = parked(_, _), Cause \== cancel ) ->
             add(Key, branch(Id), branch(N, stopping, Wait, Place, Next)),
             ( Wait = join(_, _, _) -> stop_children(Key, Id, N, Cause) ; true )
         ;   withdraw(Wait, abandoned, Key, Id, N),

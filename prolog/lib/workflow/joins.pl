@@ -25,8 +25,11 @@ child_ended(Key, Parent, N, Phase, Ending) :-
     Left is Left0-1,
     ( Setback0 == none, Ending \= ok(_) -> Setback = Ending ; Setback = Setback0 ),
     ( Left > 0 -> add(Key, join(Parent), join(Kind, Count, Left, Setback)) ; true ),
-    (   Kind == first, Ending = error(_) -> deliver(Key, Parent, N, _, Ending)
-    ;   ( Kind == first -> Ending = ok(_) ; Left =:= 0, Setback == none ) ->
+    (   % Whoever wins a race that is being stopped, the activities of the others have to finish.
+        Phase == stopping, Left > 0 -> true
+    ;   Kind == first, take(Key, answer(Parent), Pair) -> in_places([Pair], 1, Answers), deliver(Key, Parent, N, _, ok(Answers))
+    ;   Kind == first, Ending = error(_) -> deliver(Key, Parent, N, _, Ending)
+    ;   Left =:= 0, Setback == none ->
         taken_answers(Key, Parent, Pairs),
         keysort(Pairs, Sorted),
         in_places(Sorted, 1, Answers),

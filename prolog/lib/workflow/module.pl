@@ -49,7 +49,6 @@ must_be_key(Key, Context) :-
     ( ground(Key) -> true ; instantiation_error(Context) ).
 
 seconds_option(Options, Name, Context, Default, Seconds) :-
-    must_be(list, Options),
     (   Options == [] -> Seconds = Default
     ;   \+ ground(Options) -> instantiation_error(Context)
     ;   Options = [Option], Option =.. [Name, Seconds], number(Seconds), Seconds >= 0, Seconds < 1.0e10 -> true

@@ -3,7 +3,17 @@
 handle(Cause, What, Key) :-
     (   What == wake -> ( take(Key, mail, Mail) -> read_mail(Mail, Key) ; true )
     ;   Cause == from(schedule) -> due(What, Key)
-    ;   Cause \= from(_), What =.. [_, Id, N, Digest] -> deliver(Key, Id, N, activity(_, _, _-Digest), Cause)
+    ;   Cause \= from(_), What =.. [_, Id, N, Digest] -> take_result(Key, Id, N, Digest, Cause)
+    ;   true
+    ).
+
+% Only in a rebuild can a result be for other work. Nothing starts that work, so the operator has to decide.
+take_result(Key, Id, N, Digest, Result) :-
+    (   take(Key, branch(Id), branch(N, _, activity(_, _, _), _, _), branch(_, Phase, Wait, Place, Next)) ->
+        (   Wait = activity(_, _, _-Digest) -> go_on(at(Key, Id, N, Phase), Wait, Place, Result, Next)
+        ;   Why = error('a rebuild: the logged result is for other work, and a resume would start the new work'),
+            park(at(Key, Id, N, Phase), Wait, Place, Why, Next, Why)
+        )
     ;   true
     ).
 

@@ -8,7 +8,9 @@ meaning(await_activity(Work, Options, Value), Module, Meaning) :-
         % A test may answer with any term.
         Meaning = ( '$await'(activity(Called, Options), Answer), ( Called = Answer -> Value = Work ; Value = Answer ) )
     ).
-meaning(await_time(When), _, '$await'(time(When), _)) :- !.
+meaning(await_time(When), _, '$await'(time(When), _)) :-
+    !,
+    ( compound(When) -> true ; domain_error('after(Seconds), at(Time) or cron(Pattern, Zone)', When, await_time/1) ).
 meaning(await_signal(Term, Options), _, '$await'(signal(Term, Timeout), Term)) :-
     !,
     seconds_option(Options, timeout, await_signal/2, none, Timeout).

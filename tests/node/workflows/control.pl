@@ -69,6 +69,8 @@ case(reverse, ( undo(reverse, 1), tick, say(reverse, 0), undo(reverse, 2), say(r
 case(no_undo, undo(no_undo, 1), ok(true), []).
 case(sibling, await_all([( doubled(1, _), undo(sibling, 1), say(sibling, 9), tick ), never, throw(x)]), error(x), [1]).
 case(cancel, ( undo(cancel, 1), cancel_workflow(cancel), await_all([( doubled(1, _), undo(cancel, 2) ), never]) ), error(cancelled), [2, 1]).
+case(cancel_race, ( cancel_workflow(cancel_race), await_first([never, ( doubled(1, _), undo(cancel_race, 1) ), ( doubled(2, _), undo(cancel_race, 1) )]) ),
+     error(cancelled), [1, 1]).
 case(cancel_last, ( cancel_workflow(cancel_last), doubled(1, _), say(cancel_last, 9) ), error(cancelled), []).
 case(invariant, ( undo(invariant, 1), assertz(stock(-1)), tick ), error(error(invariant_violated(negative), _)), [1]).
 case(refusal, ( undo(refusal, 1), tick, catch(refuse(no), _, true) ), error(refused(no)), [1]).

@@ -249,3 +249,23 @@ fn a_switch_of_engine_is_refused_while_a_workflow_has_text() {
     node.wait_query("a", "workflow_status(k, ok(_))");
     deploy(&world, "swi", &program);
 }
+
+#[test]
+fn a_rebuild_gives_no_result_to_other_work() {
+    let program = |n| {
+        format!(
+            "{HEAD}:- workflow(w/1).\nw(X) :- await_activity(X = {n}, [], _), assertz(done(w, X))."
+        )
+    };
+    let world = World::new();
+    let node = world.up(&[]);
+    deploy(&world, "scryer", &program(10));
+    transact(&node, "start_workflow(k, w(_))");
+    node.wait_query("a", "done(w, 10)");
+    let ran = world.run(["rebuild", "a", &world.program("b.pl", &program(12)), "--swap"]);
+    assert_eq!(ran.code, 2, "{ran:?}");
+    world.run_ok(["rebuild", "accept", "a"]);
+    assert_eq!(node.query("a", "workflow_status(k, S)"), ["S = parked"]);
+    world.run_ok(["workflow", "resume", "k"]);
+    assert_eq!(node.wait_query("a", "done(w, X)"), ["X = 12"]);
+}

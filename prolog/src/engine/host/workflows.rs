@@ -84,7 +84,7 @@ impl Host {
                 };
                 self.add_effect(Effect::requested(
                     "log",
-                    &mut [Term::atom("warning"), Term::string(text)],
+                    &[Term::atom("warning"), Term::string(text)],
                 )?)?;
             }
             (name, args) => return self.use_slot(name, args),
