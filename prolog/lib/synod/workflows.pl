@@ -21,10 +21,6 @@ must_be_workflow(PI) :-
 % with that Key runs. The end arrives once, as `on(workflow(Key, ok(Goal)))` or `on(workflow(Key, error(Why)))`. Why is
 % `failed`, `cancelled`, `dropped` or the thrown term.
 %
-% ```
-% on(event(_, _, book(Id))) :- start_workflow(trip(Id), trip(Id, _)).
-% ```
-%
 % Errors: `existence_error(workflow, PI)` unless `:- workflow/1` declares the predicate; `domain_error(workflow_key, Key)`
 % unless Key names the one [subject](../guides/workflows.md#personal-data) that Key and Goal may have.
 start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
@@ -60,10 +56,6 @@ workflow_status(Key, Status) :- workflows(status(Key, Status)).
 % after `error(Why)`. A goal gets the bindings of its answer. Activities share a `concurrency` if the predicates that wait
 % for them have the same name.
 %
-% ```
-% charge(Url) :- catch(await_activity(http(Url, []), [], _), response(402, _, _), throw(declined)).
-% ```
-%
 % Errors of all waits and of `compensate/1`: `permission_error(wait, outside_workflow, PI)`.
 await_activity(_, _, _) :- cannot_wait(await_activity/3).
 
@@ -75,10 +67,6 @@ await_time(_) :- cannot_wait(await_time/1).
 %% await_signal(?Term, +Options) is semidet.
 %
 % Takes the oldest signal that unifies with Term, or waits for one. With the option `timeout(Seconds)`, fails after that time.
-%
-% ```
-% approval(By) :- ( await_signal(approved(By), [timeout(3600)]) -> true ; throw(not_approved) ).
-% ```
 await_signal(_, _) :- cannot_wait(await_signal/2).
 
 %% await_all(+Goals) is semidet.
