@@ -11,7 +11,7 @@ visible_names(Names) :-
     program_module(Program),
     findall(
         Name/Arity,
-        (   member(Module, [Program, user, system]),
+        (   member(Module, [Program, user, synod_lent, system]),
             current_predicate(Name, Module:Head),
             atom(Name),
             \+ sub_atom(Name, 0, _, _, $),
