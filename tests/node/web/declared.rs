@@ -24,6 +24,10 @@ fn least(document: &Value, schema: &Value) -> Value {
     if let Some(name) = schema["$ref"].as_str() {
         return least(document, document.pointer(&name[1..]).unwrap());
     }
+    let choices = ["/enum/0", "/oneOf/0/const", "/oneOf/0/enum/0"];
+    if let Some(first) = choices.iter().find_map(|it| schema.pointer(it)) {
+        return first.clone();
+    }
     match schema["type"].as_str() {
         Some("object") => {
             let names = schema["required"].as_array().into_iter().flatten();
