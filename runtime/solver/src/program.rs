@@ -6,7 +6,7 @@ use crate::stop::Beyond;
 use crate::store::{Cell, Store, Symbol};
 use crate::world::End;
 use crate::write::Printing;
-use std::collections::{HashMap, HashSet};
+use ahash::{HashMap, HashSet};
 
 /// Clauses of a predicate that are looked through one by one.
 const MAX_LINEAR: usize = 8;
@@ -243,7 +243,7 @@ impl Predicate {
         if self.clauses.len() <= MAX_LINEAR {
             return;
         }
-        let mut lists: HashMap<Key, Vec<u32>> = HashMap::new();
+        let mut lists: HashMap<Key, Vec<u32>> = HashMap::default();
         let keys: Vec<_> = self.clauses.iter().map(|clause| clause.key(store)).collect();
         if keys.iter().filter(|key| key.is_none()).count() > MAX_ANY {
             return;

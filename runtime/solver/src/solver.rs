@@ -11,7 +11,7 @@ use crate::stop::Beyond;
 use crate::store::{Cell, Store};
 use crate::world::World;
 use crate::write::Printing;
-use std::collections::HashMap;
+use ahash::HashMap;
 use std::sync::LazyLock;
 use synod_term::Term;
 
@@ -328,7 +328,7 @@ fn declare(
     store: &mut Store,
     clauses: &[Term],
 ) -> HashMap<Indicator, usize> {
-    let mut names = HashMap::new();
+    let mut names = HashMap::default();
     for (name, arity) in clauses.iter().filter_map(compile::predicate) {
         number_of(&mut program.predicates, &mut names, (store.symbol(name), arity));
     }

@@ -7,9 +7,9 @@ mod terms;
 use crate::dialect::Dialect;
 use crate::number::Number;
 use crate::stop::Beyond;
+use ahash::HashMap;
 pub(crate) use order::{Kind, Sorting};
 pub(crate) use saved::Saved;
-use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The most cells, which take 16 bytes each.

@@ -7,6 +7,9 @@
 use ciborium_ll::{Decoder, Encoder, Header};
 use std::fmt;
 
+/// The byte of `null`. Every variable of a term has one.
+const NULL: u8 = 7 << 5 | ciborium_ll::simple::NULL;
+
 /// An error in the input, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("byte {at}: {kind}")]
@@ -139,7 +142,7 @@ impl Writer {
     /// `null`.
     #[inline]
     pub fn null(&mut self) -> &mut Self {
-        self.simple(ciborium_ll::simple::NULL)
+        self.raw(&[NULL])
     }
 
     /// `true` or `false`.
@@ -312,7 +315,7 @@ impl<'a> Reader<'a> {
             self.at += len;
             return Ok(head);
         }
-        self.other_head()
+        if self.null() { Ok(Head::Simple(ciborium_ll::simple::NULL)) } else { self.other_head() }
     }
 
     /// Reads a float or a simple value, or finds out why the head is invalid.
@@ -357,9 +360,15 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads `len` bytes, which must be UTF-8.
+    #[inline]
     pub fn take_text(&mut self, len: usize) -> Result<&'a str, Error> {
-        let at = self.at;
-        std::str::from_utf8(self.take(len)?).map_err(|_| Error { at, kind: ErrorKind::NotUtf8 })
+        let (at, bytes) = (self.at, self.take(len)?);
+        // Most texts are short names, for which the general check is slow.
+        if bytes.is_ascii() {
+            // SAFETY: ASCII is UTF-8.
+            return Ok(unsafe { std::str::from_utf8_unchecked(bytes) });
+        }
+        std::str::from_utf8(bytes).map_err(|_| Error { at, kind: ErrorKind::NotUtf8 })
     }
 
     /// An unsigned integer.
@@ -461,7 +470,6 @@ impl<'a> Reader<'a> {
     /// Reads the next item if it is `null`, and returns whether it was.
     #[inline]
     pub fn null(&mut self) -> bool {
-        const NULL: u8 = 7 << 5 | ciborium_ll::simple::NULL;
         let is_null = self.rest().first() == Some(&NULL);
         if is_null {
             self.at += 1;

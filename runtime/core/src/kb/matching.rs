@@ -10,8 +10,8 @@ use synod_term::{Term, shape};
 #[derive(Clone, Debug)]
 pub struct Pattern {
     goal: Term,
-    /// Whether every argument is ground or a distinct variable. Then all ground facts that the knowledge base finds
-    /// match, and need not be compared.
+    /// Whether every argument is ground or a distinct variable. Then a fact that the knowledge base finds matches if
+    /// it is ground where the goal is, and need not be compared.
     is_plain: bool,
 }
 
@@ -43,10 +43,19 @@ impl Pattern {
 
     /// Whether the encoded `fact`, which the knowledge base found for this goal, matches it.
     pub fn matches(&self, fact: &[u8]) -> bool {
-        if self.is_plain && shape::is_ground(fact) {
+        if self.is_plain && self.is_ground_where_bound(fact) {
             return true;
         }
         Term::decode(fact).is_ok_and(|fact| unifies(&self.goal, &fact))
+    }
+
+    /// Reads no further than the goal's last bound argument, which is mostly a short key before long values.
+    fn is_ground_where_bound(&self, fact: &[u8]) -> bool {
+        let Term::Compound(_, args) = &self.goal else { return true };
+        let is_bound = |arg: &Term| !matches!(arg, Term::Var(_));
+        let end = args.iter().rposition(is_bound).map_or(0, |last| last + 1);
+        let mut pairs = args[..end].iter().zip(shape::arguments(fact));
+        pairs.all(|(arg, value)| !is_bound(arg) || shape::is_ground(value))
     }
 }
 

@@ -3,8 +3,9 @@
 //! What a goal sees changes only by its own writes, and its first look-up has noted the read.
 
 use crate::store::{Cell, Store, Symbol};
+use ahash::HashMap;
 use bytes::Bytes;
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 
 /// Most goals look up fewer facts, and would only pay for keeping them.
 const UNKEPT_LOOKUPS: usize = 32;
