@@ -75,7 +75,7 @@ impl Workflows {
             rival = self.rates("Restate", &service, &url, &[], report).await?;
         }
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
-            let web = WebNode::start_of(&self.subject, engine, folder, n, PROGRAM, &[]).await?;
+            let web = WebNode::start_of(&self.subject, engine, folder, 2 * n, PROGRAM, &[]).await?;
             let service = Service {
                 client: web.client()?,
                 path: |_| format!("/v1/rpc/{AGENT}/order_now"),
@@ -84,6 +84,10 @@ impl Workflows {
             };
             self.long_loop(engine.name(), &web.node, report).await?;
             self.rates(engine.name(), &service, &url, &rival, report).await?;
+            web.node.stop().await?;
+            // Memory that the orders have left free would hide what the waiting workflows take.
+            let web =
+                WebNode::start_of(&self.subject, engine, folder, 2 * n + 1, PROGRAM, &[]).await?;
             self.waiting(engine.name(), &web.node, report).await?;
             web.node.stop().await?;
         }
