@@ -55,17 +55,23 @@ settle(wait(w(Request, Outcome, Place), Rest), at(Key, Id, N0, Phase), Answer, T
     Next = k(Answer, Outcome, Rest),
     must_be_storable(Request),
     (   Request = compensate(Module, Goal) ->
-        ( Phase == compensating -> true ; push(Key, compensation, compensation(Module, Goal, Place)) ),
-        Then = again(ready, Place, ok(true), Next)
+        ( Phase == compensating -> true ; add_compensation(Key, Id-N0, Module, Goal, Place) ),
+        Then = again(N0, ready, Place, ok(true), Next)
     ;   Phase == stopping -> fail
-    ;   Request = signal(Pattern, _), take(Key, signal, Pattern, Signal) -> Then = again(Request, Place, ok(Signal), Next)
+    ;   % The keys of later activities must not depend on whether the signal was early.
+        Request = signal(Pattern, _), take(Key, signal, Pattern, Signal) -> N is N0+1, Then = again(N, Request, Place, ok(Signal), Next)
     ;   N is N0+1,
         begin_wait(Request, at(Key, Id, N, Phase), Place, Wait, Then),
         store(Key, Id, branch(N, Phase, Wait, Place, Next))
     ).
 
+% A compensation is named by the wait that it follows, and by its number among those after that wait.
+add_compensation(Key, Wait, Module, Goal, Place) :-
+    ( first(Key, compensation, compensation(_, _, _, Wait-Before)) -> Number is Before+1 ; Number = 1 ),
+    push(Key, compensation, compensation(Module, Goal, Place, Wait-Number)).
+
 proceed(rest, _).
-proceed(again(Wait, Place, Outcome, Next), At) :- go_on(At, Wait, Place, Outcome, Next).
+proceed(again(N, Wait, Place, Outcome, Next), at(Key, Id, _, Phase)) :- go_on(at(Key, Id, N, Phase), Wait, Place, Outcome, Next).
 proceed(ended(Answer), At) :- branch_ended(At, ok(Answer)).
 proceed(forked(N, Count), at(Key, Id, _, _)) :-
     forall(child(Id, N, Count, Child), deliver(Key, Child, 0, ready, ok(true))).
@@ -131,10 +137,10 @@ branch_ended(at(Key, Id, N, Phase), Ending) :-
     ).
 
 % Stops a branch at its wait. What an activity has done can be compensated only once its result is known. A parked branch
-% may have such a result, too, so only a cancellation gives it up.
+% may have such a result, so it stays for the operator.
 stop(Key, Id, Cause) :-
     (   take(Key, branch(Id), branch(N, _, Wait, Place, Next)) ->
-        (   ( Wait = activity(_, _, _) ; Wait = join(_, _, _) ; Wait = parked(_, _), Cause \== cancel ) ->
+        (   ( Wait = parked(_, Last) -> ( Cause \== cancel ; may_take_effect(Last) ) ; may_take_effect(Wait) ) ->
             add(Key, branch(Id), branch(N, stopping, Wait, Place, Next)),
             ( Wait = join(_, _, _) -> stop_children(Key, Id, N, Cause) ; true )
         ;   withdraw(Wait, abandoned, Key, Id, N),
@@ -142,3 +148,6 @@ stop(Key, Id, Cause) :-
         )
     ;   true
     ).
+
+may_take_effect(activity(_, _, _)).
+may_take_effect(join(_, _, _)).

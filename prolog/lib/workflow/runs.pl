@@ -77,11 +77,14 @@ root_ended(Phase, Key, N, Ending) :-
         compensate_next(Key, N)
     ).
 
+% The waits of a compensation are numbered from a digest of its name. So its activities keep their idempotency keys if a
+% restored workflow is cancelled at another point, or has its compensations in another order.
 compensate_next(Key, N) :-
-    (   take(Key, compensation, compensation(Module, Goal, Place)) ->
+    (   take(Key, compensation, compensation(Module, Goal, Place, Name)) ->
+        host(workflow(long_digest(Name)), First),
         record(Key, Place, compensation(Goal), ok(true)),
         beginning(Module, Goal, Next),
-        take_step(at(Key, 0, N, compensating), ready, Place, ok(true), Next)
+        take_step(at(Key, 0, First, compensating), ready, Place, ok(true), Next)
     ;   first(Key, run, _-run(_, _, _, compensating(Why))),
         end(Key, N, error(Why))
     ).

@@ -9,6 +9,7 @@ use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
 use crate::draft::commit;
 use crate::stopping;
+use crate::workflows::letters::check_droppable;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_agent_core::Request;
@@ -96,6 +97,9 @@ impl Letters {
         let chosen = choose(name, letters, which)?;
         if chosen.is_empty() {
             return Ok(Vec::new());
+        }
+        for (position, letter) in &chosen {
+            check_droppable(&agent.space, name, *position, &letter.event).await?;
         }
         let positions = chosen.keys().copied().collect();
         commit(&agent.space, &Command::DropLetters { agent: known, positions }).await?;

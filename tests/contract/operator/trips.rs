@@ -20,7 +20,6 @@ pub(super) struct Trips {
     /// The first of four trips, with their agent and when they were requested.
     requested: Vec<(u64, String, Instant)>,
     deployments: usize,
-    was_restored: bool,
 }
 
 /// The agency is unavailable at the first two attempts of each request, so that trips take a while.
@@ -108,7 +107,6 @@ pub(super) fn before(round: &mut Round<'_>, operation: Operation) -> Checked {
 pub(super) fn after(round: &mut Round<'_>, operation: Operation) -> Checked {
     if let Some(backup) = round.backup.as_ref().filter(|_| operation == Operation::RestoreCluster) {
         round.trips.requested.retain(|(.., at)| *at < backup.begun);
-        round.trips.was_restored = true;
         return Ok(());
     }
     let mut newest = round.trips.requested.iter().rev().take(round.trips.agents.len());
@@ -155,9 +153,7 @@ fn audit(round: &Round<'_>, id: u64) -> Checked {
     let keys = |step: &str| round.agency.keys(&format!("/{step}/{id}/"));
     let parts = ["flight", "hotel", "car"];
     let booked = parts.map(|it| keys(&format!("book/{it}")));
-    // A restored trip may have its hotel and its car in the other order, and cancels them under other keys.
-    let most = if round.trips.was_restored { 1 } else { usize::MAX };
-    let cancelled = parts.map(|it| keys(&format!("cancel/{it}")).min(most));
+    let cancelled = parts.map(|it| keys(&format!("cancel/{it}")));
     let seen = (booked, cancelled, keys("remind/manager"));
     let expected = match id % 4 {
         0 => ([1; 3], [0; 3], 0),

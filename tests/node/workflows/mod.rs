@@ -3,6 +3,7 @@
 use crate::support::has_swi;
 use crate::world::{Node, World, wait_for};
 use serde_json::json;
+use std::collections::BTreeSet;
 
 const HELPERS: &str = "
 :- module(helpers, [retried/2, secret/1]).
@@ -145,27 +146,29 @@ fn a_workflow_is_encrypted_for_the_subject_of_its_key_and_forgotten_with_it() {
     let program = ":- agent(events([onboarding/1+subject(1)])).
         :- workflow(onboard/1).
         onboard(Name) :- await_activity(atom(Name), [], _), compensate(atom(Name)), assertz(done(1, 1)), await_signal(go, [timeout(600)]).";
-    let world = World::new();
-    let node = world.up(&[]);
-    deploy(&world, "scryer", &format!("{HEAD}{program}"));
-    transact(
-        &node,
-        "start_workflow(onboarding(erika), onboard(mustermann)), start_workflow(other, onboard(x))",
-    );
-    node.wait_query("a", "count_facts(done(_, _), 2)");
-    let refused = world.run(["transact", "start_workflow(k, onboard(onboarding(bob)))"]);
-    assert!(refused.stderr.contains("workflow_key"), "{refused:?}");
-    let mut grep = std::process::Command::new("grep");
-    let found = grep.args(["-rlE", "erika|mustermann"]).arg(world.path()).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&found.stdout), "");
-    world.run_ok(["forget", "erika"]);
-    transact(&node, "signal_workflow(other, go)");
-    node.wait_query(
-        "a",
-        "workflow_status(other, ok(_)), \\+ workflow_status(onboarding(erika), _)",
-    );
-    let left = world.run(["facts", "'workflow:a'(_, _, _)"]).stdout;
-    assert!(left.contains("other") && !left.contains("erika"), "{left}");
+    for engine in engines() {
+        let world = World::new();
+        let node = world.up(&[]);
+        deploy(&world, engine, &format!("{HEAD}{program}"));
+        transact(
+            &node,
+            "start_workflow(onboarding(erika), onboard(mustermann)), start_workflow(other, onboard(x))",
+        );
+        node.wait_query("a", "count_facts(done(_, _), 2)");
+        let refused = world.run(["transact", "start_workflow(k, onboard(onboarding(bob)))"]);
+        assert!(refused.stderr.contains("workflow_key"), "{refused:?}");
+        let mut grep = std::process::Command::new("grep");
+        let found = grep.args(["-rlE", "erika|mustermann"]).arg(world.path()).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&found.stdout), "");
+        world.run_ok(["forget", "erika"]);
+        transact(&node, "signal_workflow(other, go)");
+        node.wait_query(
+            "a",
+            "workflow_status(other, ok(_)), \\+ workflow_status(onboarding(erika), _)",
+        );
+        let left = world.run(["facts", "'workflow:a'(_, _, _)"]).stdout;
+        assert!(left.contains("other") && !left.contains("erika"), "{left}");
+    }
 }
 
 #[test]
@@ -268,4 +271,82 @@ fn a_rebuild_gives_no_result_to_other_work() {
     assert_eq!(node.query("a", "workflow_status(k, S)"), ["S = parked"]);
     world.run_ok(["workflow", "resume", "k"]);
     assert_eq!(node.wait_query("a", "done(w, X)"), ["X = 12"]);
+}
+
+/// Idempotency keys follow from these, and a restored workflow may get its signals in another order.
+#[test]
+fn the_keys_of_activities_do_not_depend_on_when_signals_come() {
+    let program = ":- workflow([plain/0, saga/0]).
+        plain :- await_signal(go, []), work(plain).
+        saga :- await_all([part(left), part(right)]), fail.
+        part(Name) :- await_signal(Name, []), compensate(work(Name)), compensate(work(Name)).
+        work(Name) :- await_activity(atom(Name), [], _).";
+    let world = World::new();
+    let node = world.up(&[]);
+    deploy(&world, "scryer", &format!("{HEAD}{program}"));
+    for goal in [
+        "signal_workflow(early, go), start_workflow(early, plain)",
+        "start_workflow(late, plain), signal_workflow(late, go)",
+        "start_workflow(one, saga), signal_workflow(one, left), signal_workflow(one, right)",
+        "start_workflow(other, saga), signal_workflow(other, right), signal_workflow(other, left)",
+    ] {
+        transact(&node, goal);
+    }
+    node.wait_query(
+        "a",
+        "forall(member(K, [early, late, one, other]), ( workflow_status(K, S), compound(S) ))",
+    );
+    let log = world.run_ok(["log", "show"]);
+    let keys = |workflow: &str| -> BTreeSet<_> {
+        log.split(&format!("{workflow},work("))
+            .skip(1)
+            .map(|it| it.split(')').next().unwrap().to_owned())
+            .collect()
+    };
+    assert_eq!((keys("early").len(), keys("one").len()), (1, 4), "{log}");
+    assert_eq!((keys("early"), keys("one")), (keys("late"), keys("other")));
+}
+
+#[test]
+fn a_cancelled_workflow_that_is_parked_after_an_activity_still_undoes_it() {
+    let program = ":- workflow(w/1).
+        w(K) :- await_activity(assertz(done(K, booked)), [], _), check, compensate(retract(done(K, booked))), await_signal(go, []).
+        check :- ( done(bug, fixed) -> true ; throw(error(type_error(a, b), _)) ).";
+    for engine in engines() {
+        let world = World::new();
+        let node = world.up(&[]);
+        deploy(&world, engine, &format!("{HEAD}{program}"));
+        transact(&node, "start_workflow(k, w(k)), start_workflow(now, w(now))");
+        node.wait_query("a", "workflow_status(k, parked), workflow_status(now, parked)");
+        let ran = world.run(["workflow", "cancel", "k"]);
+        assert!(ran.code == 1 && ran.stderr.contains("--now"), "{ran:?}");
+        world.run_ok(["workflow", "cancel", "now", "--now"]);
+        transact(&node, "assertz(done(bug, fixed))");
+        world.run_ok(["workflow", "resume", "k"]);
+        node.wait_query("a", "workflow_status(k, error(cancelled))");
+        assert_eq!(node.query("a", "done(K, booked)"), ["K = now"]);
+    }
+}
+
+#[test]
+fn a_dead_letter_is_kept_while_its_workflow_waits_for_it() {
+    let world = World::new();
+    let node = world.up(&[]);
+    let program =
+        format!("{HEAD}:- workflow(w/0).\nw :- await_time(after(0)), spin.\nspin :- spin.");
+    world.run_ok([
+        "run",
+        "--detach",
+        &world.program("a.pl", &program),
+        "--max-inferences",
+        "100000",
+    ]);
+    transact(&node, "start_workflow(k, w)");
+    wait_for("the letter", || node.letters("a").len() == 1);
+    let drop = ["agent", "letters", "a", "--drop", "--all"];
+    let ran = world.run(drop);
+    assert!(ran.code != 0 && ran.stderr.contains("the workflow k waits"), "{ran:?}");
+    world.run_ok(["workflow", "cancel", "k", "--now"]);
+    world.run_ok(drop);
+    assert_eq!(node.letters("a").len(), 0);
 }

@@ -45,11 +45,9 @@ impl Host {
             }
             ("module", []) => Term::atom(&*program.source.main),
             ("handlers", []) => Term::List(program.handlers.clone()),
-            ("digest", [term]) => {
-                // Short, so that it tells nothing about work that is encrypted.
-                let [a, b, ..] = *blake3::hash(&spelling::normal(&encoded(term)?)).as_bytes();
-                Term::integer(u16::from_le_bytes([a, b]))
-            }
+            // Short, so that it tells nothing about work that is encrypted.
+            ("digest", [term]) => Term::Integer(digest(term)? & 0xffff),
+            ("long_digest", [term]) => Term::Integer(digest(term)?),
             ("may_start", [key, goal]) => {
                 self.check_start(&program.source, key, goal)?;
                 return Ok(Reply::Done);
@@ -135,4 +133,10 @@ impl Workflows {
         }
         first
     }
+}
+
+/// Returns 48 bits of a term's hash, which leaves room to count on from there.
+fn digest(term: &Term) -> Result<i64, Ball> {
+    let [a, b, c, d, e, f, ..] = *blake3::hash(&spelling::normal(&encoded(term)?)).as_bytes();
+    Ok(i64::from_le_bytes([a, b, c, d, e, f, 0, 0]))
 }

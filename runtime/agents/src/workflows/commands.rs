@@ -186,6 +186,14 @@ fn setback(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
     match (command, it.why_parked(), &it.result) {
         (Signal, ..) => None,
         (Resume | Skip, Some(why), _) => Some(format!("is parked again after {why}")),
+        (Cancel, Some(why), _)
+            if it.branches.first().is_some_and(|root| root.phase == "stopping") =>
+        {
+            Some(format!(
+                "is parked after {why}, and may have yet to reach a compensate/1: fix the cause and resume it, \
+             or cancel it with --now, which leaves its last activity as it is"
+            ))
+        }
         (_, Some(why), _) => Some(format!("is parked after {why}")),
         (Cancel | Abort, _, Some(result)) if result.ok => {
             Some(format!("has ended first, with {}", result.text))

@@ -45,7 +45,7 @@ pub(crate) fn fact(prefix: &str, fact: &[u8]) -> Option<String> {
                 ))),
             )
         }
-        ("compensation", [_, goal, _]) => (format!("has the compensation {}", whole(goal)), None),
+        ("compensation", [_, goal, ..]) => (format!("has the compensation {}", whole(goal)), None),
         ("join", [kind, count, left, _]) => {
             (format!("joins {kind} of {count} goals ({left} left)"), Some(value.clone()))
         }

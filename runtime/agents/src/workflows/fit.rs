@@ -218,7 +218,7 @@ impl Survey {
         let Some([key, _, value]) = slot_in(fact) else { return };
         match parts(value) {
             ("start", []) => drop(self.unstarted.insert(digest(key))),
-            ("compensation", [module, goal, _]) => self.add_goal(key, parts(module).0, goal),
+            ("compensation", [module, goal, ..]) => self.add_goal(key, parts(module).0, goal),
             // A parked branch takes its rest from the new program, which may be the fix for a call of something unknown.
             ("branch", [_, _, wait, _, next]) if parts(wait).0 != "parked" => {
                 next.parts().skip(2).for_each(|rest| self.add_goal(key, MAIN, rest));

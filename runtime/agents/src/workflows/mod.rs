@@ -5,6 +5,7 @@ mod census;
 mod commands;
 pub(crate) mod compared;
 pub(crate) mod fit;
+pub(crate) mod letters;
 mod listing;
 mod stored;
 mod view;
