@@ -6,6 +6,7 @@ import ssl
 from collections.abc import Callable, Sequence
 
 from .errors import SynodError
+from .protocol.effects import Address
 from .protocol.identity import PerIdentity
 from .protocol.link import Link, log_warning
 from .protocol.operations import Operations
@@ -32,7 +33,9 @@ class Base:
         encrypted = [node for node in self._link.nodes.all if node.is_encrypted]
         tls = tls or (ssl.create_default_context() if encrypted else None)
         # Without any https, a given `tls` can only be meant for the others.
-        self._tls = dict.fromkeys(encrypted or self._link.nodes.all, tls)
+        self._tls: dict[Address, ssl.SSLContext | None] = dict.fromkeys(
+            encrypted or self._link.nodes.all, tls
+        )
 
     def close(self) -> None:
         """Closes the connections that nothing uses."""

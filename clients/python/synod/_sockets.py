@@ -11,7 +11,7 @@ import ssl
 from collections.abc import Awaitable
 from typing import TypeVar
 
-from .protocol.nodes import Node
+from .protocol.effects import Address
 
 T = TypeVar("T")
 SIZE = 65536
@@ -58,7 +58,7 @@ class Socket:
         os.close(self._sock.detach())
 
 
-def connect(node: Node, tls: ssl.SSLContext | None, timeout: float | None) -> Socket:
+def connect(node: Address, tls: ssl.SSLContext | None, timeout: float | None) -> Socket:
     sock = socket.create_connection((node.host, node.port), timeout)
     try:
         _prepare(sock)
@@ -97,7 +97,7 @@ class AsyncSocket:
 
 
 async def connect_async(
-    node: Node, tls: ssl.SSLContext | None, timeout: float | None
+    node: Address, tls: ssl.SSLContext | None, timeout: float | None
 ) -> AsyncSocket:
     opening = asyncio.open_connection(node.host, node.port, ssl=tls)
     reader, writer = await _within(opening, timeout)

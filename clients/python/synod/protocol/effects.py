@@ -5,13 +5,17 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Union
-
-if TYPE_CHECKING:
-    from .nodes import Node
+from typing import Any, Generic, Protocol, TypeVar, Union
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
+
+
+class Address(Protocol):
+    """Where a node listens."""
+
+    host: str
+    port: int
 
 
 class Connection(Protocol):
@@ -30,7 +34,7 @@ class Connection(Protocol):
 class Connect:
     """Returns a new `Connection`."""
 
-    node: Node
+    node: Address
     timeout: float | None
 
 
