@@ -63,10 +63,10 @@ stage() {
     "$program" completions zsh > "$share/zsh/site-functions/_synod"
     "$program" completions fish > "$share/fish/vendor_completions.d/synod.fish"
 
-    # The documents link to the examples, the clients and the schemas.
+    # The documents link to the examples, the clients, the schemas and the crates' READMEs.
     (
         cd "$root" || exit
-        mapfile -d '' schemas < <(sources . | grep -z '\.cddl$')
-        copy_sources . "$share/doc/synod" docs examples clients ./*.md LICENSE-* "${schemas[@]}"
+        mapfile -d '' linked < <(sources bridge prolog runtime udp-shim | grep -zE '\.cddl$|/README\.md$')
+        copy_sources . "$share/doc/synod" docs examples clients ./*.md LICENSE-* "${linked[@]}"
     )
 }
