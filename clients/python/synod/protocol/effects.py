@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Generic, Protocol, TypeVar, Union
+from typing import Any, Generic, Protocol, TypeVar
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
@@ -70,7 +70,7 @@ class Ready:
     """Says that a stream has begun, before its first item."""
 
 
-Effect = Union[Connect, Send, Receive, Sleep]
+Effect = Connect | Send | Receive | Sleep
 Steps = Generator[Effect, Any, T]
 """An operation with one result."""
 Flow = Generator[Effect | Ready | Emit[T], Any, None]
