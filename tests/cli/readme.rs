@@ -3,8 +3,13 @@
 use crate::world::{RunOutput, SYNOD, World};
 use std::path::Path;
 
-/// Commands that build Synod or need other hosts, and the first steps, which the tutorial's test takes.
-const ELSEWHERE: [&str; 4] = ["cargo install", "tests/run", "synod tunnel", "synod dev"];
+/// Commands that build Synod, and the first steps, which the tutorial's test takes.
+const ELSEWHERE: [&str; 3] = ["cargo install", "tests/run", "synod dev"];
+
+/// Leaves out the positions and times in a proof, which differ between runs.
+fn without_places(line: &str) -> String {
+    line.chars().filter(|c| !(c.is_ascii_digit() && line.contains("written at"))).collect()
+}
 
 #[test]
 fn the_readme_runs_as_one_script() {
@@ -25,7 +30,7 @@ fn the_readme_runs_as_one_script() {
                 for line in block.lines() {
                     match line.strip_prefix("$ ") {
                         Some(command) => script += &format!("{command}\n"),
-                        None => shown.push(line),
+                        None => shown.push(without_places(line)),
                     }
                 }
             }
@@ -36,6 +41,7 @@ fn the_readme_runs_as_one_script() {
     let mut shell = world.command_of("sh", ["-c", &script]);
     shell.env("PATH", format!("{folder}:{}", std::env::var("PATH").unwrap()));
     let ran = RunOutput::from(shell.current_dir(world.path()).output().unwrap());
-    assert!(shown.len() > 5 && ran.stdout.starts_with(&shown.join("\n")), "{shown:#?} {ran:#?}");
+    let printed: Vec<String> = ran.stdout.lines().map(without_places).collect();
+    assert!(shown.len() > 5 && printed.starts_with(&shown), "{shown:#?} {ran:#?}");
     assert!(!ran.stderr.contains("synod: "), "{}", ran.stderr);
 }
