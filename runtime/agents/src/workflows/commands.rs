@@ -190,8 +190,8 @@ fn setback(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
             if it.branches.first().is_some_and(|root| root.phase == "stopping") =>
         {
             Some(format!(
-                "is parked after {why}, and may have yet to reach a compensate/1: fix the cause and resume it, \
-             or cancel it with --now, which leaves its last activity as it is"
+                "is parked after {why}, and may have yet to reach a compensate/1: fix the cause and resume the workflow, \
+                 or cancel it with --now, which does not undo its last activity"
             ))
         }
         (_, Some(why), _) => Some(format!("is parked after {why}")),

@@ -8,7 +8,7 @@ use synod_core::kb::Position;
 use synod_space::Space;
 use synod_term::Term;
 
-/// Refuses to drop a trigger of a workflow that has not ended, since that would wait for it for ever.
+/// Refuses to drop a trigger of a workflow that has not ended, since the workflow would then wait for ever.
 pub(crate) async fn check_droppable(
     space: &Space,
     agent: &str,
@@ -20,7 +20,7 @@ pub(crate) async fn check_droppable(
     match find(space, Some(agent), &key).await {
         Ok(found) if found.result.is_none() => {
             let text = format!(
-                "nothing was dropped, since the workflow {} waits for the dead letter at {position}: retry that, \
+                "nothing was dropped, since the workflow {} waits for the dead letter at {position}: retry the letter, \
                  or end the workflow first with `synod workflow cancel --now` or `synod workflow drop`",
                 short(&key)
             );
