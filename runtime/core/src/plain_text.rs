@@ -18,7 +18,7 @@ pub enum TextError {
         offset: usize,
     },
     /// They contain a byte 0, as programs and pictures do.
-    #[error("it is a binary file, and no text")]
+    #[error("it is a binary file, not text")]
     Binary,
 }
 

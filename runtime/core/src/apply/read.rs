@@ -59,8 +59,8 @@ pub enum ReadError {
     Control(Indicator),
     /// Too many facts would have to be checked.
     #[error(
-        "more than {MAX_SCANNED_FACTS} facts of {0} would have to be checked: give the first argument, or another one, \
-         or ask by a query"
+        "more than {MAX_SCANNED_FACTS} facts of {0} would have to be checked: give the first \
+         argument, or another one, or ask by a query (`synod query`)"
     )]
     Scan(Indicator),
 }

@@ -40,7 +40,7 @@ pub enum ExportError {
 #[non_exhaustive]
 pub enum Flaw {
     /// The bytes are not valid CBOR.
-    #[error("not CBOR as an export has it: {0}")]
+    #[error("invalid CBOR for an export: {0}")]
     NotCbor(cbor::ErrorKind),
     /// The bytes are valid CBOR, but not an item of an export.
     #[error("neither an envelope nor the end")]
@@ -49,7 +49,7 @@ pub enum Flaw {
     #[error("an item of more than {MAX_ITEM} bytes")]
     TooLong,
     /// An envelope has another index than expected.
-    #[error("the command of index {found} stands where {due} is due: {}", misplaced(*found, *due))]
+    #[error("found the command of index {found}, expected {due}: {}", misplaced(*found, *due))]
     OutOfOrder {
         /// The expected index.
         due: u64,
@@ -63,7 +63,7 @@ pub enum Flaw {
     #[error("its time is before that of the command before it")]
     Backwards,
     /// The chain differs from that in the envelope.
-    #[error("its check does not fit: this command, its index or its time is not what was written")]
+    #[error("checksum mismatch: this command, its index or its time is not what was written")]
     Check,
     /// The end has another index than the last command.
     #[error("the end is that of index {found}, and the last command is {last}: {}",

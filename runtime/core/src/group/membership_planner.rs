@@ -49,26 +49,26 @@ pub(super) struct Plan {
 /// Why a requested change is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PlanError {
-    #[error("{0} is the id of no member: `synod space members` lists them")]
+    #[error("no member has the id {0}: `synod space members` lists them")]
     NoMember(u64),
-    #[error("{0} votes already")]
+    #[error("member {0} votes already")]
     Votes(u64),
     #[error("there are {MAX_VOTERS} voters, and no more are allowed: remove one first")]
     TooMany,
-    #[error("{0} does not receive the log yet: try again when it does")]
+    #[error("member {0} does not receive the log yet: try again when it does")]
     NotYet(u64),
-    #[error("{id} lacks {lag} entries of the log: try again when it has caught up")]
+    #[error("member {id} lacks {lag} entries of the log: try again when it has caught up")]
     Behind { id: u64, lag: u64 },
-    #[error("{0} is the only voter: nobody would be left to decide anything")]
+    #[error("member {0} is the only voter, and a space needs at least one")]
     OnlyVoter(u64),
-    #[error("{0} does not vote")]
+    #[error("member {0} does not vote")]
     NoVote(u64),
     /// It may not vote.
     #[error(
         "member {0} has joined with a restricted ticket: to vote, it has to leave and join with another"
     )]
     Restricted(u64),
-    #[error("{0} leads: transfer the leadership first")]
+    #[error("member {0} leads: transfer the leadership first, with `synod space transfer`")]
     Leads(u64),
     #[error("another change of the members is under way: try again in a moment")]
     UnderWay,

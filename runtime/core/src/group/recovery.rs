@@ -44,15 +44,19 @@ pub struct Recovery {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryError {
     /// It has a quorum.
-    #[error("this node leads the space: nothing is lost")]
+    #[error("this node leads the space: nothing is lost, so no recovery is needed")]
     IsLeader,
     /// The other members continue without it.
-    #[error("the others go on without this node: recover the space on one that is a member")]
+    #[error(
+        "the other members continue without this node: recover the space on a node that is \
+         still a member"
+    )]
     IsExcluded,
     /// It may lack entries that others still have.
     #[error(
-        "this node has lost a part of its log: recover the space on another; if there is none, remove the file \
-         `shortened` from the space's folder and start this node again before"
+        "this node has lost a part of its log: recover the space on another node; if there is \
+         none, remove the file `shortened` from the space's folder, restart this node and retry, \
+         which gives up the lost writes"
     )]
     HasLostLog,
 }

@@ -34,7 +34,11 @@ pub enum AppendError {
         room: usize,
     },
     /// The hard state goes back, or its commit index exceeds the last entry.
-    #[error("the hard state {found:?} cannot follow {was:?}, with {last} the last entry")]
+    #[error(
+        "the hard state (term {}, vote {}, commit {}) cannot follow (term {}, vote {}, commit {}), \
+         with {last} the last entry",
+        found.term, found.vote, found.commit, was.term, was.vote, was.commit
+    )]
     State {
         /// The new hard state.
         found: HardState,

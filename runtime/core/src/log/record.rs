@@ -37,7 +37,7 @@ pub enum Flaw {
     #[error("a record's batch does not fit its place")]
     Batch,
     /// The checksum does not match.
-    #[error("the checksum does not fit")]
+    #[error("the checksum does not match")]
     Checksum,
     /// The commit index of the hard state exceeds the last entry.
     #[error("entries up to {commit} are committed, but the log ends at {last}")]
@@ -48,7 +48,7 @@ pub enum Flaw {
         last: u64,
     },
     /// All checksums match, but the digest of the file does not.
-    #[error("the digest does not fit")]
+    #[error("the digest does not match")]
     Digest,
     /// The file ends in the middle of an item, or items are missing.
     #[error("the file ends too early")]
@@ -65,7 +65,7 @@ pub enum Flaw {
     #[error("{0}")]
     NotCbor(cbor::ErrorKind),
     /// The bytes are valid CBOR, but not the expected header.
-    #[error("not the header of such a file")]
+    #[error("invalid file header")]
     NotAHeader,
     /// The bytes are valid CBOR, but not a record.
     #[error("not a record")]
@@ -74,7 +74,7 @@ pub enum Flaw {
     #[error("the header is that of segment {0}")]
     OtherSegment(u64),
     /// An entry has another index than expected.
-    #[error("entry {found} stands where {due} is due")]
+    #[error("found entry {found}, expected {due}")]
     OutOfOrder {
         /// The expected index.
         due: u64,

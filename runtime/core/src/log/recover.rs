@@ -55,7 +55,7 @@ pub struct Cut {
 
 /// A part of a log that was safe and has changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} is damaged at byte {offset}, where entry {index} is due: {what}", file.display())]
+#[error("{} is damaged at byte {offset}, where entry {index} is expected: {what}", file.display())]
 pub struct Damage {
     /// The segment.
     pub file: PathBuf,

@@ -34,11 +34,15 @@ pub enum RepairError {
     #[error("no record of the log is damaged")]
     Whole,
     /// Nothing tells what the damaged part held.
-    #[error("the damage reaches the log's last entry or its last vote, which no other log tells")]
+    #[error(
+        "the damage reaches the log's last entry or its last vote, which cannot be repaired \
+         from another log"
+    )]
     AtEnd,
     /// The other log does not cover a damaged part.
     #[error(
-        "the entries {from} to {to} are needed, and the other log lacks them or has others: take that of another member"
+        "the entries {from} to {to} are needed, and the other log lacks them or has different \
+         ones: use the log of another member"
     )]
     Lacking {
         /// The first entry that is needed.

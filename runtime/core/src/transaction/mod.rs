@@ -46,7 +46,7 @@ const PREDICATE_BYTES: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// The transaction would exceed [`MAX_TRANSACTION_BYTES`].
-    #[error("a transaction writes {MAX_TRANSACTION_BYTES} bytes at most; do it in several")]
+    #[error("a transaction writes {MAX_TRANSACTION_BYTES} bytes at most; split it into several")]
     TooLarge,
     /// The term is neither an atom nor a compound.
     #[error("a fact is an atom or a compound")]

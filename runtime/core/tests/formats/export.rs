@@ -238,7 +238,7 @@ fn what_was_cut_reordered_removed_or_doubled_is_found_at_its_index() {
     let item = |n: usize| &bytes[ends[n - 1]..ends[n]];
     let without = [&bytes[..ends[19]], &bytes[ends[20]..]].concat();
     let wanted = format!(
-        "index 20, byte 1,{:03}: the command of index 21 stands where 20 is due: something is \
+        "index 20, byte 1,{:03}: found the command of index 21, expected 20: something is \
          missing, or in another order",
         ends[19] - 1000
     );

@@ -94,7 +94,7 @@ impl<T, A> Coordinator<T, A> {
     pub(super) fn manage_members(&mut self, cx: &mut Context<'_, T>) {
         let now = cx.now;
         if let Some(transfer) = self.transfer.take_if(|transfer| now >= transfer.deadline) {
-            let why = format!("member {} has not taken over in time", transfer.to);
+            let why = format!("member {} has not taken over the leadership in time", transfer.to);
             if let Some(requester) = transfer.requester {
                 self.answer(requester, Err(why));
             }
@@ -236,7 +236,7 @@ impl<T, A> Coordinator<T, A> {
         if let Some(Transfer { to, requester: Some(requester), .. }) = self.transfer.take() {
             let result = match leader == to {
                 true => Ok(()),
-                false => Err(format!("member {leader} leads now")),
+                false => Err(format!("member {leader} became the leader instead of member {to}")),
             };
             self.answer(requester, result);
         }

@@ -99,8 +99,8 @@ impl Applier {
             Some(_) => ApplierEvent::StateWanted(why),
             // There is no other state, and this one must not be used.
             None => ApplierEvent::Fatal(format!(
-                "the state is wrong, and cannot be made anew ({why}): leave the space and join it again, or \
-                 restore a backup"
+                "the state is wrong, and cannot be rebuilt ({why}): leave the space and join it \
+                 again, or restore a backup"
             )),
         });
         let wanted = Some((signers.unwrap_or_default(), driver.now()));

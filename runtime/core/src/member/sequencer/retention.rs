@@ -54,7 +54,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         // The snapshots first, because they are of no use without the log after them.
         if kept.last().is_some_and(|oldest| oldest.index < cut.index) {
             if let Err(e) = driver.remove_snapshots_before(cut.index) {
-                let why = format!("snapshots that need not be kept stay: {e}");
+                let why = format!("retention cannot remove old snapshots: {e}");
                 return driver.report(Event::Warning(why));
             }
             self.kept.retain(|kept| kept.index >= cut.index);
@@ -70,7 +70,7 @@ impl<D: SequencerDriver> Sequencer<D> {
                 }
             }
             Err(e) => {
-                let why = format!("what need not be kept of the log stays: {e}");
+                let why = format!("retention cannot remove the old part of the log: {e}");
                 driver.report(Event::Warning(why));
             }
         }
