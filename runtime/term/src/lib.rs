@@ -90,13 +90,13 @@ pub struct Rational {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TermError {
     /// NaN or an infinity.
-    #[error("a float that is not finite is no Prolog term")]
+    #[error("a float that is not finite is not a Prolog term")]
     NotFinite,
     /// A rational over zero.
     #[error("a rational with denominator zero")]
     ZeroDenominator,
     /// `foo()`.
-    #[error("a compound without arguments: foo() is no Prolog term, foo is")]
+    #[error("a compound without arguments: foo() is not a Prolog term; write foo")]
     NoArguments,
     /// More arguments than Scryer's compounds have.
     #[error("more than {MAX_ARITY} arguments")]

@@ -24,8 +24,10 @@ pub fn bind(text: &str, bindings: &BTreeMap<String, Term>) -> Result<String, Str
         }
     }
     match bindings.keys().find(|name| !used.contains(name.as_str())) {
-        Some(name) if is_variable(name) => Err(format!("there is no variable {name} in it")),
-        Some(name) => Err(format!("{name} is no variable: those begin with a capital letter")),
+        Some(name) if is_variable(name) => Err(format!("there is no variable {name} in the term")),
+        Some(name) => {
+            Err(format!("{name} is not a variable: variables begin with a capital letter"))
+        }
         None => Ok(bound),
     }
 }

@@ -160,7 +160,7 @@ impl<'a> Lexer<'a> {
     }
 }
 
-pub(super) const NOT_FINITE: &str = "a float that is not finite is no Prolog term";
+pub(super) const NOT_FINITE: &str = "a float that is not finite is not a Prolog term";
 
 fn integer_token(n: BigInt) -> Token<'static> {
     i64::try_from(&n).map_or_else(|_| Token::Big(n), Token::Small)

@@ -485,7 +485,7 @@ impl<'a> Reader<'a> {
 fn fault_of(error: TermError) -> Fault {
     match error {
         TermError::NoArguments => {
-            Fault::Refused("a compound without arguments: foo() is no Prolog term, foo is")
+            Fault::Refused("a compound without arguments: foo() is not a Prolog term; write foo")
         }
         TermError::TooManyArguments => Fault::Refused("too many arguments"),
         TermError::ZeroDenominator => Fault::Refused("a rational with denominator zero"),

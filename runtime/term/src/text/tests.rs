@@ -92,7 +92,7 @@ fn what_is_no_term_is_refused_with_its_place() {
         ("a. b", "line 1, column 4: text follows the term"),
         (
             "foo()",
-            "line 1, column 5: a compound without arguments: foo() is no Prolog term, foo is",
+            "line 1, column 5: a compound without arguments: foo() is not a Prolog term; write foo",
         ),
         ("f(,)", "line 1, column 3: unexpected ,, a term expected"),
         ("f (a)", "line 1, column 3: unexpected (, an operator or a closing bracket expected"),
@@ -106,7 +106,7 @@ fn what_is_no_term_is_refused_with_its_place() {
         ("a 'b\nc'", "line 1, column 3: missing ' at the end of a quoted item"),
         (r"'\e'", "line 1, column 3: unknown escape sequence"),
         (r"'\xD800\'", "line 1, column 3: unknown escape sequence"),
-        ("1.0e999", "line 1, column 1: a float that is not finite is no Prolog term"),
+        ("1.0e999", "line 1, column 1: a float that is not finite is not a Prolog term"),
         ("1_a", "line 1, column 2: malformed number"),
         ("`a`", "line 1, column 1: back-quoted strings are not read"),
         ("é \u{1f600}", "line 1, column 3: unexpected character '\u{1f600}'"),
