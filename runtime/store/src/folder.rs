@@ -107,8 +107,8 @@ pub enum FolderError {
     Restoring(PathBuf),
     /// The node's name is invalid.
     #[error(
-        "{0:?} is no name for a node: give it 1 to {MAX_NAME_BYTES} bytes without control characters that do not \
-         begin with {SESSION_PREFIX}"
+        "{0:?} is not a valid node name: use 1 to {MAX_NAME_BYTES} bytes, without control \
+         characters, and do not begin with {SESSION_PREFIX}"
     )]
     Name(String),
     /// A file in it is damaged.
@@ -395,7 +395,7 @@ fn id_of(path: &Path, genesis: &[u8]) -> Result<[u8; 32], FolderError> {
         Ok(Genesis::Made { .. }) => Ok(*blake3::hash(genesis).as_bytes()),
         Ok(Genesis::Imported { imported, .. }) => match blake3::Hash::from_hex(&imported) {
             Ok(id) => Ok(*id.as_bytes()),
-            Err(_) => Err(damaged(format!("{imported} is no space's id"))),
+            Err(_) => Err(damaged(format!("{imported} is not a space's id"))),
         },
         Err(e) => Err(damaged(e.to_string())),
     }
@@ -531,7 +531,7 @@ fn damaged(path: &Path, why: &dyn Display, remedy: &str) -> FolderError {
 
 fn advice(e: &io::Error) -> &'static str {
     match e.kind() {
-        io::ErrorKind::PermissionDenied => ": give this user the right to it, or use --data",
+        io::ErrorKind::PermissionDenied => ": give this user access to it, or use --data",
         io::ErrorKind::StorageFull => ": make room",
         io::ErrorKind::ReadOnlyFilesystem => ": it is on a read-only file system; use --data",
         _ => "",

@@ -19,7 +19,7 @@ pub fn stored_default(root: &Path) -> Result<Option<String>, FolderError> {
     let path = root.join(DEFAULT_SPACE);
     match fs::read(&path).map(|bytes| json::decode(&bytes)) {
         Ok(Ok(Stored { space })) => Ok(Some(space)),
-        Ok(Err(e)) => Err(damaged(&path, &e, "say --space, or `synod space default NAME`")),
+        Ok(Err(e)) => Err(damaged(&path, &e, "use --space, or `synod space default NAME`")),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(FolderError::Io(path, e)),
     }

@@ -16,12 +16,14 @@ pub fn is_bookkeeping(predicate: &Indicator) -> bool {
 pub fn check_importable(fact: &[u8]) -> Result<Indicator, String> {
     let of = Indicator::of(fact).ok_or("a fact is an atom or a compound, such as item(1, tea)")?;
     match (&*of.name, of.arity) {
-        (":-" | "-->" | "=>", 2) => Err("a rule is no fact: it belongs into a program".to_owned()),
-        (":-" | "?-", 1) => Err("a directive is not run: it belongs into a program".to_owned()),
+        (":-" | "-->" | "=>", 2) => Err("a rule is not a fact: it belongs in a program".to_owned()),
+        (":-" | "?-", 1) => Err("a directive is not run: it belongs in a program".to_owned()),
         ("," | ";" | "|" | "->" | "*->" | ":" | "=", 2) | ("\\+", 1) | ("!", 0) => {
             Err(format!("`{}` makes a goal, and not a fact such as item(1, tea)", of.name))
         }
-        _ if is_bookkeeping(&of) => Err(format!("the name of {of} is for Synod's own facts")),
+        _ if is_bookkeeping(&of) => {
+            Err(format!("the name of {of} is reserved for Synod's own facts"))
+        }
         _ => Ok(of),
     }
 }

@@ -131,7 +131,7 @@ impl Filter {
 
 /// Normalises `name/arity` for comparison: the name as Prolog writes it.
 pub fn functor(text: &str) -> Result<String, String> {
-    let wrong = || format!("`{text}` is no functor: those are NAME/ARITY, as in account/2");
+    let wrong = || format!("`{text}` is not a functor: write NAME/ARITY, as in account/2");
     let Ok(Term::Compound(slash, args)) = text::read(text, Dialect::Scryer) else {
         return Err(wrong());
     };
@@ -159,7 +159,7 @@ pub(super) fn written(indicator: &Indicator) -> String {
 /// Parses a time, which may depend on the clock: `2h ago`.
 pub fn time(text: &str) -> Result<u64, String> {
     moment::parse(text, unix_micros())
-        .ok_or_else(|| format!("no time: those are as in {}", moment::EXAMPLES))
+        .ok_or_else(|| format!("not a valid time: write it like {}", moment::EXAMPLES))
 }
 
 /// Whether an entry is an exchange of this predicate. It has no effects, and names its predicates in `what`.

@@ -39,7 +39,8 @@ pub enum ImportError {
     Export(#[from] ExportError),
     /// The export does not begin at index 1.
     #[error(
-        "it begins at index {0}, and only a whole log can be imported: export it from index 1 on"
+        "the export begins at index {0}, and only a whole log can be imported: export it from \
+         index 1 on"
     )]
     Partial(u64),
     /// The space has had commands.

@@ -45,8 +45,8 @@ pub enum ReplayError {
     Stream(#[from] StreamError),
     /// The export does not begin at index 1.
     #[error(
-        "it begins at index {0}, and the facts before that are not in it: export the whole log, or if retention \
-         has cut that, take the facts elsewhere by `synod backup`"
+        "the export begins at index {0}, and the facts before that are not in it: export the \
+         whole log, or if retention has cut that, take the facts elsewhere by `synod backup`"
     )]
     Partial(u64),
     /// The requested time comes again later in the export.
@@ -55,7 +55,7 @@ pub enum ReplayError {
     )]
     Corrected(u64),
     /// The export ends before the requested point.
-    #[error("index {asked} has not come: the log ends at index {last}")]
+    #[error("index {asked} does not exist yet: the log ends at index {last}")]
     Ahead {
         /// The requested index.
         asked: u64,

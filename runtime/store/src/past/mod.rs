@@ -71,9 +71,7 @@ impl FromStr for At {
     fn from_str(text: &str) -> Result<Self, String> {
         let index = text.parse().ok().map(Self::Index);
         let at = index.or_else(|| filter::time(text).ok().map(Self::Time));
-        at.ok_or_else(|| {
-            format!("neither an index nor a time, which is as in {}", moment::EXAMPLES)
-        })
+        at.ok_or_else(|| format!("neither an index nor a time such as {}", moment::EXAMPLES))
     }
 }
 
@@ -81,10 +79,10 @@ impl FromStr for At {
 #[derive(Debug, thiserror::Error)]
 pub enum PastError {
     /// The space was closed.
-    #[error("the space is closed, for its node is going down: ask again when it is up")]
+    #[error("the space is closed because its node is going down: ask again when it is up")]
     Closed,
     /// The log ends before the requested index.
-    #[error("index {asked} has not come: the log ends at index {last}")]
+    #[error("index {asked} does not exist yet: the log ends at index {last}")]
     Ahead {
         /// The requested index.
         asked: u64,
@@ -102,8 +100,8 @@ pub enum PastError {
     },
     /// The reader of an export may not see the command at this index.
     #[error(
-        "the command at index {0} has recorded inputs or answers, so its export takes a token of the role admin: \
-         `synod log show` and `synod log export --events` leave those out"
+        "the command at index {0} has recorded inputs or answers, so its export needs a token \
+         with the role admin: `synod log show` and `synod log export --events` leave those out"
     )]
     Recorded(u64),
     /// The folder does not contain a space.
@@ -125,7 +123,7 @@ pub enum PastError {
     #[error(transparent)]
     TooNew(#[from] TooNew),
     /// The index of facts does not fit the log. It is made anew at the next question.
-    #[error("the index of facts is not that of this log: ask again")]
+    #[error("the index of facts does not match this log: retry, which rebuilds it")]
     Index,
     /// The operating system cannot start a thread.
     #[error("a thread cannot be started: {0}")]
