@@ -206,7 +206,7 @@ impl OpenSpace {
                     );
                 }
                 for name in &recovered.ignored {
-                    tracing::warn!("{name} in the log's folder is not part of it: left alone");
+                    tracing::warn!("{name} in the log's folder is not a log file, and is ignored");
                 }
                 log.install(log::Position { term: applied.term, index: applied.index })?;
                 Ok(log)

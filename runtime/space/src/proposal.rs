@@ -104,10 +104,10 @@ pub enum Ended {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotProposed {
     /// Too many proposals are pending.
-    #[error("too much is under way: try again in a moment")]
+    #[error("too many writes are pending: try again in a moment")]
     Busy,
     /// The command exceeds the size of a log entry.
-    #[error("the command is larger than an entry of the log may be: make several of it")]
+    #[error("the command exceeds the size limit of a log entry: split it into several")]
     TooLarge,
     /// The space does not accept writes on this node.
     #[error(transparent)]

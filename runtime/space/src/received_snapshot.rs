@@ -35,7 +35,10 @@ impl ReceivedSnapshot {
         let disk = shared.disk().clone();
         let room = disk.free_space().map_err(io::Error::other)?.saturating_sub(shared.min_free());
         if bytes > MAX_BYTES || bytes > room {
-            let why = format!("a snapshot of {bytes} bytes does not fit: {room} are free");
+            let why = format!(
+                "a snapshot of {bytes} bytes does not fit: {room} bytes are free on the \
+                 disk"
+            );
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);

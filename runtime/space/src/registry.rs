@@ -15,7 +15,9 @@ impl Space {
         changes: Vec<Entry>,
     ) -> Result<bool, ErrorBody> {
         let ops: Option<Vec<_>> = changes.into_iter().map(|it| registry.note(it)).collect();
-        let ops = ops.ok_or_else(|| error(Code::TooLarge, "its names are too long for the log"))?;
+        let ops = ops.ok_or_else(|| {
+            error(Code::TooLarge, "the names in this change are too long for the log")
+        })?;
         // A setting may be what frees the disk.
         let room = if registry == Registry::Settings { Room::Reserve } else { Room::Usual };
         let number =

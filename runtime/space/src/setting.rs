@@ -38,7 +38,7 @@ fn value_of(text: &str) -> Result<&str, String> {
     match text.trim().split_once('\n') {
         None => Ok(text.trim()),
         Some((value, _)) if text == text_of(value) => Ok(value),
-        Some(_) => Err("its checksum does not match, and need not be there".to_owned()),
+        Some(_) => Err("its checksum does not match (the checksum line is optional)".to_owned()),
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) fn read(disk: &FsDisk) -> Result<usize, OpenSpaceError> {
     let why = match setting::read(&path) {
         Ok(Some(value)) => match value.parse() {
             Ok(voters @ 1..=MAX_VOTERS) => return Ok(voters),
-            _ => format!("this is no number from 1 to {MAX_VOTERS}"),
+            _ => format!("the value is not a number from 1 to {MAX_VOTERS}"),
         },
         Ok(None) => return Ok(TARGET_VOTERS),
         Err(why) => why,

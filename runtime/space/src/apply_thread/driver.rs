@@ -178,7 +178,10 @@ impl ApplierDriver for ApplyDriver {
         if membership.level() > self.shared.membership().level()
             && let Err(e) = require_level(self.shared.disk().root(), membership.level())
         {
-            tracing::error!("do not start an older Synod on this data folder: {e}");
+            tracing::error!(
+                "the new feature level cannot be recorded, so do not start an older Synod \
+                 on this data folder: {e}"
+            );
         }
         self.shared.set_membership(membership.clone());
     }

@@ -33,8 +33,8 @@ pub enum OpenSpaceError {
     LogMissing(PathBuf),
     /// The log is shorter than it was.
     #[error(
-        "{} ends at entry {last}, and had come to entry {closed} when it was closed: what was \
-         acknowledged after that is lost; put the log back, or remove {} to go on without it",
+        "{} ends at entry {last}, but had reached entry {closed} when it was closed: what was \
+         acknowledged in between is lost; put the log back, or remove {} to go on without it",
         log.display(), mark.display()
     )]
     LogShort {
@@ -93,7 +93,8 @@ pub enum OpenSpaceError {
     #[error(transparent)]
     Order(#[from] StartError),
     /// The retention setting cannot be read.
-    #[error("{}: {why}; write `everything` into it, or what is to be kept", path.display())]
+    #[error("{}: {why}; write `everything` into it, or a size like 64MiB or an age like 30d, \
+         beyond which history is deleted", path.display())]
     Retention {
         /// The file.
         path: PathBuf,

@@ -101,10 +101,10 @@ impl LogWriter {
     pub(crate) fn close(self, disk: &FsDisk) {
         let last = self.log.last().index;
         if let Err(e) = self.log.close() {
-            return tracing::error!("the log was not closed in order: {e}");
+            return tracing::error!("the log was not closed cleanly: {e}");
         }
         if let Err(e) = replace_file(disk, CLOSED, last.to_string().as_bytes()) {
-            tracing::warn!("it was not noted that the log was closed: {e}");
+            tracing::warn!("the clean close of the log cannot be recorded: {e}");
         }
     }
 
@@ -121,7 +121,7 @@ impl LogWriter {
             result = self.log.append(&entries, hard_state);
         }
         if let Err(e) = result {
-            fatal(&format!("the log does not take what Raft wants written: {e}"));
+            fatal(&format!("cannot append Raft's entries to the log: {e}"));
         }
         true
     }
@@ -146,7 +146,7 @@ impl LogWriter {
             };
             self.shared.block(why.clone());
             if self.shared.is_closing() {
-                tracing::error!("the space is closed, and its last writes are not made: {why}");
+                tracing::error!("the space is closed, and its last writes were not stored: {why}");
                 return false;
             }
             self.answer_while_full(inputs, &why);
