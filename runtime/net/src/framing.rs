@@ -31,7 +31,7 @@ pub async fn read_message(
 async fn read_length(stream: &mut (impl AsyncRead + Unpin), max_len: usize) -> io::Result<usize> {
     let len = stream.read_u32().await? as usize;
     if len > max_len {
-        let why = format!("a message of {len} bytes, where {max_len} are the most");
+        let why = format!("a message of {len} bytes exceeds the limit of {max_len}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     Ok(len)
@@ -86,7 +86,7 @@ pub(super) async fn within<T>(
 ) -> io::Result<T> {
     match tokio::time::timeout(time, io).await {
         Ok(done) => done,
-        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the peer is silent")),
+        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the peer")),
     }
 }
 

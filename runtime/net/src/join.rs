@@ -214,13 +214,16 @@ fn check_network(net: &Net, ticket: &Ticket) -> Result<(), JoinError> {
     match (&net.network, &ticket.network) {
         (ours, theirs) if ours == theirs => Ok(()),
         (None, Some(_)) => Err(JoinError::Network(
-            "the ticket is of a private network: start this node with its key, by --private KEYFILE",
+            "the ticket is for a private network: start this node with its key, by --private \
+             KEYFILE",
         )),
         (Some(_), None) => Err(JoinError::Network(
-            "the ticket is of a network without a key, and this node was started with --private",
+            "the ticket is for a network without a key, and this node was started with --private: \
+             to join, start it with --open, which lets any peer connect",
         )),
         _ => Err(JoinError::Network(
-            "the ticket is of another private network: start this node with that one's key",
+            "the ticket is for another private network: start this node with that network's key, \
+             by --private KEYFILE",
         )),
     }
 }
@@ -301,7 +304,7 @@ async fn admit_observer(
     peer: PeerId,
     request: &JoinRequest,
 ) -> Result<ObserverWelcome, String> {
-    let malformed = || "the question cannot be read".to_owned();
+    let malformed = || "the join request is malformed".to_owned();
     let id: [u8; 32] = fixed(&request.space).ok_or_else(malformed)?;
     let secret: [u8; 16] = fixed(&request.secret).ok_or_else(malformed)?;
     let ticket = *blake3::hash(&secret).as_bytes();
@@ -339,11 +342,11 @@ const NO_QUORUM: &str = "no quorum of the space can be reached from here: try ag
                          was removed since, ask a member for another (synod space ticket)";
 const BARRED: &str = "it was removed from the space after its ticket was issued: ask for a new one (synod space ticket)";
 /// The reply to an invalid ticket. It is the same for an unknown space, so that it does not reveal which spaces exist.
-const NO_TICKET: &str =
-    "its ticket is not, or no longer, good: ask for another (synod space ticket)";
+const NO_TICKET: &str = "its ticket is not valid (unknown, expired, revoked or used): ask for \
+     another (synod space ticket)";
 
 async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome, String> {
-    let malformed = || "the question cannot be read".to_owned();
+    let malformed = || "the join request is malformed".to_owned();
     let id: [u8; 32] = fixed(&request.space).ok_or_else(malformed)?;
     let nonce: [u8; 16] = fixed(&request.nonce).ok_or_else(malformed)?;
     if request.node.is_empty() || request.node.len() > MAX_NAME_BYTES {
@@ -429,7 +432,8 @@ async fn commit(space: &Space, mut admit: Admit, supported: Option<u32>) -> Resu
 fn welcome(space: &Space, key: [u8; 32], peer: &[u8], nonce: &[u8; 16]) -> Result<Welcome, String> {
     let membership = space.membership();
     let joined = membership.joined(peer, nonce);
-    let (member, _) = joined.ok_or("it was removed again at once: ask for another ticket")?;
+    let (member, _) =
+        joined.ok_or("it was removed right after it was admitted: ask for another ticket")?;
     let members = membership.members().iter().map(|(&id, m)| (id, hex(&m.peer))).collect();
     Ok(Welcome { member, generation: membership.generation(), key: hex(&key), members })
 }

@@ -407,8 +407,8 @@ impl Net {
                 let by = self.node_of(by).unwrap_or_else(|| by.to_string());
                 let at = other.map(|at| format!(" at {at}")).unwrap_or_default();
                 self.rejected.send_replace(Some(format!(
-                    "another process{at} has this node's identity, {}: a data folder was copied, and {by} keeps to \
-                     that one, which was there first",
+                    "another process{at} has this node's identity, {}: a data folder was copied, \
+                     and {by} accepts only that process, which connected first",
                     self.me
                 )));
             }

@@ -180,7 +180,7 @@ pub(crate) fn certificate(chain: &Path, key: &Path) -> Result<Certificate, NetEr
     let all = CertificateDer::pem_file_iter(chain).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let all = all.map_err(|e| broken(chain, &e))?;
     if all.is_empty() {
-        return Err(broken(chain, &"it has no certificate as PEM"));
+        return Err(broken(chain, &"the file contains no PEM certificate"));
     }
     let private = PrivateKeyDer::from_pem_file(key).map_err(|e| broken(key, &e))?;
     // The transport would panic at bytes that are no key.
@@ -301,7 +301,7 @@ mod tests {
         let pem = |kind: &str| format!("-----BEGIN {kind}-----\nAAAA\n-----END {kind}-----\n");
         let error = || certificate(&chain, &key).unwrap_err().to_string();
         std::fs::write(&chain, "nothing").unwrap();
-        assert!(error().contains("chain.pem: it has no certificate"), "{}", error());
+        assert!(error().contains("chain.pem: the file contains no PEM certificate"), "{}", error());
         std::fs::write(&chain, pem("CERTIFICATE")).unwrap();
         std::fs::write(&key, pem("PRIVATE KEY")).unwrap();
         assert!(error().contains("key.pem: "), "{}", error());

@@ -144,7 +144,7 @@ impl Listeners {
         let (ended, kept): (Vec<_>, Vec<_>) = self.kept().iter().cloned().partition(is_meant);
         if ended.is_empty() {
             let why = match at {
-                Some(_) => "comes with the node's start: start it with another --listen",
+                Some(_) => "was opened at the node's start: restart the node with another --listen",
                 None => "was not added by `synod peer listen`: `synod peer servers` lists those",
             };
             return Err(error(Code::NotFound, format!("a listener on {address} {why}")));

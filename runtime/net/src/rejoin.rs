@@ -62,7 +62,7 @@ pub async fn rejoin(
             Ok(Ok(Reply::Welcome(welcome))) => return joined(welcome).map_err(|e| e.to_string()),
             Ok(Ok(Reply::Rejected { why })) => failures.push(format!("{name} says: {why}")),
             Ok(Err(e)) => failures.push(format!("{name}: {e}")),
-            Err(_) => failures.push(format!("{name} is silent")),
+            Err(_) => failures.push(format!("{name} has not answered in time")),
         }
     }
     if failures.is_empty() {

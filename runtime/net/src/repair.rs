@@ -38,13 +38,13 @@ pub enum RepairError {
     #[error(transparent)]
     Log(#[from] log::RepairError),
     /// The end of the log is gone.
-    #[error("the log has lost its end, and no other log tells how far it had come")]
+    #[error("the log has lost its end, which cannot be repaired from another log")]
     EndLost,
     /// The new log is not valid.
-    #[error("the log would not be whole: {0}")]
+    #[error("the repaired log would be invalid: {0}")]
     Invalid(#[from] VerifyError),
     /// The folder for the new log exists.
-    #[error("{} is left of an earlier repair: remove it", .0.display())]
+    #[error("{} is left over from an earlier repair: remove it", .0.display())]
     Exists(PathBuf),
 }
 

@@ -104,8 +104,9 @@ pub enum VerifyError {
     },
     /// The log is shorter than when it was closed.
     #[error(
-        "{} ends at entry {last} (index {index}), and had come to entry {closed} when it was closed in \
-         order: what was acknowledged behind that is lost; put the log back, if there is a copy", folder.display()
+        "{} ends at entry {last} (index {index}), but had reached entry {closed} when it was \
+         closed cleanly: what was acknowledged in between is lost; put the log back, if there is \
+         a copy", folder.display()
     )]
     Short {
         /// The log's folder.
@@ -138,7 +139,8 @@ pub enum VerifyError {
     },
     /// A snapshot's index is beyond the end of the log.
     #[error(
-        "{} is of index {index}, and the log ends at index {last}: put the log back that it was made of",
+        "{} is of index {index}, and the log ends at index {last}: put back the log that this \
+         snapshot was taken from",
         file.display()
     )]
     Ahead {
