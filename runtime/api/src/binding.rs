@@ -7,7 +7,7 @@ use synod_term::Term;
 
 /// The value of a variable.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged, expecting = "a binding is to be text or a number")]
+#[serde(untagged, expecting = "a binding must be text or a number")]
 pub enum Binding {
     /// Whatever it contains, it stays text.
     Text(String),

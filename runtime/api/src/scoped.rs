@@ -67,8 +67,8 @@ impl NamesSpace for GoalRequest {
     fn asked_by(&mut self, visitor: &Visitor) -> Result<(), ErrorBody> {
         if let (Some(agent), Some(_)) = (visitor.agent(), self.as_of) {
             let text = format!(
-                "the token is for the agent {agent} only: as_of shows what was retracted, and takes one that was made \
-                 without --agent"
+                "the token is for the agent {agent} only: as_of shows retracted facts, so it \
+                 needs a token made without --agent"
             );
             return Err(error(Code::Forbidden, text));
         }

@@ -61,7 +61,9 @@ impl TryFrom<String> for Proof {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        fixed(&text).map(Self).ok_or("a proof is as POST /v1/session has given it")
+        fixed(&text)
+            .map(Self)
+            .ok_or("invalid session proof: send it as POST /v1/session returned it")
     }
 }
 

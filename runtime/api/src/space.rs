@@ -261,10 +261,10 @@ pub fn implied_default<'a>(names: impl IntoIterator<Item = &'a str>) -> &'a str 
 /// Says what to do about a default space that the node lacks.
 pub fn no_default(name: &str) -> String {
     let why = match name {
-        "" => "this node cannot read which its default space is".to_owned(),
+        "" => "this node cannot read the name of its default space".to_owned(),
         name => format!("this node does not have its default space, {name}"),
     };
-    format!("{why}: say --space, or choose one by `synod space default NAME`")
+    format!("{why}: use --space, or choose one with `synod space default NAME`")
 }
 
 /// Says why a replica does not have the space of its cluster.
