@@ -87,7 +87,7 @@ impl Signature {
         let body = from_text(if body.trim().is_empty() { "{}" } else { body })
             .map_err(|e| format!("the body: {e}"))?;
         if body.functor() != Some(("object", 1)) {
-            return Err("the body is no object: send the inputs by their names".to_owned());
+            return Err("the body is not a JSON object: send the inputs by their names".to_owned());
         }
         let (mut args, mut outputs) = (Vec::new(), 0..);
         for Field { column, is_input, .. } in &self.fields {

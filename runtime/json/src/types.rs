@@ -108,7 +108,7 @@ impl Type {
         if level > MAX_LEVELS {
             return Err(format!("nest a type at most {MAX_LEVELS} deep"));
         }
-        let unknown = || format!("{:.60} is no type: {TYPES}", term.to_string());
+        let unknown = || format!("{:.60} is not a type: {TYPES}", term.to_string());
         match (term.predicate().ok_or_else(unknown)?, term.parts().next()) {
             (_, Some(first)) if sides(without_default(first).0, ":").is_some() => {
                 Record::nested(term, level + 1).map(Self::Record).map_err(|(_, hint)| hint)

@@ -83,7 +83,7 @@ fn a_declaration_is_read_again_from_its_text_and_a_wrong_one_says_what_to_write(
     assert_eq!((&relation.unique[0][..], &relation.ordered[..]), (&[0, 1][..], &[2][..]));
     assert_eq!(Relation::of(&term(&relation.to_string()).normalized()), Ok(relation));
     for (wrong, hint) in [
-        ("p(a:int)", "int is no type"),
+        ("p(a:int)", "int is not a type"),
         ("p(a:integer, b)", "write name:Type"),
         ("p(a:integer, a:atom)", "a name of its own"),
         ("p(a:integer = x)", "a default of the type integer"),
