@@ -12,7 +12,10 @@ pub enum ArchiveError {
     #[error("{}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
     /// The file is something else.
-    #[error("{} is no backup: name a file or a folder that `synod backup` has written", .0.display())]
+    #[error(
+        "{} is not a backup: name a file or a folder that `synod backup` has written",
+        .0.display()
+    )]
     Foreign(PathBuf),
     /// The format has another version.
     #[error("{} is a backup of format {}, and this Synod reads formats up to {VERSION}: use a newer Synod", .0.display(), .1)]
@@ -33,7 +36,8 @@ pub enum ArchiveError {
     Index(PathBuf, String),
     /// An earlier backup is missing.
     #[error(
-        "{} continues an earlier backup, and that is not beside it: put all files of the folder back together",
+        "{} continues an earlier backup that is not in the same folder: put all files of the \
+         folder back together",
         .0.display()
     )]
     Missing(PathBuf),

@@ -131,7 +131,7 @@ async fn backup(
             let is_last = !matches!(next, Ok(Some(_)));
             let Some(next) = next.transpose() else { break };
             if let Err(e) = &next {
-                tracing::error!("a backup was broken off: {e}");
+                tracing::error!("a backup was aborted: {e}");
             }
             if sender.blocking_send(next).is_err() || is_last {
                 break;
@@ -169,7 +169,7 @@ async fn restore(
 ) -> Result<Json<Members>, ApiError> {
     let RestoreRequest { name, from, space, recent } = request;
     if !from.is_absolute() {
-        let why = format!("from: {} is no absolute path", from.display());
+        let why = format!("from: {} is not an absolute path", from.display());
         return Err(ApiError::new(Code::BadRequest, why));
     }
     let new = name.clone();

@@ -42,7 +42,7 @@ pub enum RestoreSpaceError {
     #[error(transparent)]
     Archive(#[from] ArchiveError),
     /// The caller has stopped it.
-    #[error("it was interrupted, and nothing of it stays")]
+    #[error("the restore was interrupted, and its partial files were removed")]
     Interrupted,
     /// The log in the backup is damaged.
     #[error(transparent)]

@@ -25,13 +25,13 @@ pub enum TargetError {
     #[error(transparent)]
     Archive(#[from] ArchiveError),
     /// The newest backup in the folder cannot be continued.
-    #[error("{0}; or begin anew beside it with --full")]
+    #[error("{0}; or start a full backup in the same folder with --full")]
     Continue(ArchiveError),
     /// No file may be written there.
     #[error("{}: {}: choose another name", .0.display(), .1)]
     Unfit(PathBuf, &'static str),
     /// There is a file that is no backup.
-    #[error("{} is there, and is no backup: choose another name", .0.display())]
+    #[error("{} exists and is not a backup: choose another name", .0.display())]
     Occupied(PathBuf),
     /// The folder has backups of something else.
     #[error("{} has backups of {}: choose another folder, one for each node or space", .0.display(), .1)]
@@ -46,17 +46,18 @@ pub enum TargetError {
     #[error("{}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
     /// What arrived is not a backup.
-    #[error("what arrived is damaged at byte {0}, and is not kept: try again")]
+    #[error("the received backup is damaged at byte {0}, and was discarded: try again")]
     Damaged(u64),
     /// The node's own files are damaged, or something was left out. There may be no better backup, so it is kept.
     #[error(
-        "the backup is not whole: it is kept as {}, and earlier backups are as they were", .0.display()
+        "the backup is incomplete: it is kept as {}, and earlier backups are as they were",
+        .0.display()
     )]
     Incomplete(PathBuf),
     /// The backup whose place it would take has more, as when the data folder was lost or the node is cut off.
     #[error(
-        "{earlier} has {lacks}: this backup is kept as {aside}, and earlier backups are as they were. To have it take \
-         their place all the same: mv {aside} {path}"
+        "{earlier} has {lacks}: this backup is kept as {aside}, and earlier backups are as they \
+         were. To replace them anyway, and lose what only they have: mv {aside} {path}"
     )]
     Behind {
         /// The earlier backup.
@@ -70,7 +71,8 @@ pub enum TargetError {
     },
     /// It ended too early.
     #[error(
-        "the node broke off, and what arrived is not kept: see whether it still runs, and try again"
+        "the node stopped sending, and the partial backup was discarded: check that the node \
+         still runs, and try again"
     )]
     Ended,
 }

@@ -135,7 +135,9 @@ impl Backup {
                 verify(&path, &mut global.out().for_verdict())
             }
             (None, Some(to)) => back_up(global, &to, self.space, self.full).await,
-            (None, None) => Err(Failure::error("say where to: a file or a folder")),
+            (None, None) => {
+                Err(Failure::error("the backup needs a destination: name a file or a folder"))
+            }
         }
     }
 }
@@ -144,7 +146,7 @@ impl Backup {
 fn name_in(data: &Path) -> Result<String, Failure> {
     if !data.join("node.json").exists() {
         let data = data.display();
-        return Err(Failure::error(format!("{data} is no data folder: name one with --data")));
+        return Err(Failure::error(format!("{data} is not a data folder: name one with --data")));
     }
     super::source::node_name(data).map_err(Failure::of)
 }
@@ -236,7 +238,8 @@ async fn back_up(
                         have_logs_read(&client).await;
                     }
                     Err(earlier) => say(format_args!(
-                        "synod: this backup continues a damaged one, so begin anew with --full: {earlier}"
+                        "synod: this backup continues a damaged one, so start a new one with \
+                         --full: {earlier}"
                     )),
                 }
             }
@@ -252,7 +255,7 @@ fn verdict_on(index: &Index) -> Verdict {
     if index.is_whole() { Verdict::Yes } else { Verdict::No }
 }
 
-const INTERRUPTED: &str = "it was interrupted, and nothing of it stays";
+const INTERRUPTED: &str = "interrupted: the partial files were removed";
 
 /// Runs work that blocks, and tells it when a signal asks this process to end. Waits until it has cleaned up.
 async fn interruptible<T: Send + 'static>(
