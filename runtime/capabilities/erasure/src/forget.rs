@@ -42,14 +42,15 @@ pub(crate) async fn forget(
     if space.subjects().awaits_keys() {
         return Err(error(
             Code::NoQuorum,
-            "this node does not have the keys of the space's subjects yet",
+            "this node does not have the keys of the space's subjects yet: retry when another \
+             member is connected",
         ));
     }
     let subject = read_subject(text, space, &subjects).await?;
     if !subject.is_data() {
         return Err(error(
             Code::BadRequest,
-            "a subject has no variables: forget one after another",
+            "a subject may have no variables: forget subjects one at a time",
         ));
     }
     let subject = subject_of(subject, space, &subjects).await?;
@@ -196,7 +197,8 @@ async fn check_type(given: &Term, space: &Space, subjects: &Subjects) -> Result<
     for other in alike.filter(|other| other != given) {
         if is_subject(&other, space, subjects).await? {
             let text = format!(
-                "nothing was forgotten: {given} is no subject, but {other} is. Name it so, and keep its quotes from the shell"
+                "nothing was forgotten: {given} is not a subject, but {other} is. Use that form, \
+                 and protect its quotes from the shell"
             );
             return Err(error(Code::NotFound, text));
         }
@@ -316,14 +318,16 @@ impl Traces {
                 Committed::Refused(why) => return Err(why),
                 Committed::NotProposed(why) => return Err(proposal_error(&why)),
                 Committed::Unknown(id) => {
-                    let text = "it is not known whether the subject is forgotten: do it again";
+                    let text = "it is not known whether the subject is forgotten: run `synod \
+                         forget` again";
                     return Err(ErrorBody { id: Some(id), ..error(Code::Unknown, text) });
                 }
             }
         }
         Err(error(
             Code::Busy,
-            "others write about the subject all the time: stop them, and do it again",
+            "concurrent writes about the subject keep conflicting: stop the writers, and run \
+             `synod forget` again",
         ))
     }
 

@@ -42,8 +42,8 @@ impl Letters {
         for (agent, positions) in self.about.clone() {
             let ended = space.commit(&Command::DropLetters { agent, positions }).await;
             if !matches!(ended, Some(Ended::Applied(Outcome::Committed(_)))) {
-                let text =
-                    "the subject's key is destroyed, but its letters may be left: do it again";
+                let text = "the subject's key is destroyed, but its dead letters may remain: \
+                     run `synod forget` again";
                 return Err(error(Code::NoQuorum, text));
             }
         }

@@ -42,9 +42,9 @@ fn missing_keys(space: &Space) -> String {
         );
     }
     format!(
-        "the space {} has subjects, and this node not their keys: what it says of them cannot be read here, and agents that \
-         would meet it wait, until another member is connected, or the node is started with subjects.keys back in the \
-         space's folder",
+        "the space {} has subjects, but this node lacks their keys: sealed data cannot be read \
+         here, and agents that need it wait, until another member is connected, or the node is \
+         started with subjects.keys back in the space's folder",
         space.name()
     )
 }
