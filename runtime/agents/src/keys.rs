@@ -93,7 +93,10 @@ async fn give_up_lost(space: &Space) {
     let Some(draft) = look.await else { return };
     if let Committed::At(index) = commit_draft(space, &[], draft).await {
         space.wait_for_index(index).await;
-        tracing::warn!("{}: gets new keys, so its earlier users count as forgotten", space.name());
+        tracing::warn!(
+            "{}: the space gets new encryption keys, so its earlier users count as forgotten",
+            space.name()
+        );
     }
 }
 
@@ -110,5 +113,9 @@ pub(crate) async fn provide_for_users(context: &Context, space: &Space) {
     }
     subjects.is_overdue.store(true, Relaxed);
     let why = why.as_deref().unwrap_or("no member has sent them");
-    tracing::warn!("{}: calls of users are not recorded until it has keys: {why}", space.name());
+    tracing::warn!(
+        "{}: calls of users are not recorded until this node has the space's encryption keys: \
+         {why}",
+        space.name()
+    );
 }

@@ -58,7 +58,9 @@ impl Letters {
                     "the agent {name} {}: retry its letters there",
                     agent.status.run_state().why.unwrap_or_default()
                 ),
-                _ => format!("the agent {name} does not run: `synod run` it, then retry"),
+                _ => format!(
+                    "the agent {name} is not running: start it with `synod run`, then retry"
+                ),
             };
             error(Code::Stopped, text)
         };
@@ -148,8 +150,8 @@ fn choose(
         (true, true) => return Ok(letters),
         (false, false) => {}
         _ => {
-            let text = "say which letters: either positions, as `synod agent letters` shows them, \
-                        or all";
+            let text = "select the dead letters: give either positions, as `synod agent letters` \
+                 shows them, or all";
             return Err(error(Code::BadRequest, text));
         }
     }
@@ -167,7 +169,7 @@ fn choose(
         return Ok(chosen);
     }
     let text = format!(
-        "{name} has no letter at {}: `synod agent letters {name}` shows those that there are",
+        "{name} has no letter at {}: `synod agent letters {name}` lists its dead letters",
         unknown.join(", ")
     );
     Err(error(Code::NotFound, text))

@@ -129,7 +129,10 @@ pub(crate) async fn settle(space: &Space, claimed: Option<&str>) -> Result<(), E
             Committed::Unknown(_) => return Err(unknown_outcome()),
         }
     }
-    Err(error(Code::Busy, "handlers or other nodes keep changing the declared schedules"))
+    Err(error(
+        Code::Busy,
+        "handlers or other nodes keep changing the declared schedules: try again",
+    ))
 }
 
 /// Removes the declared schedules of an agent whose deployment is removed, unless a node goes on running the agent.

@@ -83,7 +83,7 @@ pub async fn cancel(
             (rest, conflicts) = (others, 0);
         } else if conflicts == MAX_CONFLICTS || space.leaderless_for().is_some() {
             let text = format!(
-                "{} of {} are known to be cancelled: try again",
+                "only {} of {} cancellations were confirmed: try again",
                 cancelled.len(),
                 found.len()
             );
@@ -108,7 +108,7 @@ fn limit_of(request: &PendingRequest) -> Result<usize, ErrorBody> {
         limit @ ..=MAX_LISTED => Ok(limit as usize),
         _ => Err(error(
             Code::BadRequest,
-            format!("the limit is {MAX_LISTED} at most: give a pattern"),
+            format!("the limit must be at most {MAX_LISTED}: narrow the list with a pattern"),
         )),
     }
 }
@@ -163,7 +163,12 @@ async fn find(
 pub(crate) async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
     let newest = space.read_index().await;
-    let no_quorum = || error(Code::NoQuorum, "this node reaches no quorum: ask another one");
+    let no_quorum = || {
+        error(
+            Code::NoQuorum,
+            "this node cannot reach a quorum: try another member, or see `synod space members`",
+        )
+    };
     if !space.wait_for_index(newest.ok_or_else(no_quorum)?).await {
         return Err(no_quorum());
     }

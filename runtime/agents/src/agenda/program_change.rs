@@ -59,8 +59,9 @@ impl ProgramChange {
         }
         if let Err(why) = in_flight::record(space, &self.agent, &self.lost, Some(&self.heads)).await
         {
-            let text = "the work that was pending for dropped clauses could not be noted, so newer \
-                 work without a clause becomes dead letters too until the agent is restarted";
+            let text = "the work that was pending for dropped clauses could not be recorded, so \
+                 newer work without a clause becomes dead letters too until the agent is \
+                 restarted";
             log.line("warning", &format!("{text}: {}", why.message));
         }
     }

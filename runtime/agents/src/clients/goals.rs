@@ -58,8 +58,10 @@ impl Goals {
         if let Some(agent) = here.filter(|agent| is_in(agent, request.space.as_deref())) {
             return self.solve_locally(&agent, SolveKind::Query, request).await;
         }
-        let unknown =
-            error(Code::NotFound, format!("no agent {name} runs on any node that is known"));
+        let unknown = error(
+            Code::NotFound,
+            format!("no agent {name} runs on any known node: `synod status` lists the agents"),
+        );
         self.solve_remotely(SolveKind::Query, request, unknown).await
     }
 
@@ -197,8 +199,10 @@ impl Goals {
             (Some(agent), false) => {
                 running.push(agent);
                 let names: Vec<_> = running.iter().map(|a| a.definition.name.clone()).collect();
-                let text =
-                    format!("several agents run: say which with --agent ({})", names.join(", "));
+                let text = format!(
+                    "several agents are running: choose one with --agent ({})",
+                    names.join(", ")
+                );
                 Err(error(Code::Ambiguous, text))
             }
             (None, _) => {
@@ -213,8 +217,10 @@ impl Goals {
 pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
     match (&request.visitor, &request.agent) {
         (Some(visitor), Some(agent)) if !visitor.may_write => {
-            let text =
-                format!("{agent} does not run on this node, where this client may only read");
+            let text = format!(
+                "{agent} does not run on this node, and a read-only client cannot call other \
+                     nodes: send the request to the agent's node"
+            );
             Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)))
         }
         _ => Ok(()),

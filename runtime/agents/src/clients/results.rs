@@ -34,7 +34,10 @@ impl Goals {
         let agent = self.agent_to_follow(&rpc).await?;
         // Older facts may have the result of an earlier workflow with the same key.
         if !agent.space.wait_for_index(index).await {
-            return Err(error(Code::Behind, "this node lacks the call: ask another member"));
+            let text = format!(
+                "this node has not caught up with the call at index {index}: try another member"
+            );
+            return Err(error(Code::Behind, text));
         }
         let goal = Asked::Typed(rpc.name, rpc.body);
         let (answers, found_at) = live::first(&self.context, &agent, goal, rpc.visitor).await?;

@@ -174,7 +174,10 @@ impl Goals {
         let refusal = || {
             error(
                 Code::BadRequest,
-                format!("{} writes: follow an export that only reads", rpc.name),
+                format!(
+                    "{} writes, so it cannot be followed: choose an export that only reads",
+                    rpc.name
+                ),
             )
         };
         if let Some(why) = checked.map_or_else(Some, |(writes, _)| writes.then(refusal)) {
@@ -212,7 +215,10 @@ impl Goals {
         let unknown = || {
             error(
                 Code::NotFound,
-                format!("no agent {name} is within reach: `synod deploy FILE` starts one"),
+                format!(
+                    "no agent {name} is available to this caller: check the name, or start the \
+                     agent with `synod deploy FILE`"
+                ),
             )
         };
         let agent = self
@@ -254,7 +260,7 @@ fn check(agent: &AgentHandle, rpc: &Rpc) -> Checked {
         return Err(error(Code::Forbidden, text));
     }
     if route.writes && visitor.as_ref().is_some_and(|it| !it.may_write) {
-        let text = format!("{name} writes, and takes a token with the role write");
+        let text = format!("{name} writes, so it needs a token with the role write");
         return Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)));
     }
     if rpc.is_webhook() && agent.space.level() < Kind::Delivery.level() {
@@ -269,7 +275,8 @@ fn check(agent: &AgentHandle, rpc: &Rpc) -> Checked {
 
 async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
-    let text = "no leader has answered in time, so this node may lack writes: ask again, or another member";
+    let text = "no leader has answered in time, so this node may lack recent writes: try again, \
+         or use another member";
     space.read_index().await.map(drop).ok_or_else(|| error(Code::NoQuorum, text))
 }
 
@@ -316,7 +323,7 @@ async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answe
     if !(receipt.request ^ asked?.request).to_be_bytes().chunks(4).any(|half| half == [0; 4]) {
         return Some(Err(error(
             Code::BadRequest,
-            "this Idempotency-Key was used for another request: take a new one",
+            "this Idempotency-Key was used for another request: use a new key",
         )));
     }
     let answered = kept::answer_in(space, &receipt).map(|it| Answered {
@@ -326,7 +333,8 @@ async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answe
     });
     let lost = || {
         format!(
-            "it was committed before, at index {index}; its answer was too large to keep, or a subject was forgotten since"
+            "the call was committed before, at index {index}; its answer was too large to keep, \
+             or a subject was forgotten since"
         )
     };
     Some(answered.ok_or_else(|| error(Code::Exists, lost())))
@@ -360,10 +368,7 @@ async fn collect(
         if bytes > MAX_BYTES {
             return Err(Unanswered::Failed(error(
                 Code::TooLarge,
-                format!(
-                    "the answers have more than {} MiB: ask for a page of them",
-                    MAX_BYTES >> 20
-                ),
+                format!("the answers exceed {} MiB: request fewer at a time", MAX_BYTES >> 20),
             )));
         }
         all.answers.extend(answers.into_iter().map(|it| it.text));

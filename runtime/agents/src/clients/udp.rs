@@ -33,9 +33,10 @@ pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Cont
         let group = match opened {
             Ok(socket) => Some(Arc::new(Group::new(capture.spec().clone(), socket))),
             Err(e) => {
-                agent
-                    .log
-                    .line("error", &format!("{}: no socket to send from: {e}", capture.spec()));
+                agent.log.line(
+                    "error",
+                    &format!("{}: cannot open a socket for sending: {e}", capture.spec()),
+                );
                 None
             }
         };
@@ -120,7 +121,10 @@ impl Group {
         let (group, goal) = (Arc::clone(self), goal(&self.scope(), from, term.clone()));
         tokio::spawn(async move {
             let Ok(_permit) = group.answering.try_acquire() else {
-                let text = format!("{from} is not answered: {MAX_ANSWERING} others are already");
+                let text = format!(
+                    "the UDP request from {from} is dropped: {MAX_ANSWERING} others are being \
+                     answered"
+                );
                 return agent.log.line("warning", &text);
             };
             let Some(goal) = goal else { return };
@@ -129,7 +133,8 @@ impl Group {
             let mut events = match agent.solve(&context, Goal::call(goal, 1, asked)) {
                 Ok(events) => events,
                 Err(why) => {
-                    let text = format!("{from} is not answered: {}", why.message);
+                    let text =
+                        format!("the UDP request from {from} is not answered: {}", why.message);
                     return agent.log.line("warning", &text);
                 }
             };
@@ -163,7 +168,10 @@ impl Group {
                     }
                 }
                 if let Some(why) = failed {
-                    agent.log.line("warning", &format!("what {from} asked: {why}"));
+                    agent.log.line(
+                        "warning",
+                        &format!("cannot answer the UDP request from {from}: {why}"),
+                    );
                 }
                 if received >= MAX_REPLIES {
                     return;

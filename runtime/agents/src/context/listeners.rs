@@ -23,7 +23,10 @@ impl Listeners {
         let number = self.1.fetch_add(1, Ordering::Relaxed);
         let mut all = self.lock();
         if all.len() >= MAX_LISTENERS {
-            let text = format!("{MAX_LISTENERS} clients listen to topics already");
+            let text = format!(
+                "cannot subscribe to {topic}: this node has reached its limit of {MAX_LISTENERS} \
+                 subscribed clients"
+            );
             return Err(error(Code::Busy, text));
         }
         all.insert(number, Listener { topic: topic.to_owned(), sender, missed: 0 });

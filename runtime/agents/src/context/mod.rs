@@ -185,7 +185,7 @@ impl Context {
             let known: Vec<_> = self.agents().iter().map(|a| a.definition.name.clone()).collect();
             let text = match known.is_empty() {
                 true => format!("no agent {name} runs here: start one with `synod run FILE`"),
-                false => format!("no agent {name} runs here; there is {}", known.join(", ")),
+                false => format!("no agent {name} runs here; this node has: {}", known.join(", ")),
             };
             error(Code::NotFound, text)
         };

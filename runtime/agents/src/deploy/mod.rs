@@ -38,7 +38,8 @@ pub async fn deploy(
 ) -> Result<Deployed, ErrorBody> {
     let DeployRequest { main, mut files, engine, dry_run, compare_ms, .. } = request;
     if compare_ms.is_some() && !dry_run {
-        let text = "compare_ms needs dry_run: look at the comparison, then deploy without both";
+        let text = "compare_ms needs dry_run: review the comparison in a dry run, then deploy with \
+             neither option";
         return Err(error(Code::BadRequest, text));
     }
     if let Some(path) = files.keys().find(|it| !is_path(it)) {

@@ -17,7 +17,7 @@ use synod_udp_shim::tunnel::{AGENTS_PORT, needs_its_port};
 
 const UNHEARD: &str =
     "an agent may send only to its groups, and to senders that it has recently heard on this node";
-const TOO_OLD: &str = "the datagram from there is too far back in the log to be answered";
+const TOO_OLD: &str = "the datagram from that address is too old to be answered";
 
 /// Notes the datagrams among the triggers that an agent is about to handle.
 pub(crate) fn note_heard(agent: &AgentHandle, triggers: &[Trigger]) {

@@ -25,7 +25,7 @@ pub(crate) async fn perform(
         Effect::Log { level, text } => log.line(level_name(level), &text),
         Effect::Publish { topic, term } => {
             if let Err(why) = topics::publish(context, &topic, from, &term) {
-                log.line("error", &format!("nothing was published: {why}"));
+                log.line("error", &format!("nothing was published on {topic}: {why}"));
             }
         }
         Effect::Send { agent: to, term } => {

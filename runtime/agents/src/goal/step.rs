@@ -25,7 +25,7 @@ pub(crate) struct Step {
 impl Steps {
     pub(crate) fn begin(&self, name: String) -> Result<Step, ErrorBody> {
         if name.is_empty() || name.len() > MAX_NAME {
-            let why = format!("a goal's name for `step` has 1 to {MAX_NAME} bytes");
+            let why = format!("the name in `step` must have 1 to {MAX_NAME} bytes");
             return Err(error(Code::BadRequest, why));
         }
         let resumed = Arc::new(Notify::new());
@@ -33,7 +33,7 @@ impl Steps {
         if names.contains_key(&name) {
             return Err(error(
                 Code::Exists,
-                format!("a goal named {name} is being solved already: give it another `step`"),
+                format!("a goal named {name} is already running: use another name in `step`"),
             ));
         }
         names.insert(name.clone(), Arc::clone(&resumed));
@@ -47,7 +47,10 @@ impl Steps {
         let missing = || {
             error(
                 Code::NotFound,
-                format!("no goal named {name} waits here: it has ended, or was never asked"),
+                format!(
+                    "no goal named {name} is waiting on this node: it has ended, or was never \
+                     started"
+                ),
             )
         };
         names.get(name).ok_or_else(missing)?.notify_one();

@@ -273,7 +273,7 @@ impl Import<'_> {
                 Batch::Unknown => catch_up(space).await?,
             }
         }
-        Err(error(Code::Busy, "other writers leave the import no turn"))
+        Err(error(Code::Busy, "the import keeps conflicting with other writers: try again"))
     }
 
     async fn draft(
@@ -313,12 +313,14 @@ impl Import<'_> {
 fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
     let why = match record.is_done() {
         true => format!(
-            "a file that began like this one was imported, and its {count} facts are not the first of these, so some would \
-             be there twice: say --replace or --update to change the facts, or --again to add all"
+            "a file that began like this one was imported, but this file does not start with all \
+             its {count} facts, so some would be duplicated: use --replace or --update to change \
+             the facts, or --again to add all"
         ),
         false => format!(
-            "an import that began like this one has added {done} of its {count} facts, and those differ from these: \
-             finish it with its own file, or say --replace, or retract them and say --again"
+            "an import that began like this one has added {done} of its {count} facts, which \
+             differ from this file's: finish that import with its own file, or use --replace, or \
+             retract its facts and use --again"
         ),
     };
     error(Code::Exists, why)
@@ -326,8 +328,9 @@ fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
 
 fn retracted(lacking: u64, Record { done, .. }: &Record) -> ErrorBody {
     let why = format!(
-        "of the {done} facts that were imported before, the space no longer has {lacking}: say --replace or --update to \
-         bring them back, --only-new to go on without them, or --again to add all"
+        "of the {done} facts that were imported before, the space no longer has {lacking}: use \
+         --replace or --update to bring them back, --only-new to go on without them, or --again \
+         to add all"
     );
     error(Code::Exists, why)
 }

@@ -59,7 +59,7 @@ impl Difference {
             {
                 return Err(wrong(
                     &rows[place],
-                    "is in several facts: update by columns that are unique",
+                    "matches several facts: update by columns that are unique",
                 ));
             }
         }

@@ -29,7 +29,9 @@ pub(crate) async fn import(
     let is_id = (1..=MAX_ID_BYTES).contains(&query.id.len())
         && query.id.bytes().all(|byte| byte.is_ascii_alphanumeric());
     if !is_id || i64::try_from(query.count).is_err() {
-        let why = format!("id has 1 to {MAX_ID_BYTES} letters and digits, and count is below 2^63");
+        let why = format!(
+            "id must have 1 to {MAX_ID_BYTES} letters and digits, and count must be below 2^63"
+        );
         return Err(error(Code::BadRequest, why));
     }
     catch_up(space).await?;

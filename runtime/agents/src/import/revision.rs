@@ -70,7 +70,15 @@ pub(super) async fn revise(
 fn predicate_in(text: &str) -> Result<Indicator, ErrorBody> {
     let of =
         text.rsplit_once('/').and_then(|(name, n)| Some(Indicator::new(name, n.parse().ok()?)));
-    let wrong = || error(Code::BadRequest, "predicate is NAME/ARITY, and none of Synod's own");
+    let wrong = || {
+        error(
+            Code::BadRequest,
+            format!(
+                "invalid predicate {text:?}: give NAME/ARITY of a predicate that is not internal \
+                 to Synod"
+            ),
+        )
+    };
     of.filter(|of| !is_bookkeeping(of)).ok_or_else(wrong)
 }
 
@@ -84,15 +92,17 @@ async fn key_of(
         (ImportMode::Replace, _, 1..=MAX_DECLARATIONS) => return Ok(None),
         _ => {
             let why = format!(
-                "an update takes facts of one predicate, and a replacement of 1 to {MAX_DECLARATIONS}"
+                "an update takes facts of one predicate, and a replacement takes facts of 1 to \
+                 {MAX_DECLARATIONS} predicates"
             );
             return Err(error(Code::BadRequest, why));
         }
     };
     let argument = |it: &str| it.parse().ok().filter(|n| (1..=of.arity as usize).contains(n));
     let arguments = query.key.as_ref().and_then(|it| it.split(',').map(argument).collect());
-    let wrong =
-        || error(Code::BadRequest, format!("key has numbers of arguments of {of}, as in 1,2"));
+    let wrong = || {
+        error(Code::BadRequest, format!("key must list argument positions of {of}, such as 1,2"))
+    };
     let arguments = arguments.ok_or_else(wrong)?;
     let look = space.read_state(move |state| schema::columns_of(state.kb(), &of));
     let record = look.await.ok_or_else(stopping)?;
@@ -116,7 +126,7 @@ async fn receive(space: &Space, rows: &mut Rows) -> Result<(ByPredicate, bool), 
         }
         if bytes > MAX_ROW_BYTES {
             let why = format!(
-                "one step takes {} GiB of facts: import them in parts",
+                "a replacement or update takes at most {} GiB of facts: import them in parts",
                 MAX_ROW_BYTES >> 30
             );
             return Err(error(Code::TooLarge, why));

@@ -88,7 +88,12 @@ impl Rows {
 
     async fn receive(&mut self) -> Result<(), ErrorBody> {
         let bad = |why: String| error(Code::BadRequest, why);
-        let silent = |_| error(Code::Slow, format!("no fact has come for {} s", SILENCE.as_secs()));
+        let silent = |_| {
+            error(
+                Code::Slow,
+                format!("the import timed out: no fact was received for {} s", SILENCE.as_secs()),
+            )
+        };
         let chunk = timeout(SILENCE, self.body.next()).await.map_err(silent)?;
         let short = || bad(format!("the body has fewer than {} facts", self.count));
         self.received.extend_from_slice(&chunk.ok_or_else(short)?);
@@ -103,7 +108,9 @@ impl Rows {
                     self.received.extend_from_slice(&rest);
                     return Ok(());
                 }
-                Err(e) => return Err(bad(format!("the body is no sequence of [line, fact]: {e}"))),
+                Err(e) => {
+                    return Err(bad(format!("the body is not a sequence of [line, fact]: {e}")));
+                }
             };
             let predicate =
                 self.predicate(fact).map_err(|why| bad(format!("line {line}: {why}")))?;

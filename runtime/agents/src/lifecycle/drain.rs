@@ -52,7 +52,10 @@ async fn drain(context: &Context, agent: &AgentHandle) -> [ClosedGate; 2] {
     let (calls, limit) = (&agent.outside_calls, context.drain_time);
     let (name, count) = (&agent.definition.name, calls.under_way());
     if count > 0 && !context.is_stopping() {
-        let text = format!("the stop waits up to {limit:?} for calls to other systems: {count}");
+        let seconds = limit.as_secs_f64();
+        let text = format!(
+            "waiting up to {seconds} s before stopping, for calls to other systems: {count}"
+        );
         tracing::info!("agent {name}: {text}");
         agent.log.line("info", &text);
     }
@@ -66,7 +69,7 @@ async fn drain(context: &Context, agent: &AgentHandle) -> [ClosedGate; 2] {
     let count = calls.under_way();
     if count > 0 && !context.is_stopping() {
         let text = format!(
-            "the stop breaks off calls to other systems, which will be repeated: {count}. To wait \
+            "stopping aborts calls to other systems, which will be repeated: {count}. To wait \
              longer, start the node with a higher --drain"
         );
         tracing::warn!("agent {name}: {text}");

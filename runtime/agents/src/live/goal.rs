@@ -146,7 +146,7 @@ impl LiveGoal {
         let Some(agent) = self.agent(context) else {
             return failed(error(
                 Code::Stopped,
-                format!("the agent {} does not run", self.name.agent),
+                format!("the agent {} is not running", self.name.agent),
             ));
         };
         let text = match &self.name.goal {
@@ -199,7 +199,8 @@ impl LiveGoal {
             }));
             if answers.len() > MAX_ANSWERS || bytes > MAX_BYTES {
                 let text = format!(
-                    "a live goal has at most {MAX_ANSWERS} answers, of {} MiB: ask for fewer",
+                    "a live goal can have at most {MAX_ANSWERS} answers, of {} MiB in total: \
+                     narrow the goal",
                     MAX_BYTES >> 20
                 );
                 return failed(error(Code::TooLarge, text));

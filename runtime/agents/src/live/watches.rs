@@ -40,7 +40,10 @@ impl WatchedGoals {
             return Ok(());
         }
         if self.0.len() >= MAX_WATCHED {
-            return Err(error(Code::Busy, format!("an agent watches at most {MAX_WATCHED} goals")));
+            return Err(error(
+                Code::Busy,
+                format!("an agent can watch at most {MAX_WATCHED} goals"),
+            ));
         }
         let mut answers = subscribe(context, agent, Asked::Term(goal.clone()), None)?;
         // The handle would keep the agent's log open for ever.

@@ -42,14 +42,14 @@ pub(crate) fn from_network(topic: &str) -> Option<&str> {
 pub(crate) fn check(topic: &str, term: &[u8]) -> Result<(), String> {
     if topic.is_empty() || topic.len() > MAX_TOPIC_BYTES {
         return Err(format!(
-            "a topic has 1 to {MAX_TOPIC_BYTES} bytes, and this one {}",
+            "a topic name must have 1 to {MAX_TOPIC_BYTES} bytes, but this one has {}",
             topic.len()
         ));
     }
     if term.len() > MAX_TERM_BYTES {
         return Err(format!(
-            "the term has {} bytes, and gossip carries {MAX_TERM_BYTES}: put it into a fact or an event, and \
-             publish where it is",
+            "the term has {} bytes, but a published term can have at most {MAX_TERM_BYTES}: \
+             store it in a fact or an event, and publish a reference to it",
             term.len()
         ));
     }
@@ -73,7 +73,7 @@ impl Message {
         let mut r = Reader::new(bytes);
         r.array_of(4)?;
         if r.uint()? != VERSION {
-            return Err(r.invalid("another version of messages"));
+            return Err(r.invalid("an unsupported message version"));
         }
         let (agent, node) = (name(&mut r)?, name(&mut r)?);
         let term = r.bytes()?;

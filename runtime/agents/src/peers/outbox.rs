@@ -61,13 +61,13 @@ impl Outbox {
         if term.len() > MAX_SENT_BYTES {
             let len = term.len();
             return Err(format!(
-                "the term has {len} bytes, and a message {MAX_SENT_BYTES} at most"
+                "the term has {len} bytes, but a message can have at most {MAX_SENT_BYTES}"
             ));
         }
         let Some(space) = location.space else {
             return Err(format!("node {} shares no space with this one", location.place.node));
         };
-        let full = || format!("too much waits to be sent to node {}", location.place.node);
+        let full = || format!("the send queue for node {} is full", location.place.node);
         let bytes = encode_message(to, from, term);
         let cost = u32::try_from(bytes.len() + OVERHEAD).unwrap_or(u32::MAX);
         let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -176,5 +176,5 @@ pub(crate) fn decode_message(bytes: &[u8]) -> Result<(String, String, &[u8]), Er
 }
 
 fn version(r: &mut Reader<'_>) -> Result<(), Error> {
-    if r.uint()? == VERSION { Ok(()) } else { Err(r.invalid("another version")) }
+    if r.uint()? == VERSION { Ok(()) } else { Err(r.invalid("an unsupported message version")) }
 }

@@ -153,7 +153,7 @@ fn take_message(received: &mut BytesMut) -> io::Result<Option<Vec<u8>>> {
     let Some(prefix) = received.first_chunk::<PREFIX>() else { return Ok(None) };
     let len = u32::from_be_bytes(*prefix) as usize;
     if len > MAX_BYTES {
-        let why = format!("a message of {len} bytes, where {MAX_BYTES} are the most");
+        let why = format!("a message of {len} bytes exceeds the limit of {MAX_BYTES}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     if received.len() < PREFIX + len {
@@ -178,7 +178,7 @@ impl IdleStreams {
             }
         }
         let opened = timeout(PEER_TIMEOUT, open_newest(net, place, &CALLS[..2], CALLS[2])).await;
-        let (stream, protocol) = opened.map_err(|_| "it does not answer".to_owned())??;
+        let (stream, protocol) = opened.map_err(|_| "the connection timed out".to_owned())??;
         Ok(CallStream::new(stream, protocol))
     }
 

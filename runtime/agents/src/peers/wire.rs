@@ -150,7 +150,7 @@ impl CallRequest {
         let mut r = Reader::new(bytes);
         let len = r.array()?;
         if !matches!(len, 12..=14) || r.uint()? != VERSION {
-            return Err(r.invalid("another version of questions"));
+            return Err(r.invalid("an unsupported request version"));
         }
         let of = array(&mut r, MAX_TOKENS, "tokens")?;
         let tokens = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;

@@ -38,9 +38,10 @@ impl Handover<'_> {
                 Err(Unfinished::Overtaken(_)) => set_exchanging(&agents.context, agent, false),
                 ended => return ended,
             }
-            agent
-                .log
-                .line("info", "a write has overtaken the swap, so the rebuild catches up again");
+            agent.log.line(
+                "info",
+                "a write was committed during the swap, so the rebuild catches up again",
+            );
             let run = agents.run_request(&rebuild.definition);
             agents.run(agent.space.clone(), run).await?;
             rebuild = rebuild_of(&agents.context, &agent.definition.name).ok_or_else(stopping)?;

@@ -96,5 +96,5 @@ async fn stop_after(agent: &AgentHandle, index: u64) -> Result<(), ErrorBody> {
 }
 
 fn not_running(agent: &AgentHandle) -> ErrorBody {
-    error(Code::Stopped, format!("{} does not run", agent.definition.name))
+    error(Code::Stopped, format!("the agent {} is not running", agent.definition.name))
 }

@@ -198,13 +198,15 @@ async fn stop_and_swap(
         Err(Unfinished::NotNoted(why)) => warnings.push(warning(
             &file,
             format!(
-                "the swap is done, but `back` works only once this node can note it: {}",
+                "the swap is done, but `synod rebuild back` works only after this node has \
+                 recorded the swap: {}",
                 why.message
             ),
         )),
         Err(Unfinished::Undecided(why)) => {
             let text = format!(
-                "the swap has begun, and is finished or given up when the node starts again: {}",
+                "the swap has begun, and will be completed or abandoned when the node starts \
+                 again: {}",
                 why.message
             );
             return Err(error(Code::Unknown, text));
@@ -291,8 +293,8 @@ async fn check_needs(
         return Ok(());
     };
     let text = format!(
-        "nothing has changed, because the program needs {flags}, which {} lacks on this node: give \
-         that to `synod up` if the agent is deployed, or else to `synod run`",
+        "nothing has changed, because the program needs {flags}, which {} lacks on this node: \
+         pass it to `synod up` if the agent is deployed, or else to `synod run`",
         agent.definition.name
     );
     Err(error(Code::Refused, text))

@@ -146,7 +146,7 @@ impl Call<'_> {
             }
             None => error(
                 Code::Unreachable,
-                format!("{text}; `synod peer connections` shows who is there"),
+                format!("{text}; `synod peer connections` lists the connected nodes"),
             ),
         };
         Failed::Interrupted { why, has_answered }
@@ -277,7 +277,8 @@ impl Call<'_> {
         };
         let request = request.encode();
         if request.len() > wire::MAX_BYTES {
-            let text = format!("a goal for another node has {} bytes at most", wire::MAX_BYTES);
+            let text =
+                format!("a goal for another node can have at most {} bytes", wire::MAX_BYTES);
             return Err(Failed::NotBegun(error(Code::TooLarge, text)));
         }
         Ok(request)
@@ -287,8 +288,8 @@ impl Call<'_> {
 /// The error for an agent whose node shares no space with this one.
 pub(crate) fn out_of_reach(agent: &str, node: &str) -> ErrorBody {
     let text = format!(
-        "no agent {agent} runs in a space that this node is a member of; node {node} has one, which the members of \
-         its space may call: `synod space join` makes this node one"
+        "no agent {agent} runs in a space that this node is a member of; node {node} has one, \
+         which only members of its space may call: join that space with `synod space join`"
     );
     error(Code::NotFound, text)
 }
@@ -297,8 +298,8 @@ pub(crate) fn out_of_reach(agent: &str, node: &str) -> ErrorBody {
 pub fn only_observed(space: &Space) -> ErrorBody {
     let name = space.name();
     let text = format!(
-        "this node only observes {name}, and runs no agents of it: ask for a goal on a member of {name}; here, \
-         `synod facts PATTERN --space {name}` gives its facts"
+        "this node only observes {name}, and runs no agents of it: run the goal on a member of \
+         {name}, or read the facts here with `synod facts PATTERN --space {name}`"
     );
     error(Code::Observer, text)
 }

@@ -44,6 +44,6 @@ pub(crate) async fn locate(
 
 /// Fails if the peer takes longer than [`stream::PEER_TIMEOUT`].
 pub(crate) async fn with_timeout<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the peer is silent");
+    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the peer");
     timeout(stream::PEER_TIMEOUT, work).await.map_err(silent)?
 }

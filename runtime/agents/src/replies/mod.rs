@@ -39,7 +39,7 @@ impl Replies {
         if wait.timeout_ms.is_some_and(|ms| !(1..=MAX_WAIT_MS).contains(&ms)) {
             return Err(error(
                 Code::BadRequest,
-                "a sender waits for 1 ms to 1 h; nothing was sent",
+                "the timeout must be between 1 ms and 1 h; nothing was sent",
             ));
         }
         let Some(name) = &wait.agent else { return Ok(()) };
@@ -86,14 +86,14 @@ impl Replies {
                     return EventReply::remark(
                         EventStatus::Unknown,
                         None,
-                        format!("its result cannot be read: {e}"),
+                        format!("the event's result cannot be read: {e}"),
                     );
                 }
                 Err(_) => {
                     return EventReply::remark(
                         EventStatus::Unknown,
                         None,
-                        "its result was not found in time",
+                        "the event's result was not found in time",
                     );
                 }
             };

@@ -120,19 +120,29 @@ impl Awaited {
             EventReply::remark(status, Some(&it.name), format!("{} {text}", it.name))
         };
         if let Some(it) = before.iter().find(|it| self.halt_of(it).is_none()) {
-            return Verdict::Open(about(EventStatus::Pending, it, "has not handled it in time"));
+            return Verdict::Open(about(
+                EventStatus::Pending,
+                it,
+                "has not handled the event in time",
+            ));
         }
         if let Some(it) = before.iter().find(|it| self.may_concern(it)) {
             let mut reply = about(EventStatus::Pending, it, self.halt_of(it).unwrap_or_default());
             if let Some(other) = self.failure(&past).or_else(|| self.success()) {
-                reply.text =
-                    format!("{} ({}; name that agent to hear only it)", reply.text, other.text);
+                reply.text = format!(
+                    "{} ({}; name that agent to wait only for its result)",
+                    reply.text, other.text
+                );
             }
             return Verdict::Stuck(reply);
         }
-        let lost = past
-            .first()
-            .map(|it| about(EventStatus::Unknown, it, "is past it, and its result is not kept"));
+        let lost = past.first().map(|it| {
+            about(
+                EventStatus::Unknown,
+                it,
+                "is already past the event, and the result is not stored",
+            )
+        });
         let reply = self.failure(&past).or(lost).or_else(|| self.success());
         Verdict::Final(reply.unwrap_or_else(|| {
             let text = match &self.agent {

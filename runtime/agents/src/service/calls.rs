@@ -97,10 +97,10 @@ async fn serve_call(
         let (name, node) = (&request.agent, &context.node);
         if context.running_agent(name).is_some() {
             net.count_refusal("call");
-            tracing::warn!("{peer} called {name}, and is no member of its space");
+            tracing::warn!("{peer} called {name}, but is not a member of that agent's space");
         }
         let text = format!(
-            "no agent {name} runs on node {node} in a space that the node which asks is a member of"
+            "no agent {name} runs on node {node} in a space that the calling node is a member of"
         );
         return stream.send(&refusal(error(Code::NotFound, text))).await;
     };
@@ -148,7 +148,7 @@ async fn serve_call(
                     return stream.send(&wire::encode(&SideEvent::stopped(), true)).await;
                 }
                 Control::More if !is_open && !rights.cover(&agent.space) => {
-                    let text = "the node that asks is no member of the agent's space any more";
+                    let text = "the calling node is no longer a member of the agent's space";
                     return stream.send(&refusal(error(Code::Refused, text))).await;
                 }
                 Control::More => {
@@ -169,7 +169,7 @@ async fn serve_call(
         let mut messages = wire::encode(&event, stream.is_lasting);
         if let Some(large) = messages.iter().position(|message| message.len() > MAX_BYTES) {
             messages.truncate(large);
-            let text = format!("an answer is over the bound of {MAX_BYTES} bytes");
+            let text = format!("an answer exceeds the limit of {MAX_BYTES} bytes");
             messages.append(&mut refusal(error(Code::TooLarge, text)));
         }
         if stream.is_lasting {
@@ -193,13 +193,17 @@ fn goal_of(
     // Indexes and sessions are meaningful only in the space that they are from.
     let is_local = space == Some(here);
     if !is_local && (once.is_some() || as_of.is_some()) {
-        let text = "the agent is of another space than the request: say which with --space";
+        let text = "the agent is in a different space than the request: select the agent's space \
+             with --space";
         return Err(error(Code::BadRequest, text));
     }
     // Keys and proofs tell of facts that the program does not export.
     let is_member = is_local && matches!(&*caller.role, "voter" | "learner");
     if !is_member && (request.tells_reads || matches!(kind, GoalKind::Part { .. })) {
-        return Err(error(Code::Refused, "only members of its space learn what an agent has read"));
+        return Err(error(
+            Code::Refused,
+            "only members of an agent's space may see its proofs and which facts it has read",
+        ));
     }
     if depth > crate::goal::MAX_CALL_DEPTH {
         return Err(error(Code::Refused, "too many nested calls between agents"));

@@ -94,7 +94,10 @@ async fn subscribe(net: Weak<Net>, context: Arc<Context>) {
                 }
                 match bridge.subscribe(&messages::to_network(&topic)).await {
                     Ok(()) => drop(now.insert(topic)),
-                    Err(e) => tracing::warn!("{topic} receives messages of this node only: {e}"),
+                    Err(e) => tracing::warn!(
+                        "cannot subscribe to {topic} on the network, so only this node's \
+                         messages are received: {e}"
+                    ),
                 }
             }
             followed = now;

@@ -145,7 +145,7 @@ pub async fn hand_over(
         true => {
             return Err(error(
                 Code::Refused,
-                format!("{name} is deployed, and does not stand by on {node}: see `synod status`"),
+                format!("{name} is deployed, but has no standby on {node}: see `synod status`"),
             ));
         }
         false => {

@@ -35,7 +35,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Request, Error> {
     let mut r = Reader::new(bytes);
     r.array_of(6)?;
     if r.uint()? != VERSION {
-        return Err(r.invalid("another version of requests"));
+        return Err(r.invalid("an unsupported request version"));
     }
     let of = r.array()?;
     if of > crate::peers::wire::MAX_TOKENS {

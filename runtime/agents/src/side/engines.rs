@@ -96,7 +96,7 @@ pub(super) fn memory_of(pid: u32, is_working: bool) -> Option<u64> {
 /// Says why an engine cannot go on. `has_caller` is whether an export may have lowered its limits.
 pub(super) fn lost(agent: &AgentHandle, e: &EngineError, has_caller: bool) -> Response {
     let definition = &agent.definition;
-    let own_limit = if has_caller { ", or less by its exported/2" } else { "" };
+    let own_limit = if has_caller { ", or a lower limit in its exported/2" } else { "" };
     let (loss, why) = match e {
         EngineError::Dead(death @ Death::Time) => {
             let seconds = definition.options.max_time_ms as f64 / 1000.0;
@@ -109,8 +109,9 @@ pub(super) fn lost(agent: &AgentHandle, e: &EngineError, has_caller: bool) -> Re
         EngineError::Dead(death) => (Loss::Dead, death.to_string()),
         EngineError::Drained => {
             let name = &definition.name;
-            let text =
-                format!("{name} is being stopped on this node, and calls no other system now");
+            let text = format!(
+                "{name} is being stopped on this node, and can no longer call other systems"
+            );
             return Response::Lost(Loss::Drained, text);
         }
         EngineError::Damaged => (Loss::Damaged, format!("{e}; the node has rebuilt the file")),

@@ -111,9 +111,11 @@ async fn reach_index(
 /// Why this node has not reached an index. Only a node that follows a leader has reason to suspect its log.
 fn why_behind(space: &Space) -> String {
     let why = match (space.leaderless_for(), space.check_writes()) {
-        (None, _) => "is it another data folder, or one whose log has lost its end?",
+        (None, _) => {
+            "the node may be using another data folder, or its log may have been truncated"
+        }
         (Some(_), Ok(())) => {
-            "it hears from no leader; `synod space members` shows who is connected"
+            "it has no contact with a leader; `synod space members` shows who is connected"
         }
         (Some(_), Err(why)) => return why.to_string(),
     };

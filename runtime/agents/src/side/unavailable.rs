@@ -33,7 +33,11 @@ pub(super) fn explained(context: &Context, client: &Client, event: SideEvent) ->
             known(context, space)
         }
         (SideEvent::Failed(why), _) if why.code == Code::Program && is_outsider(goal) => {
-            Some(error(Code::Program, "the agent's program cannot be loaded at present"))
+            Some(error(
+                Code::Program,
+                "the agent's program cannot be loaded at present: the node's administrator can \
+                 check `synod agent logs`",
+            ))
         }
         (SideEvent::Failed(why), Some(rebuild)) if why.reason == Some(Reason::WouldWrite) => {
             rebuild.note_refusal(&client.agent.definition.name);

@@ -170,11 +170,11 @@ impl Guard {
                 }
             }
             let how = match why.parts().flat_map(Term::parts).next().and_then(Term::predicate) {
-                Some(("unique", 1)) => "correct the facts, or say --update or --replace",
+                Some(("unique", 1)) => "correct the facts, or use --update or --replace",
                 _ if column_in(&why).is_some() => {
-                    "correct the facts, or say --into to read cells by their declared types"
+                    "correct the facts, or use --into to read cells by their declared types"
                 }
-                _ => "correct the facts, or put those first that others need",
+                _ => "correct the facts, or put facts before those that depend on them",
             };
             let (line, why) = (rows[first].line, violation(&why));
             Err(error(Code::Refused, format!("line {line}: {why}: {how}")))

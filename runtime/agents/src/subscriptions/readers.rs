@@ -75,7 +75,12 @@ impl Live {
             return Ok(goal.join(space.feed().applied()));
         }
         if known.all.len() >= MAX_GOALS {
-            return Err(error(Code::Busy, format!("a space has at most {MAX_GOALS} live goals")));
+            return Err(error(
+                Code::Busy,
+                format!(
+                    "a space can have at most {MAX_GOALS} live goals: close some, and try again"
+                ),
+            ));
         }
         known.last_id += 1;
         let goal = Arc::new(LiveGoal::new(known.last_id, name.clone()));

@@ -70,8 +70,7 @@ impl Agents {
         };
         let told =
             answers.first().and_then(|it| frame::Explanation::decode(it.term.as_ref()?).ok());
-        let told =
-            told.ok_or_else(|| error(Code::Engine, "the engine has given no explanation"))?;
+        let told = told.ok_or_else(|| error(Code::Engine, "the engine returned no explanation"))?;
         let (mut steps, mut notes) = (told.steps, Vec::from_iter(told.incomplete));
         notes.extend(answers.into_iter().flat_map(|it| it.residuals));
         if is_visitor {
@@ -110,6 +109,9 @@ fn checked(max_steps: Option<u32>) -> Result<u32, ErrorBody> {
     const MOST: u32 = frame::Explanation::MAX_STEPS;
     match max_steps.unwrap_or(DEFAULT_STEPS) {
         steps @ 1..=MOST => Ok(steps),
-        _ => Err(error(Code::BadRequest, format!("max_steps (--max-steps) is from 1 to {MOST}"))),
+        _ => Err(error(
+            Code::BadRequest,
+            format!("max_steps (--max-steps) must be from 1 to {MOST}"),
+        )),
     }
 }

@@ -57,7 +57,10 @@ impl Prepared {
         let bad = |why: &str| Err(error(Code::BadRequest, why));
         let (predicate, argument, mail) = match (command, term) {
             (Start | Signal, None | Some(Term::Var(_))) => {
-                return bad("a goal or a signal is needed, and a variable is none");
+                return bad(
+                    "the goal or signal is missing, or is a variable: quote a name that begins \
+                     with a capital letter",
+                );
             }
             (Start, Some(goal)) => ("start_workflow", goal, "start".to_owned()),
             (Signal, Some(it)) => {
@@ -158,7 +161,10 @@ async fn starter(space: &Space, only: Option<&str>) -> Result<String, ErrorBody>
         }
         names => Err(error(
             Code::Ambiguous,
-            format!("several agents have workflows: say which with --agent ({})", names.join(", ")),
+            format!(
+                "several agents have workflows: choose one with --agent ({})",
+                names.join(", ")
+            ),
         )),
     }
 }

@@ -37,7 +37,7 @@ pub async fn list(
     if limit > MAX_LISTED {
         return Err(error(
             Code::BadRequest,
-            format!("the limit is {MAX_LISTED} at most: give a pattern"),
+            format!("the limit must be at most {MAX_LISTED}: narrow the list with a pattern"),
         ));
     }
     catch_up(space).await?;
@@ -110,7 +110,7 @@ pub async fn show(
     if wait_ms > MAX_WAIT_MS {
         return Err(error(
             Code::BadRequest,
-            format!("wait_ms is {MAX_WAIT_MS} at most: ask again after that time"),
+            format!("wait_ms must be at most {MAX_WAIT_MS}: repeat the request to wait longer"),
         ));
     }
     check_key(key)?;
@@ -132,8 +132,8 @@ pub async fn show(
 }
 
 pub(super) fn check_key(key: &Term) -> Result<(), ErrorBody> {
-    let text =
-        "the key of a workflow has no variables: put a name that begins with a capital into quotes";
+    let text = "the key of a workflow must have no variables: quote a name that begins with a \
+         capital letter";
     if key.is_ground() { Ok(()) } else { Err(error(Code::BadRequest, text)) }
 }
 
@@ -147,7 +147,7 @@ pub(super) async fn find(
     if found.len() > 1 {
         let names = found.iter().map(|it| &*it.agent).collect::<Vec<_>>().join(", ");
         let text = format!(
-            "several agents have a workflow {}: say which with --agent ({names})",
+            "several agents have a workflow {}: choose one with --agent ({names})",
             short(key)
         );
         return Err(error(Code::Ambiguous, text));
