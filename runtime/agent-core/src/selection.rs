@@ -106,7 +106,7 @@ pub fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
             term.encode().map(Some).map_err(|e| e.to_string())
         }
         Err(DatagramError::NotSwi) => Ok(None),
-        Err(e) => Err(format!("SWI-Prolog's, and not read: {e}")),
+        Err(e) => Err(format!("cannot decode a datagram of SWI-Prolog: {e}")),
     }
 }
 

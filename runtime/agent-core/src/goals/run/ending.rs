@@ -109,7 +109,9 @@ impl<R> Run<R> {
     /// Returns the error for a transaction that is committed, and so has not failed, but whose answer is lost.
     fn lost_answer(&self, seat: &Seat<R>, why: &str) -> Option<ErrorBody> {
         let index = self.fate.committed.filter(|_| seat.is_proposed)?;
-        Some(seat.lost(format!("it is committed, at index {index}, and its answer is lost: {why}")))
+        Some(seat.lost(format!(
+            "the transaction is committed, at index {index}, but its answer is lost: {why}"
+        )))
     }
 
     /// Ends a group whose commit has failed, or whose engine has. What may be committed is never run again.
@@ -198,8 +200,8 @@ impl<R> Run<R> {
             Interruption::Stalled => self.set_back_all(Setback::Stalled),
             Interruption::Memory { bytes, budget } => {
                 let text = format!(
-                    "the goal's engine was ended at {} MiB, because the engines of all goals may have {} MiB \
-                     (--goal-memory of the node)",
+                    "the goal's engine was stopped at {} MiB, because the engines of all goals \
+                     together may use only {} MiB (--goal-memory of the node)",
                     bytes >> 20,
                     budget >> 20
                 );

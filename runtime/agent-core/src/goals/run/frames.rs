@@ -61,8 +61,13 @@ impl<R> Run<R> {
             (matches!(goal.kind, GoalKind::Call), goal.is_transaction());
         if !self.is_sliced && goal.context.only_reads() && reaches_outside(&frame) {
             let text = match goal.context.as_of {
-                Some(_) => "a goal on past facts may only read, and would send something",
-                None => "the goal may only read, and would send something",
+                Some(_) => {
+                    "a goal on past facts may only read, but tried to send a message or call \
+                     another system"
+                }
+                None => {
+                    "the goal may only read, but tried to send a message or call another system"
+                }
             };
             self.is_reusable = false;
             return self.fail_all(&error(Code::Refused, text).because(Some(Reason::WouldWrite)));
