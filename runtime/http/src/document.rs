@@ -23,11 +23,14 @@ fn is_protected(url: &Url) -> bool {
 
 /// Gets a document, through redirects, within a time and a size.
 pub async fn get_document(url: &str, limit: Duration, max_bytes: usize) -> Result<Vec<u8>, String> {
-    let url = Url::parse(url).ok().filter(is_protected).ok_or("it has to begin with https://")?;
+    let url = Url::parse(url)
+        .ok()
+        .filter(is_protected)
+        .ok_or("the URL must be valid and begin with https://")?;
     let client = spawn_blocking(|| Client::with_proxies(1, Proxies::from_env().except_loopback()));
     let client = client.await.map_err(|e| e.to_string())??;
     let ended = timeout(limit, follow(&client, url, max_bytes)).await;
-    ended.map_err(|_| format!("it does not answer within {} s", limit.as_secs()))?
+    ended.map_err(|_| format!("the server did not answer within {} s", limit.as_secs()))?
 }
 
 async fn follow(client: &Client, mut url: Url, max_bytes: usize) -> Result<Vec<u8>, String> {
@@ -38,20 +41,20 @@ async fn follow(client: &Client, mut url: Url, max_bytes: usize) -> Result<Vec<u
         if status.is_success() {
             let body = body_of(&mut response, max_bytes).await.map_err(failed)?;
             return coding::decode(&mut response, body, max_bytes).map_err(|why| match why {
-                BodyError::TooLarge => format!("it has more than {max_bytes} bytes"),
+                BodyError::TooLarge => format!("the response exceeds {max_bytes} bytes"),
                 BodyError::Undecodable(why) => why,
             });
         }
         let location = response.headers().get(LOCATION).filter(|_| status.is_redirection());
         let next = location.and_then(|it| url.join(it.to_str().ok()?).ok());
-        let next = next.ok_or_else(|| format!("it answers {status}"))?;
+        let next = next.ok_or_else(|| format!("the server answered {status}"))?;
         if !may_redirect(&url, &next) {
             let (scheme, place) = (next.scheme(), place_of(&next));
-            return Err(format!("it redirects to {scheme}://{place}, which is not HTTPS"));
+            return Err(format!("the server redirects to {scheme}://{place}, which is not HTTPS"));
         }
         url = next;
     }
-    Err(format!("it redirects more than {DEFAULT_REDIRECTS} times"))
+    Err(format!("the server redirects more than {DEFAULT_REDIRECTS} times"))
 }
 
 /// The owner has not chosen to trust whoever listens on a port of this host, so a server elsewhere cannot name one.

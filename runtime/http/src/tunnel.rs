@@ -17,10 +17,11 @@ impl Proxy {
         &self,
         at: &str,
     ) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, String> {
-        let target = format!("https://{at}").parse().map_err(|_| format!("{at} is no address"))?;
+        let target =
+            format!("https://{at}").parse().map_err(|_| format!("{at} is not a valid address"))?;
         // The matcher parts the proxy's address from its credentials, as it does for the requests of agents.
         let parts = Matcher::builder().all(self.url.as_str()).build().intercept(&target);
-        let parts = parts.ok_or("its URL cannot be used")?;
+        let parts = parts.ok_or("the proxy's URL is invalid")?;
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);

@@ -207,7 +207,7 @@ async fn a_document_is_followed_through_redirects_and_decoded_within_its_limit()
         let moved = Server::always(&format!("{status}\nLocation: {}", keys.url), "");
         assert_eq!(get(&moved.url, 100).await, Ok(vec![b'k'; 100]));
     }
-    assert_eq!(get(&keys.url, 99).await.unwrap_err(), "it has more than 99 bytes");
+    assert_eq!(get(&keys.url, 99).await.unwrap_err(), "the response exceeds 99 bytes");
     let unprotected = format!("302\nLocation: {}", keys.url.replace("127.0.0.1", "0.0.0.0"));
     for (head, why) in [("302\nLocation: /", "more than 10 times"), (&unprotected, "not HTTPS")] {
         assert!(get(&Server::always(head, "").url, 100).await.unwrap_err().contains(why));
