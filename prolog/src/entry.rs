@@ -19,9 +19,9 @@ pub fn main(fd: RawFd) -> ExitCode {
     let machine = thread::Builder::new().name("machine".into()).stack_size(STACK_BYTES);
     match machine.spawn(move || run(fd)).map(thread::JoinHandle::join) {
         Ok(Ok(Ok(()))) => exit::success(),
-        Ok(Err(_)) => exit::fail(exit::PANIC, "the machine panicked"),
+        Ok(Err(_)) => exit::fail(exit::PANIC, "the Prolog machine panicked"),
         Ok(Ok(Err(error))) | Err(error) => {
-            exit::fail(exit::SETUP, &format!("cannot set up: {error}"))
+            exit::fail(exit::SETUP, &format!("cannot set up the engine: {error}"))
         }
     }
 }

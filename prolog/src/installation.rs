@@ -29,7 +29,7 @@ pub enum NoSwi {
     )]
     NoPack(String),
     /// This path is not that of a pack.
-    #[error("{0} is no pack: give the absolute path of a folder that has pack.pl")]
+    #[error("{0} is not a pack: give the absolute path of a folder that has pack.pl")]
     NoPackFolder(String),
 }
 

@@ -73,11 +73,13 @@ impl Template {
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 let seconds = BOOT_TIMEOUT.as_secs();
-                Err(io::Error::other(format!("Scryer Prolog has not booted within {seconds} s")))
+                Err(io::Error::other(format!("Scryer Prolog did not start within {seconds} s")))
             }
             Err(error) => {
                 let why = end(template).map_or_else(|e| e.to_string(), |status| status.to_string());
-                Err(io::Error::other(format!("the template of engines ended ({why}): {error}")))
+                Err(io::Error::other(format!(
+                    "the process that engines are forked from ended ({why}): {error}"
+                )))
             }
         }
     }

@@ -68,7 +68,7 @@ fn items(snapshot: &Snapshot, path: &Path) -> impl Iterator<Item = Bytes> {
 
 fn open_table(number: u64, path: PathBuf) -> Result<Table, Ball> {
     let (bytes, file) = (map(&path)?, path.clone());
-    let alarm = Box::new(move || end_for(&file, "a checksum does not fit"));
+    let alarm = Box::new(move || end_for(&file, "a checksum does not match"));
     Ok(Table::open(number, bytes, alarm).unwrap_or_else(|e| end_for(&path, format!("it {e}"))))
 }
 

@@ -143,7 +143,10 @@ impl Host {
         notation: Box<dyn Notation>,
     ) -> io::Result<Self> {
         if start.version != VERSION {
-            return Err(io::Error::other(format!("expected version {VERSION}, got {start:?}")));
+            return Err(io::Error::other(format!(
+                "the engine has protocol version {VERSION}, but the node has {}: restart the node",
+                start.version
+            )));
         }
         let output = Output::open()?;
         let node = socket.try_clone()?;

@@ -54,7 +54,9 @@ pub(super) fn copies(mut socket: UnixStream, watch: BootWatch) -> Host {
                 drop(socket);
                 return match become_engine(node, &output, &stderr) {
                     Ok(host) => host,
-                    Err(error) => exit::fail(exit::SETUP, &format!("cannot set up: {error}")),
+                    Err(error) => {
+                        exit::fail(exit::SETUP, &format!("cannot set up the engine: {error}"))
+                    }
                 };
             }
             Ok(pid) => pid,

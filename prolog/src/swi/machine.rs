@@ -64,7 +64,10 @@ impl Machine {
         // SAFETY: the arguments are never freed, and the table has its end. The second of the streams is `user_output`.
         let output = unsafe {
             if (api.initialise)(words.len() as c_int, arguments.as_mut_ptr()) == 0 {
-                return Err(format!("{} does not start with {}", swi.library, swi.home));
+                return Err(format!(
+                    "{} failed to initialise with the home folder {}",
+                    swi.library, swi.home
+                ));
             }
             (api.register)(c"synod_foreign".as_ptr(), extensions.as_ptr());
             (api.exit_hook)(halted, 0);
@@ -172,5 +175,5 @@ extern "C" fn halted(status: c_int, _: usize) -> c_int {
     drop(serve("initializes", &mut []));
     // The upper bits are flags.
     drop(serve("halt", &mut [Term::integer(status & 0xffff)]));
-    exit::fail(exit::PANIC, "SWI-Prolog has halted where the engine cannot")
+    exit::fail(exit::PANIC, "SWI-Prolog halted unexpectedly")
 }

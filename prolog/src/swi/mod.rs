@@ -41,7 +41,7 @@ pub(crate) fn run(socket: UnixStream, start: Start, swi: &Swi) -> ! {
     let machine = Machine::boot(swi, stack_bytes)
         .unwrap_or_else(|why| exit::fail(exit::SETUP, &format!("cannot load SWI-Prolog: {why}")));
     let host = Host::new(socket, start, Box::new(OwnNotation))
-        .unwrap_or_else(|why| exit::fail(exit::SETUP, &format!("cannot set up: {why}")));
+        .unwrap_or_else(|why| exit::fail(exit::SETUP, &format!("cannot set up the engine: {why}")));
     let mut adapter = Adapter::new(host, machine);
 
     let stream = || Term::Var(0);

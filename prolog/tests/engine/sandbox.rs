@@ -170,8 +170,8 @@ fn a_kernel_without_seccomp_is_named_and_runs_trusted_programs() {
 /// Less capable kernels, and what the engine logs there.
 pub(crate) const KERNELS: &[(&str, &str)] = &[
     ("without landlock", "reading of files is not restricted"),
-    ("without listeners", "this kernel tells nobody"),
-    ("with a listener", "listens already"),
+    ("without listeners", "this kernel lacks seccomp notifications"),
+    ("with a listener", "already runs under a seccomp listener"),
 ];
 
 /// Imitates such a kernel for this process by a filter of system calls.

@@ -124,7 +124,10 @@ impl Host {
                     self.commit_list();
                 }
                 if self.batch.lacks_descriptors {
-                    exit::fail(exit::FILES, "too few files can be opened: a new engine continues");
+                    exit::fail(
+                        exit::FILES,
+                        "too few file descriptors are left: a new engine takes over",
+                    );
                 }
                 while self.batch.first >= self.batch.items.len() {
                     if let ControlFlow::Break(reply) = self.fetch_batch() {

@@ -93,7 +93,9 @@ impl Host {
                 Ending::Solved => self.drop_group(),
                 Ending::Conflict { is_reserved } => self.repeat_group(is_reserved),
             },
-            Err(error) => exit::fail(exit::SETUP, &format!("no process for the goal: {error}")),
+            Err(error) => {
+                exit::fail(exit::SETUP, &format!("cannot fork a process for the goal: {error}"))
+            }
         }
         false
     }

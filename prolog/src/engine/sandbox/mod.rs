@@ -54,7 +54,8 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     if !start.sandbox.on {
         return Ok(());
     }
-    let supervisor = supervisor.ok_or_else(|| io::Error::other("it has no supervisor"))?;
+    let supervisor =
+        supervisor.ok_or_else(|| io::Error::other("the supervisor process is missing"))?;
     filter::probe().map_err(lacking("filter its system calls (seccomp)"))?;
     for fd in INHERITED.get().into_iter().flatten() {
         // SAFETY: nothing owns the descriptor, and only one call comes this far.
@@ -63,10 +64,10 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     setrlimit(Resource::Nofile, Rlimit { current: Some(MAX_FILES), maximum: Some(MAX_FILES) })?;
     let permissions = Permissions::of(start);
     if permissions.is_native && !Path::new("/proc/thread-self/children").exists() {
-        return Err(too_weak("this kernel lists no children of processes (CONFIG_PROC_CHILDREN)"));
+        return Err(too_weak("this kernel does not list child processes (CONFIG_PROC_CHILDREN)"));
     }
     if permissions.is_native && !processes::has_own_ids() {
-        return Err(too_weak("/proc is that of another PID namespace"));
+        return Err(too_weak("/proc belongs to another PID namespace"));
     }
     // No fork drops out of the supervisor's sight when its parent ends.
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
@@ -77,10 +78,11 @@ pub(super) fn enter(start: &Start, watchdog: &Watchdog) -> io::Result<()> {
     let has_landlock = paths::restrict(&permissions)?;
     if !has_landlock {
         if permissions.is_native {
-            return Err(too_weak("this kernel has no landlock (Linux 5.13 does)"));
+            return Err(too_weak("this kernel has no landlock (added in Linux 5.13)"));
         }
         if !permissions.writable.is_empty() {
-            let text = "writing in some folders only needs landlock, which this kernel lacks";
+            let text = "--allow-write needs landlock (Linux 5.13), which this kernel lacks. If you \
+                 trust the program, run it with --no-sandbox";
             return Err(io::Error::other(text));
         }
         warn(format_args!("this kernel has no landlock: reading of files is not restricted"));
@@ -126,15 +128,15 @@ fn restrict_calls(permissions: &Permissions, has_landlock: bool) -> io::Result<O
     install(true).or_else(|error| {
         let why = match error.raw_os_error() {
             Some(libc::EBUSY) => {
-                "what started the node listens already to system calls, as some container runtimes do"
+                "the node already runs under a seccomp listener, as in some container runtimes"
                     .into()
             }
-            _ => format!("this kernel tells nobody of system calls (Linux 5.7 does): {error}"),
+            _ => format!("this kernel lacks seccomp notifications (they need Linux 5.7): {error}"),
         };
         if permissions.is_native {
             return Err(too_weak(&why));
         }
-        warn(format_args!("what the sandbox refuses is not named here: {why}"));
+        warn(format_args!("system calls that the sandbox refuses cannot be logged: {why}"));
         install(false).map_err(lacking("install a filter of system calls (seccomp)"))
     })
 }
