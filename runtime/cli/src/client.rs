@@ -40,7 +40,8 @@ const JSON: &str = "application/json";
 /// Runs a future on a runtime of one thread.
 pub fn block_on<T>(verb: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::error(format!("the runtime: {error}")))?;
+    let runtime = runtime
+        .map_err(|error| Failure::error(format!("cannot start the async runtime: {error}")))?;
     let ended = runtime.block_on(verb);
     // Does not wait for a thread that reads a terminal.
     runtime.shutdown_background();
@@ -74,7 +75,7 @@ impl From<CallError> for Failure {
             CallError::NoNode(failure) => failure,
             CallError::ErrorReply(error) => error.into(),
             CallError::NoReply(why) => {
-                Self::error(format!("{why}; see whether it still runs: synod status"))
+                Self::error(format!("{why}; see whether the node still runs: synod status"))
             }
         }
     }
@@ -144,7 +145,7 @@ impl Client {
                 let is_verdict = matches!(&why, CallError::ErrorReply(it) if (402..500).contains(&it.code.status()));
                 let is_unknown = attempts.is_in_doubt && method != Method::GET && !is_verdict;
                 return Err(if is_unknown {
-                    CallError::NoReply("no node has confirmed it".to_owned())
+                    CallError::NoReply("no node has confirmed the request".to_owned())
                 } else {
                     why
                 });
@@ -263,11 +264,11 @@ impl Client {
                 ConnectError::NoNode
             }
             ErrorKind::PermissionDenied => {
-                other(format!("{shown}: permission denied; it is open to the node's user only"))
+                other(format!("{shown}: permission denied; run this command as the node's user"))
             }
-            ErrorKind::WouldBlock => {
-                other(format!("{shown}: too many clients wait; try again in a moment"))
-            }
+            ErrorKind::WouldBlock => other(format!(
+                "{shown}: too many clients are waiting to connect; try again in a moment"
+            )),
             _ => other(format!("{shown}: {error}")),
         })?;
         if pid_of(&stream).is_some_and(is_ending) {
@@ -295,7 +296,7 @@ impl Client {
         let pid = self.pid().await;
         if let Some(pid) = pid.filter(|pid| is_stopped(*pid)) {
             return Err(silent(format!(
-                "process {pid} does not answer: it is stopped, and goes on with: kill -CONT {pid}"
+                "process {pid} does not answer: it is stopped; resume it with: kill -CONT {pid}"
             )));
         }
         timeout(BUSY_TIMEOUT - STOPPED_TIMEOUT, reply).await.unwrap_or_else(|_| {

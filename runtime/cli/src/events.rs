@@ -52,7 +52,7 @@ impl<T: DeserializeOwned> Events<T> {
                 Some(Streamed::Mark(Mark::Broken(why))) => return Err(broke_off(why)),
                 None if self.receive().await? => {}
                 None if self.awaits_end || !self.buffer.bytes.is_empty() => {
-                    return Err(broke_off("its answer lacks the end"));
+                    return Err(broke_off("its end is missing"));
                 }
                 None => return Ok(None),
             }
@@ -77,7 +77,7 @@ impl<T: DeserializeOwned> Events<T> {
 }
 
 fn broke_off(why: impl std::fmt::Display) -> CallError {
-    CallError::NoReply(format!("the node broke off ({why})"))
+    CallError::NoReply(format!("the answer of the node was cut short ({why})"))
 }
 
 /// A part of a stream.

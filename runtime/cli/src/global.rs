@@ -126,5 +126,9 @@ fn default_data() -> Result<PathBuf, Failure> {
     folder("XDG_DATA_HOME")
         .or_else(|| folder("HOME").map(|home| home.join(".local/share")))
         .map(|data| data.join("synod"))
-        .ok_or_else(|| Failure::error("there is no home folder: say where with --data DIR"))
+        .ok_or_else(|| {
+            Failure::error(
+                "HOME is not set to an absolute path: give the data folder with --data DIR",
+            )
+        })
 }

@@ -59,20 +59,25 @@ impl Remote {
             (None, Some(rest)) => (rest, 80, false),
             (None, None) => {
                 return Err(failed(
-                    &"it is no URL of a node, as in https://alpha.example.org:7600",
+                    &"expected the URL of a node, as in https://alpha.example.org:7600",
                 ));
             }
         };
         let (authority, prefix) =
             authority.split_at(authority.find('/').unwrap_or(authority.len()));
         if authority.is_empty() || url.contains(['?', '#', '@', ' ']) {
-            return Err(failed(&"it has a host, a port and a path, and nothing else"));
+            return Err(failed(
+                &"the URL must have a host, and may have a port and a path, but nothing else",
+            ));
         }
         let has_port =
             authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let at = if has_port { authority.to_owned() } else { format!("{authority}:{port}") };
         let Some(token) = token else {
-            return Err(failed(&"it takes a token: --token, or SYNOD_TOKEN (synod web token)"));
+            return Err(failed(
+                &"a token is required: give --token or set SYNOD_TOKEN (`synod web token` makes \
+                  one)",
+            ));
         };
         let host = at.rsplit_once(':').map_or(&*at, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
@@ -119,24 +124,26 @@ impl Remote {
         match connected {
             Ok(connected) => connected.map_err(|e| match e.kind() {
                 ErrorKind::ConnectionRefused => {
-                    failed(&"nobody answers there: does the node run with `synod up --web`?")
+                    failed(&"connection refused: does the node run with `synod up --web`?")
                 }
                 ErrorKind::InvalidData
                     if e.get_ref().and_then(|it| it.downcast_ref()) == Some(&NO_TLS) =>
                 {
-                    failed(&"the node does not encrypt: its address begins with http://")
+                    failed(&"the node does not use TLS: its address begins with http://")
                 }
                 _ => match e.get_ref().and_then(|it| it.downcast_ref()) {
                     Some(rustls::Error::InvalidCertificate(
                         CertificateError::NotValidForNameContext { .. },
                     )) => failed(&format!("{e}; {NAME_HINT}")),
                     Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-                        failed(&format!("{e}; name it or its issuer with --ca FILE"))
+                        failed(&format!(
+                            "{e}; to trust the certificate, give it or its issuer with --ca FILE"
+                        ))
                     }
                     _ => failed(&e),
                 },
             }),
-            Err(_) => Err(failed(&"it does not answer")),
+            Err(_) => Err(failed(&"the connection timed out")),
         }
     }
 
@@ -146,7 +153,7 @@ impl Remote {
         let proxies = Proxies::from_env().except_loopback();
         let Some(proxy) = proxies.choose(&url)? else { return Ok(None) };
         let opened = timeout(PROXY_TIMEOUT, proxy.tunnel(&self.at)).await;
-        match opened.unwrap_or_else(|_| Err("it does not answer".to_owned())) {
+        match opened.unwrap_or_else(|_| Err("the connection timed out".to_owned())) {
             Ok(tunnel) => Ok(Some(Box::new(tunnel))),
             Err(why) => Err(format!("the proxy of {} was tried first: {why}", proxy.variable)),
         }
@@ -160,7 +167,7 @@ fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
         let all = all.map_err(|e| format!("{}: {e}", file.display()))?;
         Some(all)
             .filter(|it| !it.is_empty())
-            .ok_or_else(|| format!("{}: it has no certificate as PEM", file.display()))
+            .ok_or_else(|| format!("{}: the file has no certificate in PEM format", file.display()))
     };
     let config = synod_http::tls(ca.map(read).transpose()?).map_err(|e| e.to_string())?;
     Ok(TlsConnector::from(Arc::new(config)))

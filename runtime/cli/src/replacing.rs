@@ -13,7 +13,7 @@ pub fn check_replaceable(path: &Path) -> Result<(), &'static str> {
     let folder = folder.unwrap_or_default();
     // `/dev/stdout` may be a link to an ordinary file.
     if folder == Path::new("/dev") || path.metadata().is_ok_and(|it| !it.is_file()) {
-        return Err("this is no ordinary file");
+        return Err("this is not a regular file");
     }
     let is_space = |it: &Path| {
         it.parent().is_some_and(|all| all.ends_with("spaces")) && it.join("genesis.json").exists()

@@ -21,7 +21,7 @@ impl Signals {
         };
         Ok(Self(
             listen().map_err(|error| {
-                Failure::error(format!("signals cannot be waited for: {error}"))
+                Failure::error(format!("cannot install signal handlers: {error}"))
             })?,
         ))
     }

@@ -40,14 +40,15 @@ pub fn milliseconds(text: &str) -> Result<u64, String> {
         "h" => Some(3_600_000),
         _ => None,
     };
-    quantity(text, scale, "as in 500ms, 10s, 2m or 1h")
+    quantity(text, scale, "expected a duration, as in 500ms, 10s, 2m or 1h")
 }
 
 const MAX_BUSY_POLL: Duration = Duration::from_millis(100);
 
 /// Parses how long a thread polls before it sleeps: `200us`, `1ms`, `0`.
 pub fn busy_poll(text: &str) -> Result<Duration, String> {
-    const EXAMPLES: &str = "as in 200us or 1ms; 0 for not at all, and no more than 100ms";
+    const EXAMPLES: &str =
+        "expected a duration of at most 100ms, as in 200us or 1ms, or 0 to turn polling off";
     let scale = |unit: &str| match unit {
         "us" | "µs" => Some(1),
         "ms" => Some(1_000),
@@ -67,14 +68,16 @@ pub fn milliseconds_with_unit(text: &str) -> Result<u64, String> {
     let days = text.trim().strip_suffix(['d', 'D']);
     match days {
         _ if text.trim().ends_with(|c: char| c.is_ascii_digit()) => {
-            Err("say the unit: as in 30m, 24h or 7d".to_owned())
+            Err("the unit is missing: write it as in 30m, 24h or 7d".to_owned())
         }
         Some(days) => {
             let hours = milliseconds(&format!("{}h", days.trim())).ok();
             let days = hours.and_then(|hours| hours.checked_mul(24));
-            days.ok_or_else(|| "as in 30m, 24h or 7d".to_owned())
+            days.ok_or_else(|| "expected a duration, as in 30m, 24h or 7d".to_owned())
         }
-        None => milliseconds(text).map_err(|_| "as in 30m, 24h or 7d".to_owned()),
+        None => {
+            milliseconds(text).map_err(|_| "expected a duration, as in 30m, 24h or 7d".to_owned())
+        }
     }
 }
 
@@ -88,7 +91,7 @@ pub fn bytes(text: &str) -> Result<u64, String> {
         "t" | "tb" | "tib" => Some(1 << 40),
         _ => None,
     };
-    quantity(text, scale, "as in 64k, 512M or 1.5GiB")
+    quantity(text, scale, "expected a size, as in 64k, 512M or 1.5GiB")
 }
 
 /// Parses a count: `5000`, `20k`, `2M`, by powers of 1000.
@@ -100,7 +103,7 @@ pub fn count(text: &str) -> Result<u64, String> {
         "g" => Some(1_000_000_000),
         _ => None,
     };
-    quantity(text, scale, "as in 5000, 20k or 2M")
+    quantity(text, scale, "expected a count, as in 5000, 20k or 2M")
 }
 
 /// Parses a number with at most three decimal places and multiplies it by the scale of its unit.
@@ -161,7 +164,10 @@ mod tests {
             assert!(milliseconds(text).is_err(), "{text}");
             assert!(milliseconds_with_unit(text).is_err(), "{text}");
         }
-        assert_eq!(milliseconds_with_unit("5").unwrap_err(), "say the unit: as in 30m, 24h or 7d");
+        assert_eq!(
+            milliseconds_with_unit("5").unwrap_err(),
+            "the unit is missing: write it as in 30m, 24h or 7d"
+        );
         assert!(
             milliseconds_with_unit("d").is_err()
                 && milliseconds_with_unit("99999999999999999d").is_err()
