@@ -60,8 +60,8 @@ pub(super) fn completed(
 
 pub(super) fn read(path: &Path) -> Result<Table, String> {
     let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
-    let text =
-        synod_core::plain_text::decode(&bytes).map_err(|_| "it is not in UTF-8: save it so")?;
+    let text = synod_core::plain_text::decode(&bytes)
+        .map_err(|_| "the file is not in UTF-8: save it as UTF-8")?;
     text.parse().map_err(|e: toml::de::Error| {
         let before = text.bytes().take(e.span().unwrap_or_default().start);
         format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, e.message())

@@ -274,7 +274,7 @@ mod tests {
         let number = message(&["synod", "space", "ticket", "--uses", "x"]);
         assert!(number.contains("give a whole number, as in 5"), "{number}");
         let unit = message(&["synod", "space", "ticket", "--valid", "5"]);
-        assert!(unit.contains("say the unit: as in 30m, 24h or 7d"), "{unit}");
+        assert!(unit.contains("the unit is missing: write it as in 30m, 24h or 7d"), "{unit}");
         let verb = message(&["synod", "help", "stauts"]);
         assert!(verb.contains("did you mean status?"), "{verb}");
         let verb = message(&["synod", "help", "tunel"]);

@@ -72,9 +72,8 @@ pub(crate) fn separate_privileges(
         true => CapabilitySet::NET_BIND_SERVICE,
         false => CapabilitySet::empty(),
     };
-    privileges::keep_only(keep, Some(&executable)).map_err(|error| {
-        Failure::error(format!("the node's privileges cannot be given up: {error}"))
-    })?;
+    privileges::keep_only(keep, Some(&executable))
+        .map_err(|error| Failure::error(format!("cannot drop the node's privileges: {error}")))?;
     Ok(monitor.map(Arc::new))
 }
 

@@ -37,7 +37,8 @@ pub(crate) fn with_node(
                 drop(std::fs::remove_file(mark(&data)));
             }
             Some(_) => say(format_args!(
-                "synod: the node that was started for the toplevel goes on, since agents run on it: `synod down` ends it"
+                "synod: the node that was started for the toplevel keeps running, because agents \
+                 run on it: stop it with `synod down`"
             )),
             None => {}
         }

@@ -66,8 +66,8 @@ impl User {
         match data.metadata().map_err(wrong)?.uid() {
             owner if owner == *uid => Ok(()),
             owner => Err(Failure::error(format!(
-                "{shown} belongs to the user with the number {owner}, and the node is to be {name}: \
-                 chown -R {name} {shown}"
+                "{shown} belongs to uid {owner}, but the node is to run as {name}: chown -R \
+                 {name} {shown}"
             ))),
         }
     }
@@ -82,13 +82,14 @@ impl User {
     pub(super) fn switch_to(&self, keep: CapabilitySet, executable: &Path) -> Result<(), Failure> {
         if !self.is_current() {
             self.change(keep).map_err(|error| {
-                Failure::error(format!("it cannot become {}: {error}", self.name))
+                Failure::error(format!("cannot switch to the user {}: {error}", self.name))
             })?;
         }
         // Engines are processes of the same program.
         accessat(CWD, executable, Access::EXEC_OK, AtFlags::EACCESS).map_err(|error| {
             Failure::error(format!(
-                "{} may not execute {}: {error}; put it where everybody may, as in /usr/local/bin",
+                "{} may not execute {}: {error}; install it where all users can execute it, such \
+                 as /usr/local/bin",
                 self.name,
                 executable.display()
             ))

@@ -54,7 +54,7 @@ async fn run(
     JsonInSpace(request): JsonInSpace<RunRequest>,
 ) -> Reply<AgentInfo> {
     if request.options.rebuild.is_some() {
-        let why = "options: rebuild is for the node to set: POST /v1/agents/{name}/rebuild";
+        let why = "options: rebuild cannot be set by a client: use POST /v1/agents/{name}/rebuild";
         return Err(ApiError::new(Code::BadRequest, why));
     }
     to_its_end(async move { run_agent(&node.spaces, &node.agents, request).await }).await

@@ -28,7 +28,10 @@ async fn facts(
             let parts =
                 until_stopped(stopping(&node), node.facts.all(&space, request, pattern).await?);
             let parts = parts.map(|part| part?);
-            let slow = error(Code::Slow, "the client read nothing while others waited: ask again");
+            let slow = error(
+                Code::Slow,
+                "the client stopped reading while others waited: send the request again",
+            );
             let parts =
                 ending_with(parts, |part| !part.as_ref().is_ok_and(|it| it.more), Err(slow));
             following(None, mark_listening(sse(parts)))

@@ -158,8 +158,9 @@ impl Head {
         let Some(to) = to else { return Ok(None) };
         let response = Box::pin(self.send(node, &to, body.clone())).await;
         if response.is_none() && node.agents.presence(Some(agent), None) == Presence::Absent {
-            let why =
-                format!("no member within reach has {agent}: try again, or see `synod status`");
+            let why = format!(
+                "no reachable member has the agent {agent}: try again, or see `synod status`"
+            );
             return Err(error(Code::Busy, why));
         }
         Ok(response)
@@ -200,7 +201,8 @@ impl Head {
                 }
                 Some(Err(e)) => {
                     let text = format!(
-                        "node {} has not answered ({e}): send it again, a write with the same key or number",
+                        "node {} has not answered ({e}): retry the request; for a write, use the \
+                         same idempotency key or sequence number",
                         place.node
                     );
                     return Some(ApiError::new(Code::Unknown, text).into_response());

@@ -111,7 +111,8 @@ impl Slot {
             let max = slots.max_listening;
             let why = match user {
                 Some(_) => format!(
-                    "this user has its share of the {max} clients that may listen: close one"
+                    "this user has reached its share of the {max} clients that may listen: close \
+                     one of its streams"
                 ),
                 None => format!("{max} clients listen already: try again when one has gone"),
             };
@@ -150,8 +151,8 @@ pub(super) async fn admit(
     };
     let held = match slots.goals.as_ref().zip(goal_bytes(&request)) {
         Some((goals, bytes)) => {
-            let why =
-                "this caller has its share of the goals under way: try again when some have ended";
+            let why = "this caller has reached its share of the concurrent goals: try again when \
+                some have ended";
             let portion = goals.take(Some(name.as_deref().unwrap_or_default()), bytes);
             Held::Pooled { _portion: portion.ok_or_else(|| ApiError::new(Code::Busy, why))? }
         }

@@ -95,7 +95,7 @@ async fn log(
 ) -> Result<Response, ApiError> {
     let (span, filter) = (query.span()?, query.filter()?);
     if filter.inputs && visitor.is_some() {
-        let why = "recorded inputs take a token of the role admin: leave out inputs";
+        let why = "recorded inputs require a token with the role admin: leave out inputs";
         return Err(ApiError::new(Code::Forbidden, why));
     }
     let (space, follow) = (node.spaces.get(query.space.as_deref())?, query.follow);

@@ -28,7 +28,7 @@ async fn show() -> Json<LogLevel> {
 }
 
 async fn set(JsonBody(LogLevel { level }): JsonBody<LogLevel>) -> Reply<LogLevel> {
-    let wrong = |why| error(Code::BadRequest, format!("{level:?} is no log level; {why}"));
+    let wrong = |why| error(Code::BadRequest, format!("{level:?} is not a log level; {why}"));
     let level = log_level::parse(&level).map_err(wrong)?;
     // The louder of the two levels decides whether the log tells of the change.
     log_level::set(level.max(LevelFilter::current()));

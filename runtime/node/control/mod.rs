@@ -116,7 +116,7 @@ impl Control {
         node.shutdown().await;
         let drained = async { while connections.join_next().await.is_some() {} };
         if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
-            tracing::info!("connections that are still open are cut off");
+            tracing::info!("closing the control connections that are still open");
         }
     }
 }

@@ -159,7 +159,7 @@ async fn call(
     JsonInSpace(goal): JsonInSpace<GoalRequest>,
 ) -> Result<Response, ApiError> {
     if goal.agent.is_none() {
-        return Err(ApiError::new(Code::BadRequest, "which agent? a call names its `agent`"));
+        return Err(ApiError::new(Code::BadRequest, "`agent` is missing: name the agent to call"));
     }
     goal_response(&headers, None, node.agents.goals.call(with_bindings(goal)?).await?).await
 }

@@ -30,7 +30,12 @@ async fn cancel(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<PendingRequest>,
 ) -> Reply<Pending> {
-    let missing = || error(Code::BadRequest, "say by a pattern what is to be cancelled: _ is all");
+    let missing = || {
+        error(
+            Code::BadRequest,
+            "`pattern` is missing: give a pattern for what to cancel, or _ for everything",
+        )
+    };
     let pattern = read_text(request.pattern.as_deref().ok_or_else(missing)?, true)?;
     let space = node.spaces.get(request.space.as_deref())?;
     Ok(Json(pending::cancel(&space, request, pattern).await?))

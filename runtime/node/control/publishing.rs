@@ -62,7 +62,7 @@ pub(super) async fn lines(
         let chunk = match body.frame().await {
             Some(Ok(frame)) => frame.into_data().ok(),
             Some(Err(e)) => {
-                let why = format!("the body broke off after {published} terms: {e}");
+                let why = format!("the request body was cut short after {published} terms: {e}");
                 return Err(ApiError::new(Code::BadRequest, why));
             }
             None => None,
@@ -88,7 +88,8 @@ fn wants_spellings(node: &Node) -> bool {
 
 fn term(line: &[u8], as_written: bool) -> Result<Option<Bytes>, ApiError> {
     let text = std::str::from_utf8(line);
-    let text = text.map_err(|e| ApiError::new(Code::BadRequest, format!("no UTF-8: {e}")))?;
+    let text =
+        text.map_err(|e| ApiError::new(Code::BadRequest, format!("the text is not UTF-8: {e}")))?;
     // A file from an editor may begin with a byte order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() { Ok(None) } else { read_term(text, as_written).map(Some) }

@@ -128,7 +128,7 @@ async fn status(State(node): State<Node>, by: By, query: InQuery<StatusQuery>) -
     if fresh {
         sessions::catch_up(
             &node.spaces.get(scope.map(|it| &*it.space))?,
-            "how far the space is: ask another member",
+            "to confirm the space's latest index: ask another member",
         )
         .await?;
     }
@@ -239,7 +239,7 @@ async fn changes(
 /// Parses `Name/Arity`. The name is a Prolog atom, quoted if necessary, and may contain slashes.
 fn indicator(text: &str) -> Result<Indicator, ApiError> {
     let bad = || {
-        let why = format!("`{text}` is no predicate: those are NAME/ARITY, as in account/2");
+        let why = format!("`{text}` is not a predicate: write NAME/ARITY, as in account/2");
         ApiError::new(Code::BadRequest, why)
     };
     let (name, arity) = text.rsplit_once('/').ok_or_else(bad)?;
@@ -270,7 +270,7 @@ async fn outcome(
         .split_once('-')
         .and_then(|(session, seq)| Some((session.parse::<u64>().ok()?, seq.parse::<u64>().ok()?)));
     let Some((session, seq)) = numbers else {
-        let why = format!("`{id}` is no proposal's id: those are SESSION-NUMBER, as in 12-1");
+        let why = format!("`{id}` is not a proposal id: write SESSION-NUMBER, as in 12-1");
         return Err(ApiError::new(Code::BadRequest, why));
     };
     match sessions::outcome(&node.spaces, space.as_deref(), session, seq, proof).await? {
@@ -329,16 +329,13 @@ async fn module_versions(
 async fn no_such_path(uri: Uri) -> ApiError {
     ApiError::new(
         Code::NotFound,
-        format!(
-            "there is no {} here: docs/reference/api.md names the requests that there are",
-            uri.path()
-        ),
+        format!("there is no route {}: docs/reference/api.md lists the routes", uri.path()),
     )
 }
 
 async fn no_such_method(method: Method, uri: Uri) -> ApiError {
     ApiError::new(
         Code::BadMethod,
-        format!("{} does not take {method}: docs/reference/api.md names what it takes", uri.path()),
+        format!("{} does not take {method}: docs/reference/api.md lists its methods", uri.path()),
     )
 }

@@ -116,7 +116,7 @@ fn rpc(agent: &str, name: String, head: &Head, body: &[u8]) -> Result<Rpc, Error
     if key.as_ref().is_some_and(|it| !(1..=MAX_KEY_BYTES).contains(&it.len())) {
         return Err(error(
             Code::BadRequest,
-            format!("an Idempotency-Key has 1 to {MAX_KEY_BYTES} bytes, such as a UUID"),
+            format!("an Idempotency-Key must have 1 to {MAX_KEY_BYTES} bytes, such as a UUID"),
         ));
     }
     let body = String::from_utf8(body.to_vec())

@@ -69,8 +69,8 @@ pub(super) async fn receive(
     call: &Rpc,
 ) -> Result<(Answered, Option<Rpc>), ErrorBody> {
     let broken = || {
-        let why =
-            "the answer of another member broke off: send it again, a write with the same key";
+        let why = "the answer of another member was cut short: retry the request; for a write, \
+            use the same Idempotency-Key";
         error(Code::Unknown, why)
     };
     let (head, body) = response.into_parts();

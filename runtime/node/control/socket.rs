@@ -18,7 +18,7 @@ pub enum BindError {
     #[error(transparent)]
     PathTooLong(#[from] PathTooLong),
     /// A file that is no socket has its name.
-    #[error("{} is in the way and no socket: move it elsewhere", .0.display())]
+    #[error("{} exists and is not a socket: move it elsewhere", .0.display())]
     InTheWay(PathBuf),
     /// A system call failed.
     #[error("{}: {source}", path.display())]

@@ -90,7 +90,7 @@ async fn change(
 ) -> Reply<Members> {
     let (Path(what), QueryInSpace(InSpace { space })) = (what?, query);
     if !["promote", "remove", "transfer"].contains(&&*what) {
-        let text = format!("a member is not {what}d: promote, remove or transfer");
+        let text = format!("unknown action {what:?} for a member: use promote, remove or transfer");
         return Err(ApiError::new(Code::NotFound, text));
     }
     let roster = node.memberships.roster(space.as_deref()).await?;

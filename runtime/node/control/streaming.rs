@@ -178,7 +178,7 @@ async fn collect_goal(
 
 fn too_large() -> ApiError {
     let why = format!(
-        "there is more than {} MiB: set a limit, or accept text/event-stream",
+        "the response exceeds {} MiB: set a limit, or accept text/event-stream",
         MAX_COLLECTED_BYTES >> 20
     );
     ApiError::new(Code::TooLarge, why)

@@ -32,7 +32,7 @@ impl ClusterConfig {
         let text = synod_core::plain_text::decode(&bytes);
         let secret = text.as_deref().map_or(&bytes[..], str::as_bytes).trim_ascii();
         if secret.len() < MIN_SECRET_BYTES {
-            return Err(wrong(format!("a secret has at least {MIN_SECRET_BYTES} bytes")));
+            return Err(wrong(format!("the secret must have at least {MIN_SECRET_BYTES} bytes")));
         }
         Ok(blake3::derive_key("synod cluster secret 1", secret))
     }

@@ -65,7 +65,7 @@ pub(super) fn folder(
     let what = "data folder";
     if !is_dir {
         let how = mend("name another one with --data DIR");
-        return Finding::new(what, BAD, format!("{folder} is no folder"), how);
+        return Finding::new(what, BAD, format!("{folder} is not a folder"), how);
     }
     if let Some(why) = unwritable {
         let how = mend(match why.kind() {
@@ -200,8 +200,8 @@ pub(super) fn node_privileges(monitor: Option<&MonitorInfo>) -> Finding {
     let what = "privileges";
     match monitor {
         None => {
-            let found =
-                "the node was started without: tunnels that redirect do not work, all else does";
+            let found = "the node was started without CAP_NET_ADMIN and CAP_NET_RAW: tunnels that \
+                 redirect do not work, all else does";
             let how = "if you want them: synod down; setcap cap_net_admin,cap_net_raw+ep \
                        $(command -v synod); synod up";
             Finding::new(what, WARN, found, mend(how))
@@ -253,8 +253,8 @@ pub(super) fn no_node(data: &str) -> Finding {
 }
 
 pub(super) fn no_network() -> Finding {
-    let how = mend("if it is to: synod space create NAME, or start it with --listen");
-    Finding::new("network", OK, "the node takes no part in one", how)
+    let how = mend("to join a network: synod space create NAME, or start the node with --listen");
+    Finding::new("network", OK, "the node takes no part in a network", how)
 }
 
 /// Compares the clock with the last entry of all logs. Both are in microseconds since 1970; `last` is 0 if there is
@@ -314,7 +314,8 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
             None if has_quorum => {
                 // A node that was removed, or whose disk is full, reaches the voters and follows none.
                 let how = space.read_only.as_deref().unwrap_or(
-                    "a link that went down counts as reachable for up to 25 s: ask again then",
+                    "a link that went down counts as reachable for up to 25 s: run synod doctor \
+                     again after that",
                 );
                 Finding::new(&what, BAD, format!("no leader is known, {found}"), mend(how))
             }
@@ -328,7 +329,10 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
 fn observed_or_closed(space: &SpaceInfo) -> Finding {
     let what = format!("space {}", space.name);
     if let Some(why) = &space.read_only {
-        let how = format!("do as that says, or synod space leave {}, and join anew", space.name);
+        let how = format!(
+            "follow the advice in this finding, or run synod space leave {} and join again",
+            space.name
+        );
         return Finding::new(&what, BAD, why.clone(), mend(how));
     }
     let (age_ms, lag) = space.observed.map_or((0, 0), |observed| (observed.age_ms, observed.lag));
@@ -480,7 +484,9 @@ mod tests {
             info.read_only = Some("its log is damaged".into());
         });
         assert!(closed.found.contains("damaged"), "{closed:?}");
-        assert!(closed.mend.as_ref().unwrap().starts_with("do as that says, or "));
+        assert!(
+            closed.mend.as_ref().unwrap().starts_with("follow the advice in this finding, or ")
+        );
         assert_eq!(state(closed), BAD);
     }
 

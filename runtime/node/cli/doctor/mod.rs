@@ -97,7 +97,8 @@ async fn fix_network(data: &Path, client: &Client, out: &mut Out) -> Result<Verd
     if client.is_up().await? {
         let status: Status = client.check("/v1/status").await?;
         if status.monitor.is_none_or(|monitor| monitor.ended.is_none()) {
-            let text = "the node runs, and takes out what is its own when it stops: `synod down`";
+            let text = "the node is running, and removes its own network settings when it stops: \
+                `synod down`";
             return Err(Failure::error(text));
         }
     }

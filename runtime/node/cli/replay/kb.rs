@@ -81,7 +81,7 @@ impl Replay {
                 let work =
                     tokio::task::spawn_blocking(move || replayed(body, until, &mut progress));
                 let state = work.await.map_err(|e| Failure::error(e.to_string()))?;
-                state.map_err(|e| Failure::error(format!("the node's log: {e}")))
+                state.map_err(|e| Failure::error(format!("cannot replay the node's log: {e}")))
             }
         }
     }

@@ -82,7 +82,8 @@ impl Exchange {
             }
         }
         if unknown {
-            let text = "what was not answered is unknown: send it again on another stream";
+            let text = "the outcome of the unanswered proposals is unknown: send them again on a \
+                new stream that resumes this session";
             self.end(Code::Unknown, text);
         }
     }
@@ -149,7 +150,7 @@ impl Exchange {
                 return self.propose(session, proposal);
             }
             (State::New, Item::Proposal(_)) => {
-                self.end(Code::BadRequest, "the first item is a hello: [label] or [session]");
+                self.end(Code::BadRequest, "the first item must be a hello: [label] or [session]");
             }
             (_, Item::Hello(_) | Item::Resume(_) | Item::Proposal(_)) => {
                 self.end(Code::BadRequest, "a stream has one hello, its first item");

@@ -55,7 +55,8 @@ impl Cluster {
         if config.peers.len() < config.voters {
             let (voters, peers) = (config.voters, config.peers.len());
             return Err(format!(
-                "{voters} replicas are to vote, and --cluster-peer names {peers}: list all, this one too"
+                "the cluster needs {voters} voters, but --cluster-peer names {peers}: list all \
+                 replicas, including this one"
             ));
         }
         let confirmation = Arc::new(Confirmation::new(&config, &spaces.path_of(&config.space)));
@@ -154,7 +155,7 @@ impl Cluster {
                         Ok(aside) => tracing::warn!(
                             "{name}: this node was removed, and joins again; its old data is in {aside}"
                         ),
-                        Err(e) => tracing::error!("{name} is not joined again: {}", e.message),
+                        Err(e) => tracing::error!("cannot rejoin the space {name}: {}", e.message),
                     }
                     return moved.is_ok();
                 }
@@ -301,7 +302,7 @@ impl Cluster {
         }
         troubles.extend(
             (!lock(&self.roll).are_distinct())
-                .then(|| "two addresses lead to one replica".to_owned()),
+                .then(|| "two --cluster-peer addresses lead to one replica".to_owned()),
         );
         (others, troubles)
     }

@@ -71,8 +71,8 @@ pub(super) fn close_if_second(spaces: &Spaces, name: &str, id: [u8; 32]) -> bool
 
 fn close_second(spaces: &Spaces, name: &str, id: [u8; 32], why: &str) {
     let why = format!(
-        "{why}. What was written here is not in that one. `synod space leave {name}` keeps it aside; then {}. To \
-         keep both, remove {} and start the node again",
+        "{why}. What was written here is not in the peer's space. `synod space leave {name}` \
+         moves this node's data aside; then {}. To keep both, remove {} and start the node again",
         how_to_join(spaces, name),
         unconfirmed_file(spaces, name).display()
     );

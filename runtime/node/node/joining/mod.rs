@@ -179,7 +179,7 @@ impl Memberships {
         if let Some(known) = self.spaces.all().values().find(|space| space.id() == ticket.space) {
             if !known.is_observed() {
                 let text = format!(
-                    "this node is a member of the space, as {}, and has all that an observer has",
+                    "this node is a member of the space, as {}, so it does not need to observe it",
                     known.name()
                 );
                 return Err(error(Code::Exists, text));
@@ -208,7 +208,8 @@ impl Memberships {
         if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
             let generation = followed.generation;
             tracing::warn!(
-                "the space {name} (generation {generation}) is observed, and its log comes slowly or not yet"
+                "the space {name} (generation {generation}) is observed, but its log is arriving \
+                 slowly or not at all"
             );
         }
         self.members_of(&name).await
@@ -233,7 +234,7 @@ impl Memberships {
             if prepared.is_err()
                 && let Err(e) = folder.discard_prepared(&of)
             {
-                tracing::warn!("what was prepared of {of} was not removed: {e}");
+                tracing::warn!("cannot remove the partly prepared folder of the space {of}: {e}");
             }
             prepared
         });
@@ -335,7 +336,8 @@ impl Memberships {
         net: &Arc<Net>,
     ) -> Result<(), ErrorBody> {
         let key = fixed(&member.key);
-        let key = key.ok_or_else(|| error(Code::Damaged, "the space's key is none"))?;
+        let key =
+            key.ok_or_else(|| error(Code::Damaged, "the space's key in member.json is invalid"))?;
         net.add_space(space.clone(), key);
         let weak = Arc::downgrade(self);
         tokio::spawn(renew_engines(move || Some(weak.upgrade()?.agents.clone()), space.clone()));

@@ -66,8 +66,8 @@ async fn open_observation(
             let aside = spaces.folder.replace_observed(name, id, observer);
             let aside = aside.map_err(|e| format!("{why}; and {e}"))?;
             tracing::error!(
-                "the space {name} cannot be opened: {why}; it is followed anew, and what was there of it is in \
-                 {}, and may be removed",
+                "the space {name} cannot be opened: {why}; this node fetches it again; its old \
+                 data is in {}, and may be removed",
                 aside.display()
             );
             open(folder).await?
@@ -123,7 +123,10 @@ async fn save_places(spaces: Weak<Spaces>, space: Space, mut observer: ObserverF
         ticks.tick().await;
         let Some(spaces) = spaces.upgrade().filter(|it| it.has_opened(&space)) else { return };
         if let Err(e) = save_place(&spaces, &space, &mut observer).await {
-            tracing::warn!("the place in the space {} cannot be saved: {e}", space.name());
+            tracing::warn!(
+                "cannot save this observer's position in the space {}: {e}",
+                space.name()
+            );
         }
     }
 }

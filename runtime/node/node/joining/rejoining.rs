@@ -55,10 +55,11 @@ impl LostSpace {
     fn closed(&self, result: &str) -> Closed {
         let Self { name, why, .. } = self;
         let why = format!(
-            "{why}. Its members are asked to let this node in anew, again and again until a quorum of them can be \
-             reached; {result}. If most voters' logs are damaged, `synod log repair` mends them without loss; if they are \
-             gone, run `synod space recover {name}` on a member that has its own. After a recovery, `synod space leave {name}` \
-             and join by a new ticket"
+            "{why}. The other members are asked to readmit this node, repeatedly until a quorum \
+             of them can be reached; {result}. If most voters' logs are damaged, `synod log \
+             repair` repairs them without loss; if they are gone, run `synod space recover \
+             {name}` on a member whose log is intact. After a recovery, `synod space leave \
+             {name}` and join by a new ticket"
         );
         Closed { id: Some(self.id), why, is_rejoining: true }
     }
@@ -81,7 +82,8 @@ pub(super) async fn rejoin_closed(
     why: OpenSpaceError,
 ) {
     tracing::error!(
-        "the space {name} cannot be opened: {why}; the other members are asked to let this node in anew"
+        "the space {name} cannot be opened: {why}; the other members are asked to readmit this \
+         node"
     );
     let spaces = &memberships.spaces;
     let nonce = match random() {
@@ -89,7 +91,7 @@ pub(super) async fn rejoin_closed(
         Err(e) => return spaces.closed.insert(name, Closed::permanently(id, e.to_string())),
     };
     let lost = LostSpace { name: name.to_owned(), id, member, nonce, why: why.to_string() };
-    spaces.closed.insert(name, lost.closed("they are being asked"));
+    spaces.closed.insert(name, lost.closed("no answer yet"));
     let until = Instant::now() + START_TIMEOUT;
     loop {
         match try_rejoin(memberships, &lost).await {
@@ -184,7 +186,7 @@ async fn request_rejoin(
     nonce: [u8; 16],
     net: &Net,
 ) -> Result<Joined, String> {
-    let (key, contacts) = key_and_contacts(member).ok_or("its member.json is not as written")?;
+    let (key, contacts) = key_and_contacts(member).ok_or("its member.json is corrupt")?;
     let lost = Lost { space, key, generation: member.generation, contacts: &contacts };
     rejoin(net, net.node(), lost, nonce).await
 }

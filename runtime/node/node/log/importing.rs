@@ -38,8 +38,8 @@ pub(crate) async fn import<E: std::fmt::Display>(
     });
     let mut export = pin!(export);
     while let Some(chunk) = export.next().await {
-        let chunk =
-            chunk.map_err(|e| error(Code::BadRequest, format!("the body broke off: {e}")))?;
+        let chunk = chunk
+            .map_err(|e| error(Code::BadRequest, format!("the request body was cut short: {e}")))?;
         // The writer has failed and returns the error below.
         if chunks.send(chunk).await.is_err() {
             break;

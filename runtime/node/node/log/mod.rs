@@ -126,7 +126,8 @@ impl Logs {
         follow: bool,
     ) -> Result<mpsc::Receiver<Result<LogEntry, ErrorBody>>, ErrorBody> {
         if follow && filter.fact.is_some() {
-            let why = "changes of facts are not followed here: GET /v1/changes does that";
+            let why = "`follow` cannot be combined with `fact`: use GET /v1/changes to follow \
+                changes of facts";
             return Err(error(Code::BadRequest, why));
         }
         let last = space.feed().applied();

@@ -96,7 +96,9 @@ impl Reader {
             };
             tokio::select! {
                 sent = to.send(item) => Ok(sent.is_ok()),
-                () = stalled => Err(error(Code::Slow, "the client read nothing while others waited: ask again from there")),
+                () = stalled => Err(error(Code::Slow, "the client stopped reading while others \
+                                                       waited: request the rest from the last \
+                                                       index received")),
             }
         })
     }

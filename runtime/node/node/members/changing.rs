@@ -32,7 +32,8 @@ pub(crate) async fn change_member(
             let text = not_a_member(action, member, found.name());
             return Err(error(Code::Observer, text));
         }
-        let text = format!("{member} is no member's node or id: `synod space members` lists them");
+        let text =
+            format!("no member has the node name or id {member}: `synod space members` lists them");
         return Err(error(Code::NotFound, text));
     };
     let ask = match action {
@@ -48,13 +49,13 @@ pub(crate) async fn change_member(
 fn not_a_member(action: &str, node: &str, space: &str) -> String {
     if action == "remove" {
         return format!(
-            "{node} only observes {space}, and is no member that could be removed: on that node, `synod space \
-             leave {space}` ends it"
+            "{node} only observes {space}, and is not a member that could be removed: on that \
+             node, `synod space leave {space}` ends it"
         );
     }
     format!(
-        "{node} only observes {space}, and is no member: on that node, `synod space leave {space}`, then \
-         `synod space join TICKET`"
+        "{node} only observes {space}, and is not a member: on that node, `synod space leave \
+         {space}`, then `synod space join TICKET`"
     )
 }
 
@@ -113,7 +114,7 @@ async fn remove_member(roster: &Roster<'_>, id: u64) -> Result<Members, ErrorBod
 pub(crate) async fn keep_quorum_without(roster: &Roster<'_>, id: u64) -> Result<(), ErrorBody> {
     for learner in successors(&roster.list().await?.members, id) {
         if let Err(why) = roster.space.ask(LeaderRequest::Promote(learner)).await {
-            tracing::warn!("member {learner} does not vote in the place of member {id}: {why}");
+            tracing::warn!("cannot promote member {learner} to replace the voter {id}: {why}");
         }
     }
     Ok(())

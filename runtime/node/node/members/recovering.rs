@@ -45,8 +45,8 @@ pub(crate) async fn recover(roster: &Roster<'_>, understood: &str) -> Result<Mem
     let words = recovery_words(name);
     if understood != words {
         let text = format!(
-            "it gives up whatever the other members have and this node has not: to say that this is \
-             understood, say `{words}`"
+            "recovery discards the writes that only the other members have: to confirm, give \
+             `{words}` as `understood` (--understood)"
         );
         return Err(error(Code::Understood, text));
     }
@@ -82,7 +82,13 @@ pub(crate) async fn recover(roster: &Roster<'_>, understood: &str) -> Result<Mem
     let is_applied = || space.membership().generation() >= generation;
     let begun = applied.wait_for(|_| is_applied());
     if tokio::time::timeout(JOIN_TIMEOUT, begun).await.is_err() {
-        return Err(error(Code::Unknown, format!("the space {name} was recovered, and is slow")));
+        return Err(error(
+            Code::Unknown,
+            format!(
+                "the space {name} was recovered, but has not applied the recovery in time: see \
+                 `synod status`"
+            ),
+        ));
     }
     // Otherwise a node that loses its log would ask the former members to let it in.
     save_members_at_once(spaces, space);
@@ -127,7 +133,7 @@ async fn check_recovery(roster: &Roster<'_>) -> Result<(), ErrorBody> {
         Some((_, member)) if member.part != MemberRole::Admitted => {}
         _ => {
             let text = format!(
-                "this node has nothing of {name}, or is a member no longer: recover it on a node \
+                "this node has no data of {name}, or is no longer a member: recover it on a node \
                  that was a voter or a learner"
             );
             return Err(error(Code::Refused, text));

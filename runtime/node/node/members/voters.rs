@@ -37,7 +37,8 @@ pub(crate) async fn set_voters(roster: &Roster<'_>, voters: usize) -> Result<Mem
     let mut members = demote_surplus(roster, voters).await?;
     if ![1, TARGET_VOTERS].contains(&voters) {
         members.remarks.push(format!(
-            "this holds while this node leads: run `synod space voters {name} {voters}` on the other voters, too"
+            "this setting applies only while this node leads: run `synod space voters {name} \
+             {voters}` on the other voters, too"
         ));
     }
     Ok(members)

@@ -191,7 +191,7 @@ impl Service for MemberApi {
                 let refusal = || {
                     (
                         [(RETRY_AFTER, "1")],
-                        ApiError::new(Code::Busy, "this node does not serve that"),
+                        ApiError::new(Code::Busy, "this node does not serve the forwarded request"),
                     )
                         .into_response()
                 };

@@ -23,9 +23,9 @@ const MAX_WAITING_ENTRIES: usize = 64;
 const JOIN_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What the user can do about a copy.
-const ADVICE: &str = "This node stays out of the network until you say which of the two it is: `synod up --restored` \
-                      gives it an identity of its own, and its copies of spaces can be read; `synod up --original` is \
-                      for when the other one is the copy, and is down";
+const ADVICE: &str = "This node stays out of the network until you say whether it is the copy or \
+    the original: `synod up --restored` gives it an identity of its own, and its copies of \
+    spaces can be read; `synod up --original` is for when the other one is the copy, and is down";
 
 tokio::task_local! {
     /// Set while a request is answered that must not make the node join the network.
@@ -126,7 +126,10 @@ impl Network {
     async fn leave_network(&self, why: String, net: &Net) {
         tracing::error!("{why}");
         if let Err(e) = self.spaces.folder.mark_as_copy(&why) {
-            tracing::error!("it is not noted, and has to be found out again after a restart: {e}");
+            tracing::error!(
+                "cannot mark the data folder as a copy, so that has to be detected again after a \
+                 restart: {e}"
+            );
         }
         // Fails if it is known already.
         drop(self.duplicate.set(why.clone()));

@@ -177,9 +177,8 @@ async fn reach(
 ) -> Result<Option<LocalRead>, ErrorBody> {
     let local = if is_local { Some(space.begin_local_read().await) } else { None };
     if !is_local && space.read_index().await.is_none() {
-        let text = "no leader has answered in time, so that others may have written what this node has not \
-                    seen: `synod space members` shows who is connected; with local (--local) it answers \
-                    from what it has";
+        let text = "no leader has answered in time, so this node's facts may be stale: `synod \
+            space members` shows who is connected; use local (--local) to read them anyway";
         return Err(error(Code::NoQuorum, text));
     }
     if !space.wait_for_index(min_index).await {

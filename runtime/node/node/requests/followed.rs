@@ -51,7 +51,8 @@ impl Followed {
                 shared.peek().is_some() && shared.all(is_cut_off)
             }
         };
-        let text = "the node follows no leader (`synod status` says why): it may not hear of what happens until it does";
+        let text = "the node follows no leader (`synod status` says why): updates may be delayed \
+            until it has one";
         Ok(is_alone.then(|| error(Code::NoQuorum, text)))
     }
 }

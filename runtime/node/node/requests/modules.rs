@@ -189,7 +189,7 @@ fn check_name(name: &str) -> Result<(), ErrorBody> {
     let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
     if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_plain) {
         let text = format!(
-            "{name:?} is no name for a module: give it letters, digits, _ and -, up to \
+            "{name:?} is not a valid module name: use letters, digits, _ and -, up to \
              {MAX_NAME_BYTES} bytes"
         );
         return Err(error(Code::Name, text));
@@ -219,7 +219,9 @@ async fn record(space: &Space, name: &str, version: &ModuleVersion) -> Result<()
         Committed::At(_) => return Ok(()),
         Committed::Refused(why) => why.message,
         Committed::NotProposed(why) => why.to_string(),
-        Committed::Conflict(_) | Committed::Unknown(_) => "nobody has answered in time".to_owned(),
+        Committed::Conflict(_) | Committed::Unknown(_) => {
+            "the write was not confirmed in time".to_owned()
+        }
     };
     let index = version.index;
     let text = format!(

@@ -30,14 +30,16 @@ pub(crate) async fn open(space: &Space, label: &str) -> Result<SessionOpened, Er
         return Err(error(
             Code::Name,
             format!(
-                "a session's label has 1 to {MAX_NAME_BYTES} bytes, and this has {}",
+                "a session's label must have 1 to {MAX_NAME_BYTES} bytes, and this has {}",
                 label.len()
             ),
         ));
     }
     if label.starts_with(SESSION_PREFIX) {
-        let text =
-            format!("a session's label does not begin with {SESSION_PREFIX}: tunnels have those");
+        let text = format!(
+            "a session's label must not begin with {SESSION_PREFIX}: that prefix is reserved for \
+             tunnels"
+        );
         return Err(error(Code::Name, text));
     }
     if label == SENDER {
@@ -81,7 +83,7 @@ pub(crate) async fn broadcast(
         Committed::Conflict(_) => {
             return Err(error(
                 Code::Refused,
-                "it conflicts with what came before it: send it again",
+                "the event conflicts with an earlier write: send it again",
             ));
         }
         Committed::Unknown(id) => Outcome::Unknown { id },
@@ -105,7 +107,11 @@ pub(crate) async fn outcome(
     if let Some(seen) = applied(&space, session, seq).await? {
         return Ok(Some(seen));
     }
-    catch_up(&space, "whether it was committed: ask again, or on another member").await?;
+    catch_up(
+        &space,
+        "to confirm whether the proposal was committed: ask again, or on another member",
+    )
+    .await?;
     applied(&space, session, seq).await
 }
 
@@ -226,7 +232,7 @@ async fn is_open(space: &Space, session: u64, proof: Proof) -> Result<bool, Erro
     if has(space, session, proof).await? {
         return Ok(true);
     }
-    catch_up(space, "whether the session is open: send it again").await?;
+    catch_up(space, "to confirm whether the session is open: send the request again").await?;
     has(space, session, proof).await
 }
 

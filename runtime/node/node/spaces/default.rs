@@ -32,7 +32,7 @@ impl DefaultSpace {
     pub(crate) fn why_coming(&self) -> Option<String> {
         let name = lock(&self.coming).clone()?;
         Some(format!(
-            "this node is joining the space {name}: do it again in a moment, or say --space {LOCAL}"
+            "this node is joining the space {name}: try again in a moment, or use --space {LOCAL}"
         ))
     }
 

@@ -115,8 +115,8 @@ impl Spaces {
             false => self.get(name)?,
         };
         if space.name() == LOCAL {
-            let text = "the space local is this node's alone: found one for several nodes with \
-                        `synod space create NAME`";
+            let text = "the space local cannot be shared with other nodes: create a shared space \
+                with `synod space create NAME`";
             return Err(error(Code::Local, text));
         }
         Ok(space)
@@ -202,7 +202,10 @@ impl Spaces {
     /// Records that this node has a space, so that the loss of its folder is noticed.
     fn mark_opened(&self, name: &str) {
         if let Err(e) = self.folder.mark_opened(name) {
-            tracing::warn!("a loss of the space {name} may not be noticed: {e}");
+            tracing::warn!(
+                "cannot record that this node has the space {name}, so a loss of its folder may \
+                 not be noticed: {e}"
+            );
         }
     }
 

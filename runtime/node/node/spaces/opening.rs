@@ -48,8 +48,9 @@ impl Opener {
         member: &MemberFile,
         net: &Arc<Net>,
     ) -> Result<OpenSpace, FolderError> {
-        let damaged =
-            || FolderError::Damaged(folder.join("member.json"), "not as written".to_owned());
+        let damaged = || {
+            FolderError::Damaged(folder.join("member.json"), "it has an invalid value".to_owned())
+        };
         let (key, contacts) = key_and_contacts(member).ok_or_else(damaged)?;
         let (peer, generation) = (net.me().to_bytes().into(), member.generation);
         let me = LocalMember { member: member.member, peer, key, generation, contacts };
@@ -64,8 +65,9 @@ impl Opener {
         observer: &ObserverFile,
         net: &Arc<Net>,
     ) -> Result<(OpenSpace, [u8; 32]), FolderError> {
-        let damaged =
-            || FolderError::Damaged(folder.join("observer.json"), "not as written".to_owned());
+        let damaged = || {
+            FolderError::Damaged(folder.join("observer.json"), "it has an invalid value".to_owned())
+        };
         let key = fixed(&observer.key).ok_or_else(damaged)?;
         let voter = |text: &String| Some(Bytes::from(unhex(text)?));
         let voters = observer.voters.iter().map(voter).collect::<Option<BTreeSet<_>>>();
@@ -114,7 +116,7 @@ pub(crate) async fn open_blocking(open: OpenSpace) -> Result<Space, ErrorBody> {
 
 pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_in_space_names) {
-        let text = format!("{name:?} is no name for a space: give it letters, digits, _ and -");
+        let text = format!("{name:?} is not a valid space name: use letters, digits, _ and -");
         return Err(error(Code::Name, text));
     }
     if name == LOCAL {
