@@ -63,7 +63,7 @@ pub(crate) async fn print(
 }
 
 fn went_away() -> CallError {
-    CallError::NoReply("the node went away before the last answer".to_owned())
+    CallError::NoReply("the connection to the node was lost before the last answer".to_owned())
 }
 
 /// Prints the answers as a table, once all have come.
@@ -104,15 +104,15 @@ pub(crate) fn say_warnings(end: &GoalEvent) {
     let GoalEvent::End { index, stale_ms, agent_behind, has_written, .. } = *end else { return };
     if agent_behind {
         say(format_args!(
-            "synod: the agent has not handled all earlier events yet (`synod status` says why): the answer lacks what \
-             comes of them"
+            "synod: the agent has not handled all earlier events yet (`synod status` says why): \
+             the answer does not include their effects"
         ));
     }
     if let Some(stale) = stale_ms {
         let seconds = stale as f64 / 1000.0;
         say(format_args!(
-            "synod: the node has followed no leader for {seconds:.1} s, or lags behind it (`synod status --ready` says why): this is \
-             what it knows, up to index {index}"
+            "synod: the node has followed no leader for {seconds:.1} s, or lags behind it (`synod \
+             status --ready` says why): the answer may be stale, and is as of index {index}"
         ));
     }
     if has_written {

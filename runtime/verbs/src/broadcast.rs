@@ -126,7 +126,7 @@ async fn doubtful(client: &Client, space: &str, term: &str) -> Option<String> {
         };
         let other = agents.iter().filter(is_alive).find(handles)?;
         return Some(format!(
-            "no agent of this node handles it in space {space}; {} does in {}: --space {}",
+            "no agent of this node handles the event in space {space}; {} does in {}: --space {}",
             other.name, other.space, other.space
         ));
     }
@@ -165,7 +165,8 @@ async fn send(
         }
         Outcome::Refused { why } => Err(Failure::error(format!("refused: {why}"))),
         Outcome::Unknown { id } => {
-            let failure = Failure::unknown("the node could not tell", &id);
+            let failure =
+                Failure::unknown("the node could not tell whether the event was committed", &id);
             Err(failure.in_space(request.space.as_deref()))
         }
     }

@@ -87,7 +87,9 @@ async fn share(client: &Client, space: &str, others: &[PathBuf]) -> Result<Membe
             return Ok(members);
         }
         if begun.elapsed() > VOTERS_TIMEOUT {
-            say(format_args!("synod: not all of them vote yet: see synod space members {space}"));
+            say(format_args!(
+                "synod: not all of the nodes are voters yet: see synod space members {space}"
+            ));
             return Ok(members);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -99,8 +101,9 @@ async fn start(data: &Path) -> Result<(), Failure> {
     if Client::new(data).is_up().await? {
         return Ok(());
     }
-    let program = std::env::current_exe()
-        .map_err(|e| Failure::error(format!("this program's own path: {e}")))?;
+    let program = std::env::current_exe().map_err(|e| {
+        Failure::error(format!("cannot find the path of the synod executable: {e}"))
+    })?;
     let mut up = Command::new(&program);
     up.args(["up", "--detach", "--no-mdns", "--data"]).arg(data).env_remove("SYNOD_JSON");
     if std::env::var_os("SYNOD_LISTEN").is_none() {

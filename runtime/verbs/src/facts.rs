@@ -73,7 +73,8 @@ impl Facts {
             }
             left = left.saturating_sub(found.facts.len() as u64);
             let Some(rest) = rest.as_mut().filter(|_| found.more && left > 0) else { break };
-            let broke_off = || Failure::error("the node broke off before the last fact");
+            let broke_off =
+                || Failure::error("the connection to the node was lost before the last fact");
             found = rest.next().await?.ok_or_else(broke_off)?;
         }
         sheet.map_or(Ok(()), |sheet| sheet.print(&mut out))?;
@@ -134,5 +135,9 @@ async fn read(
     let all = FactsRequest { all: true, ..request.clone() };
     let mut parts = client.post_events("/v1/facts", &all).await?;
     let first = parts.next().await?;
-    Ok((first.ok_or_else(|| CallError::NoReply("the node broke off".to_owned()))?, Some(parts)))
+    Ok((
+        first
+            .ok_or_else(|| CallError::NoReply("the connection to the node was lost".to_owned()))?,
+        Some(parts),
+    ))
 }

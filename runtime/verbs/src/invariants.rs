@@ -25,7 +25,7 @@ impl Invariants {
             Some(agent) => {
                 let request = DropInvariants { agent, space: self.space.space };
                 let dropped = client.post("/v1/invariants/drop", &request).await?;
-                say(format_args!("synod: these are dropped"));
+                say(format_args!("synod: these invariants are dropped"));
                 dropped
             }
         };

@@ -51,7 +51,7 @@ impl Letters {
                 print(&mut out, dropped.map_err(CallError::or_no)?, |_| "dropped".to_owned())
             }
             (None, None) if all => Err(Failure::error(format!(
-                "--all of what? synod agent letters {name} --retry --all"
+                "--all needs --retry or --drop, as in: synod agent letters {name} --retry --all"
             ))),
             (None, None) => {
                 let letters = client.get(&path).await.map_err(CallError::or_no)?;

@@ -77,7 +77,9 @@ async fn again(client: &Client, request: &LiveRequest) -> Result<Events<LiveEven
             // Its agent may take a moment to start.
             Err(_) => {
                 if pause == MIN_PAUSE {
-                    say(format_args!("synod: the node went away; this goes on when it is back"));
+                    say(format_args!(
+                        "synod: the connection to the node was lost; retrying until it is back"
+                    ));
                 }
                 pause = (2 * pause).min(MAX_PAUSE);
             }

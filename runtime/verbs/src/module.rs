@@ -142,7 +142,7 @@ fn read(file: &Path) -> Result<String, Failure> {
         false => Some(decode(&bytes).map_err(|error| failed(&error))?.into_owned()),
     };
     let text = text.filter(|text| text.len() <= MAX_MODULE_BYTES);
-    text.ok_or_else(|| failed(&format_args!("a module has {MAX_MODULE_BYTES} bytes at most")))
+    text.ok_or_else(|| failed(&format_args!("a module can have {MAX_MODULE_BYTES} bytes at most")))
 }
 
 /// Reads the Prolog files of a folder as one module.
@@ -157,7 +157,7 @@ fn read_folder(folder: &Path, name: &str) -> Result<String, Failure> {
             continue;
         }
         if !module_text::is_file_name(&file) {
-            let why = "a file of a module has a name of letters, digits, _, - and .";
+            let why = "the name of a module's file may contain only letters, digits, _, - and .";
             return Err(failed(&format_args!("{file}: {why}")));
         }
         let text = read(&entry.path())?;
@@ -165,12 +165,12 @@ fn read_folder(folder: &Path, name: &str) -> Result<String, Failure> {
     }
     files.sort();
     let found = found.ok_or_else(|| {
-        failed(&format_args!("there is no {main}, with which the module {name} would begin"))
+        failed(&format_args!("there is no {main}, the main file of the module {name}"))
     })?;
     let text = module_text::join(&found, &files);
     match text.len() > MAX_MODULE_BYTES {
         true => Err(failed(&format_args!(
-            "a module has {MAX_MODULE_BYTES} bytes at most, with all its files"
+            "a module can have {MAX_MODULE_BYTES} bytes at most, with all its files"
         ))),
         false => Ok(text),
     }

@@ -38,7 +38,8 @@ impl Files {
         let peers = peers(&me, &others, self.host.as_ref());
         if peers.peers.is_empty() {
             return Err(Failure::error(
-                "browsers reach no node: start this one with --listen /ip4/0.0.0.0/tcp/4002/ws --relay",
+                "no node has an address that browsers can reach: start this one with --listen \
+                 /ip4/0.0.0.0/tcp/4002/ws --relay",
             ));
         }
         let (identity_file, peers_file) = (self.out.join(IDENTITY), self.out.join(PEERS));

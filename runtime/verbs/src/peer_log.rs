@@ -20,7 +20,8 @@ impl Log {
         let mut out = global.out();
         tokio::select! {
             ended = print(&mut out, events) => match ended {
-                Ok(_) if !self.no_follow => Err(Failure::error("the node went away; see whether it still runs: synod status")),
+                Ok(_) if !self.no_follow => Err(Failure::error("the connection to the node was \
+                    lost; see whether the node still runs: synod status")),
                 ended => ended,
             },
             () = signals.next() => Ok(Verdict::Yes),

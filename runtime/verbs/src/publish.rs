@@ -89,5 +89,7 @@ async fn print(
             return Ok(Verdict::Yes);
         }
     }
-    Err(Failure::error("the node went away; see whether it still runs: synod status"))
+    Err(Failure::error(
+        "the connection to the node was lost; see whether the node still runs: synod status",
+    ))
 }

@@ -32,6 +32,7 @@ pub(crate) fn confirm(away: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::error(format!(
-        "the members are as they were: first bring back {away}, or `synod space remove` what is lost for good"
+        "the members were not changed: first bring back {away}, or `synod space remove` the \
+         members that are lost for good"
     )))
 }

@@ -35,7 +35,8 @@ async fn ask(name: &str, client: &Client) -> Result<String, Failure> {
     let words = recovery_words(name);
     if !stdin().is_terminal() || !stderr().is_terminal() {
         let why = format!(
-            "{name} is not recovered unless somebody understands what is lost: add --understood \"{words}\". {REPAIR}"
+            "recovering {name} discards the writes that only other members have: to confirm, add \
+             --understood \"{words}\". {REPAIR}"
         );
         return Err(Failure::error(why));
     }
@@ -56,5 +57,5 @@ async fn ask(name: &str, client: &Client) -> Result<String, Failure> {
     if line.trim() == words {
         return Ok(words);
     }
-    Err(Failure::error(format!("those are other words: {name} is as it was")))
+    Err(Failure::error(format!("the confirmation does not match: {name} was not changed")))
 }

@@ -45,9 +45,11 @@ impl Schema {
         let mut all =
             self.0.iter().filter(|it| it.name() == name && arity.is_none_or(|n| n == it.arity()));
         match (all.next(), all.next()) {
-            (Some(one), Some(other)) => {
-                Err(Failure::error(format!("say {} or {}", predicate(one), predicate(other))))
-            }
+            (Some(one), Some(other)) => Err(Failure::error(format!(
+                "the name is ambiguous: say {} or {}",
+                predicate(one),
+                predicate(other)
+            ))),
             (found, _) => Ok(found),
         }
     }

@@ -17,8 +17,9 @@ use synod_core::retention::{Retention, Setting};
 use synod_store::folder::LOCAL;
 
 /// What the retention of one member means for the others.
-const OF_A_LEADER: &str = "while this node leads, this also decides what members get that are behind: a snapshot in place of \
-    deleted commands, and their agents on(gap(From, To)), whatever they or other members keep";
+const OF_A_LEADER: &str = "while this node leads, this also decides what lagging members get, \
+    whatever they or other members keep: a snapshot replaces deleted commands, and their agents \
+    get on(gap(From, To))";
 
 /// Create, join and manage spaces that several nodes share
 #[derive(Debug, Subcommand)]
@@ -167,8 +168,9 @@ impl Space {
                 let members: Members = client.post("/v1/spaces/join", &join).await?;
                 if !observe && members.members.len() == 2 {
                     say(format_args!(
-                        "synod: if this node is often away, keep it from voting, unless that is done: `synod space voters {} 1` on the \
-                         first. Two voters both have to be there to write; of three, any one may fail",
+                        "synod: if this node is often away, keep it from voting: run `synod space \
+                         voters {} 1` on the first node, if you have not yet. With two voters, \
+                         writes need both; of three, any one may fail",
                         members.space
                     ));
                 }

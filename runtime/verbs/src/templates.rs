@@ -160,7 +160,8 @@ impl New {
         let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
         if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_plain) {
             return Err(Failure::error(format!(
-                "{name} is no name for a program: use small letters, digits and _, as in chat_room"
+                "{name} is not a valid program name: use lower-case letters, digits and _, as in \
+                 chat_room"
             )));
         }
         if self.web {
@@ -220,7 +221,7 @@ fn write_new(file: &str, text: &str) -> Result<(), Failure> {
     let written = opened.and_then(|mut opened| opened.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => Failure::error(format!(
-            "there is a {file} here, which stays as it is: go to another folder"
+            "{file} already exists and was not overwritten: go to another folder"
         )),
         _ => Failure::error(format!("{file}: {error}")),
     })

@@ -40,7 +40,8 @@ pub(crate) async fn open_session(
         }
         // The outcome of opening the session is unknown; nothing has been proposed in it.
         CallError::ErrorReply(error) if error.code == Code::Unknown => Failure::error(
-            "the space did not take it in time, and nothing was written: `synod status` shows why",
+            "the space did not accept the transaction in time, and nothing was written: `synod \
+             status` shows why",
         ),
         error => error.into(),
     })?;

@@ -116,7 +116,7 @@ impl LineArgs {
         let rows = rows.map_err(|e| wrong_lines(file, vec![e]))?;
         if let titles @ 1.. = rows.titles() {
             let file = file.display();
-            say(format_args!("synod: {file}: lines above the header are no events: {titles}"));
+            say(format_args!("synod: {file}: lines skipped above the header: {titles}"));
         }
         let mut out = global.out();
         if self.dry_run {
@@ -141,7 +141,8 @@ impl LineArgs {
         let mark = match self.resume {
             Some(mark) if mark.checksum != checksum => {
                 return Err(Failure::error(format!(
-                    "{}: these are not the events that the mark is of: resume with the same file and the same flags",
+                    "{}: the events do not match the --resume mark: resume with the same file and \
+                     the same flags",
                     file.display()
                 )));
             }

@@ -120,7 +120,7 @@ impl Proposals {
                     return Ok(item);
                 }
                 Err(Error { kind: ErrorKind::Truncated, .. }) => {}
-                Err(e) => return Err(Failure::error(format!("what the node answers: {e}"))),
+                Err(e) => return Err(Failure::error(format!("invalid answer from the node: {e}"))),
             }
             match self.answers.frame().await {
                 Some(Ok(frame)) => {
@@ -129,8 +129,12 @@ impl Proposals {
                         self.received.extend_from_slice(&chunk);
                     }
                 }
-                Some(Err(e)) => return Err(Failure::error(format!("the node broke off ({e})"))),
-                None => return Err(Failure::error("the node broke off")),
+                Some(Err(e)) => {
+                    return Err(Failure::error(format!(
+                        "the connection to the node was lost ({e})"
+                    )));
+                }
+                None => return Err(Failure::error("the connection to the node was lost")),
             }
         }
     }

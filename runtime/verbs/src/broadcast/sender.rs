@@ -54,7 +54,8 @@ impl FromStr for Mark {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const WRONG: &str = "a mark is as the command printed it: 12-3-0123abcd";
+        const WRONG: &str =
+            "expected the mark that the interrupted command printed, as in 12-3-0123abcd";
         let wrong = |_| WRONG;
         let (text, place) = match text.split('+').collect::<Vec<_>>()[..] {
             [text] => (text, None),

@@ -49,7 +49,7 @@ impl Arrivals {
             let mut rows = RowStream::new(input, template.as_ref(), format);
             while let Some(piece) = rows.next() {
                 if let titles @ 1.. = std::mem::take(&mut rows.titles) {
-                    say(format_args!("synod: lines above the header are no events: {titles}"));
+                    say(format_args!("synod: lines skipped above the header: {titles}"));
                 }
                 let piece = piece.map_or_else(Piece::Wrong, |events| {
                     Piece::Events(events.iter().map(|(line, it)| (*line, encoded(it))).collect())
@@ -140,8 +140,9 @@ impl Done {
                 self.add(&std::mem::take(&mut group));
             }
         }
-        let why = "these are not the events that the mark is of: resume with the same input from its first line, and \
-                   the same flags; or send only the lines after those that were committed, without --resume";
+        let why = "the events do not match the --resume mark: resume with the same input from its \
+            first line, and the same flags; or send only the lines after those that were \
+            committed, without --resume";
         if self.mark(mark, &group) == mark { Ok(group) } else { Err(Failure::error(why)) }
     }
 }

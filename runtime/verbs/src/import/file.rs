@@ -86,7 +86,7 @@ impl Summary {
         let fact = fact.encode().map_err(|e| e.to_string())?;
         self.predicates.insert(check_importable(&fact)?);
         if self.predicates.len() > MAX_PREDICATES {
-            return Err(format!("a space has at most {MAX_PREDICATES} predicates"));
+            return Err(format!("a space can have at most {MAX_PREDICATES} predicates"));
         }
         self.swi_line = self.swi_line.or_else(|| swi_terms::are_in(&fact).then_some(line));
         self.hasher.update(&fact);
@@ -197,7 +197,7 @@ impl FileArgs {
     pub(super) fn refusal(&self, wrong: &[ReadError]) -> Failure {
         let said = |ReadError { line, why }: &ReadError| {
             let or = if why == NOT_UTF8 {
-                ", or say what it is, as in --encoding windows-1252"
+                ", or give its encoding, as in --encoding windows-1252"
             } else {
                 ""
             };

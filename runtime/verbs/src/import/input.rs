@@ -58,8 +58,9 @@ impl Read for Watched {
 }
 
 pub(super) fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
-    Encoding::for_label_no_replacement(name.as_bytes())
-        .ok_or("encodings have names such as windows-1252, iso-8859-2, macintosh and shift_jis")
+    Encoding::for_label_no_replacement(name.as_bytes()).ok_or(
+        "unknown encoding: use a name such as windows-1252, iso-8859-2, macintosh or shift_jis",
+    )
 }
 
 /// Gives a text in another encoding as UTF-8.

@@ -121,7 +121,7 @@ impl Destination {
         record.spell(fact);
         let values = record
             .values(fact)
-            .ok_or_else(|| format!("this is no fact of {}", predicate(&self.relation)))?;
+            .ok_or_else(|| format!("this is not a fact of {}", predicate(&self.relation)))?;
         let is_kept = |n: usize| self.declared.key.is_some() && matches!(values[n], Term::Var(_));
         for (n, column) in record.columns.iter().enumerate().filter(|it| !is_kept(it.0)) {
             column.kind.check(&values[n]).map_err(|mut wrong| {

@@ -306,7 +306,7 @@ async fn send(
     drop(progress);
     if reply.is_ok() {
         // The node may answer early, and this reader would move the position of the next one.
-        reader.finish(|why| format!("a temporary file: {why}")).await?;
+        reader.finish(|why| format!("cannot read a temporary file: {why}")).await?;
     }
     Ok(reply)
 }

@@ -108,7 +108,9 @@ fn copy(
     target: &mut Target,
     progress: &mut Progress,
 ) -> Result<(u64, End), Failure> {
-    let broken = |e: &dyn std::fmt::Display| Failure::error(format!("what the node sends: {e}"));
+    let broken = |e: &dyn std::fmt::Display| {
+        Failure::error(format!("cannot read the export from the node: {e}"))
+    };
     let mut parser = Parser::new();
     let (mut first, mut last) = (0, None);
     loop {
@@ -130,5 +132,7 @@ fn copy(
         }
     }
     parser.finish().map_err(|e| broken(&e))?;
-    last.map(|end| (first, end)).ok_or_else(|| Failure::error("the node sent no end"))
+    last.map(|end| (first, end)).ok_or_else(|| {
+        Failure::error("the export from the node is incomplete: run the command again")
+    })
 }

@@ -98,8 +98,8 @@ impl Source {
             return Ok(None);
         }
         Ok(Some(format!(
-            "the keys of the space {} are not here, so what it says of subjects cannot be read and matches nothing: \
-             ask another member, or put {SUBJECT_KEYS} back",
+            "the keys of the space {} are not here, so its encrypted data about subjects cannot \
+             be read and matches nothing: ask another member, or put {SUBJECT_KEYS} back",
             self.name(space).await?
         )))
     }
@@ -235,7 +235,7 @@ pub(super) async fn with_warnings(client: &Client, error: CallError) -> Failure 
         && let Ok(Status { warnings, .. }) = client.check::<Status>("/v1/status").await
         && !warnings.is_empty()
     {
-        let line = "the node broke off while it read the log, and warns:".to_owned();
+        let line = "the node stopped sending the log, and has these warnings:".to_owned();
         return Failure::detailed(line, warnings);
     }
     error.into()
@@ -258,7 +258,8 @@ pub fn chunks(mut body: Incoming) -> Chunks {
                 // Trailers are ignored.
                 Ok(Err(_)) => continue,
                 Err(e) => Err(io::Error::other(format!(
-                    "the node broke off ({e}): `synod status` shows whether it still runs, or has met damage"
+                    "the connection to the node was lost ({e}): `synod status` shows whether it \
+                     still runs, or has found damage"
                 ))),
             };
             if sender.send(chunk).await.is_err() {

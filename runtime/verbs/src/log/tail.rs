@@ -45,7 +45,10 @@ impl Tail {
             while let Some(entry) = events.next().await? {
                 print(&mut out, &entry)?;
             }
-            Err(Failure::error("the node went away; see whether it still runs: synod status"))
+            Err(Failure::error(
+                "the connection to the node was lost; see whether the node still runs: synod \
+                 status",
+            ))
         };
         tokio::select! {
             ended = follow => ended,

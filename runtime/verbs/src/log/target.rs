@@ -30,7 +30,7 @@ impl Target {
             let spares_backup = |()| if is_backup(path) { Err("this is a backup") } else { Ok(()) };
             check_replaceable(path).and_then(spares_backup).map_err(|why| {
                 Failure::error(format!(
-                    "{}: {why}: name another, or `-` for stdout",
+                    "{}: {why}: name another file, or `-` for stdout",
                     path.display()
                 ))
             })?;

@@ -46,29 +46,31 @@ pub(super) fn parse(line: &str) -> Result<Command, String> {
     let mut words = line.split_whitespace();
     let (name, argument) = (words.next().unwrap_or_default(), words.next());
     if let Some(more) = words.next() {
-        return Err(format!("{name}: `{more}` is too much; see :help"));
+        return Err(format!("{name}: unexpected argument `{more}`; see :help"));
     }
     match (name, argument) {
         (":as_of", Some("now")) => Ok(Command::AsOf(None)),
         (":as_of", Some(index)) => match index.parse() {
             Ok(index) => Ok(Command::AsOf(Some(index))),
-            Err(_) => Err(format!("`{index}` is no index: say :as_of 17, or :as_of now")),
+            Err(_) => Err(format!("`{index}` is not an index: use :as_of 17, or :as_of now")),
         },
         (":as_of", None) => Err("say which index: :as_of 17, or :as_of now".to_owned()),
-        (":watch" | ":unwatch", None) => Err(format!("say what: {name} account/2")),
+        (":watch" | ":unwatch", None) => {
+            Err(format!("{name} needs a predicate, as in {name} account/2"))
+        }
         (":watch" | ":unwatch", Some(predicate)) => {
             let arity = predicate.rsplit_once('/').map(|(_, arity)| arity.parse::<u32>());
             match arity {
                 Some(Ok(_)) if name == ":watch" => Ok(Command::Watch(predicate.to_owned())),
                 Some(Ok(_)) => Ok(Command::Unwatch(predicate.to_owned())),
-                _ => Err(format!("`{predicate}` is no predicate: say {name} account/2")),
+                _ => Err(format!("`{predicate}` is not a predicate: use {name} account/2")),
             }
         }
         (":letters", None) => Ok(Command::Letters),
         (":agents", None) => Ok(Command::Agents),
         (":help", None) => Ok(Command::Help),
         (name, Some(_)) if NAMES.contains(&name) => Err(format!("{name} takes no argument")),
-        (name, _) => Err(format!("there is no {name}; see :help")),
+        (name, _) => Err(format!("there is no command {name}; see :help")),
     }
 }
 

@@ -142,15 +142,15 @@ fn read_line(input: &mut impl BufRead, number: u64) -> Line {
     match String::from_utf8(bytes) {
         Ok(line) if !line.contains('\0') => Line::Text(line.trim_end_matches('\n').to_owned()),
         _ => Line::Bad(format!(
-            "line {number} of standard input is no text: a toplevel reads Prolog goals in UTF-8"
+            "line {number} of standard input is not text: a toplevel reads Prolog goals in UTF-8"
         )),
     }
 }
 
 fn too_long(number: u64) -> String {
     format!(
-        "line {number} of standard input has more than {} MiB, and no goal may: put the data in \
-         facts",
+        "line {number} of standard input has more than {} MiB, the limit for a goal: put the data \
+         in facts",
         MAX_GOAL_BYTES >> 20
     )
 }

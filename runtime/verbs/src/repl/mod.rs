@@ -245,7 +245,10 @@ impl Session<'_> {
                     }
                     if buffer.len() > MAX_GOAL_BYTES {
                         let most = MAX_GOAL_BYTES >> 20;
-                        let why = format!("a goal has at most {most} MiB; this one has no end");
+                        let why = format!(
+                            "a goal can have at most {most} MiB, and this one has no full stop \
+                             within that limit"
+                        );
                         if !self.is_terminal() {
                             return Err(Failure::error(why));
                         }

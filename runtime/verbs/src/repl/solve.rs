@@ -122,7 +122,8 @@ impl Goal<'_> {
                     return self.error(error, count);
                 }
                 None => {
-                    let why = "the node went away before the last answer".to_owned();
+                    let why =
+                        "the connection to the node was lost before the last answer".to_owned();
                     return Err(CallError::NoReply(why).into());
                 }
             }

@@ -64,7 +64,7 @@ impl<'a> Target<'a> {
         let names: Vec<&str> = names.iter().map(|it| it.trim()).collect();
         let lacks = |hint: &str| {
             format!(
-                "it has not each of {} once, but: {}{hint}",
+                "the object must have each of {} once, but has: {}{hint}",
                 self.names().join(", "),
                 names.join(", ")
             )
@@ -85,7 +85,8 @@ impl<'a> Target<'a> {
         let places: Places = named.map(place).collect::<Result<_, _>>()?;
         match (0..names.len()).find(|n| template.takes_all && !places.contains(&Some(*n))) {
             Some(n) => Err(format!(
-                "it has more members than the first line, such as `{}`: name the wanted ones in --term, with types such as optional(string)",
+                "the object has more members than the first line, such as `{}`: name the wanted \
+                 ones in --term, with types such as optional(string)",
                 names[n]
             )),
             None => Ok(places),
@@ -137,7 +138,7 @@ impl<'a> Maker<'a> {
                 (None, Some(kind)) => match typed::value(cell, kind) {
                     // In an update, a variable would keep the old value.
                     Ok(Term::Var(_)) if template.declared.is_some() => {
-                        Err("a variable is no value".to_owned())
+                        Err("expected a value, found a variable".to_owned())
                     }
                     value => value,
                 }

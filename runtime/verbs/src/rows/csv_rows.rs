@@ -307,7 +307,7 @@ fn check_quotes<'t>(
     separator: u8,
 ) -> Result<Vec<Option<&'t str>>, String> {
     const HOW: &str =
-        "a cell that contains a quote stands in quotes and has it twice, as \"5\"\" nail\"";
+        "put a cell that contains a quote in quotes, and double that quote, as in \"5\"\" nail\"";
     let start = record.position().and_then(|position| usize::try_from(position.byte()).ok());
     let rest = start.and_then(|start| text.get(start..)).unwrap_or_default();
     let mut rest = rest.trim_start_matches(['\r', '\n']);

@@ -52,10 +52,10 @@ pub(super) fn respelled(
             Ok(Some(plain))
         }
         (Some(Decimal::Point), ..) => {
-            Err(format!("`{text}` is no number with a decimal point: correct it, {OR_TEXT}"))
+            Err(format!("`{text}` is not a number with a decimal point: correct it, {OR_TEXT}"))
         }
         (Some(Decimal::Comma), ..) => {
-            Err(format!("`{text}` is no number with a decimal comma: correct it, {OR_TEXT}"))
+            Err(format!("`{text}` is not a number with a decimal comma: correct it, {OR_TEXT}"))
         }
         (None, Some(plain), other)
             if plain == tidy && (is_point_likely || other.as_ref().is_none_or(|it| it == tidy)) =>

@@ -75,7 +75,8 @@ impl Declared {
         }
         if !unknown.is_empty() {
             return Err(format!(
-                "{predicate} has no column {:.400}, but {}: say --rename NAME=COLUMN, --ignore NAME, or --ignore '*' for all",
+                "{predicate} has no column {:.400}; its columns are {}: use --rename NAME=COLUMN, \
+                 --ignore NAME, or --ignore '*' for all",
                 unknown.join(", "),
                 self.names(|_| true)
             ));

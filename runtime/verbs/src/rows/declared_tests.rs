@@ -27,20 +27,23 @@ fn read(text: &str, declared: Declared, decimal: Option<Decimal>) -> String {
 fn names_are_matched_and_no_column_is_dropped() {
     for (text, expected) in [
         ("Items\n\nDONE; Due Day ;ID\nTRUE;7;1\n;;2\n", "item(1,7,true)\nitem(2,null,false)"),
-        ("id;done\n1;x,id,done,id\n", "line 2: done: `x,id,done,id` is no boolean"),
+        ("id;done\n1;x,id,done,id\n", "line 2: done: `x,id,done,id` is not a valid boolean"),
         ("id\n1\n", "item(1,null,false)"),
         (r#"[{"dueDay":"7","id":1},{"id":2,"done":true}]"#, "item(1,7,false)\nitem(2,null,true)"),
         (r#"{"id":12345678901234567890123}"#, "item(12345678901234567890123,null,false)"),
-        ("Items\nid,due\n1,2\n", "line 2: item has no column `due`, but id, due_day, done"),
+        (
+            "Items\nid,due\n1,2\n",
+            "line 2: item has no column `due`; its columns are id, due_day, done",
+        ),
         ("{\"id\":1}\n{\"id\":2,\"x\":1}", "item(1,null,false)\nline 2: item has no column `x`"),
         (",id\n0,1\n", "line 2: cell 1 has no name"),
         ("id,ID\n1,2\n", "line 1: the column id is there twice"),
         ("done\nno\n", "line 1: item needs the column id"),
         ("1,2,no\n", "line 1: no header names"),
-        ("id,done\n1.5,no\n", "line 2: id: `1.5` is no integer"),
-        ("id,done\n1.2E+11,no\n", "line 2: id: `1.2E+11` is no integer"),
+        ("id,done\n1.5,no\n", "line 2: id: `1.5` is not a valid integer"),
+        ("id,done\n1.2E+11,no\n", "line 2: id: `1.2E+11` is not a valid integer"),
         ("id,done\n,no\n", "line 2: id: the cell is empty"),
-        ("id,done\n1,soon\n", "line 2: done: `soon` is no boolean"),
+        ("id,done\n1,soon\n", "line 2: done: `soon` is not a valid boolean"),
     ] {
         let said = read(text, declared(ITEM), None);
         assert!(said.starts_with(expected), "{text}: {said}");
@@ -57,7 +60,7 @@ fn nested_cells_are_json_or_prolog() {
         ("[at(1)]", "p(1,[at(1)])"),
         ("", "p(1,[])"),
         (r#"[{"x":true}]"#, "line 2: way: [0].x: expected number"),
-        (r#"[{"x":1,"y":2}]"#, "no place for the member y"),
+        (r#"[{"x":1,"y":2}]"#, "has no member y"),
     ] {
         let said = read(
             &format!("id;way\n1;{cell}\n"),

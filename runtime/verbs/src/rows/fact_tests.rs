@@ -86,13 +86,13 @@ fn a_name_takes_all_columns_and_loses_no_row_or_member() {
     for (text, has_header, expected) in [
         ("sep=;\nZip;Name, first, last:string\n01067;\"a\nb\"\n", true, "p('01067',\"a\\nb\")"),
         ("1,\"a;b\"\n2,\"c;d\"\n", false, "p(1,'a;b')\np(2,'c;d')"),
-        ("1,tea\n2,milk\n", true, "line 1: `1` is no name"),
+        ("1,tea\n2,milk\n", true, "line 1: `1` is not a valid name"),
         ("Stock\nid;name\n1;tea\n", true, "line 1: rows have more cells"),
-        ("a:term,b:term\n_,_\n", true, "line 2: a fact from a table has no variables"),
+        ("a:term,b:term\n_,_\n", true, "line 2: a fact from a table cannot contain variables"),
         (
             "{\"b\":1,\"a\":2}\n{\"a\":3,\"b\":4}\n{\"a\":5,\"b\":6,\"c\":7}",
             true,
-            "p(1,2)\np(4,3)\nline 3: it has more",
+            "p(1,2)\np(4,3)\nline 3: the object has more",
         ),
     ] {
         let said = table(text, "p", None, has_header);

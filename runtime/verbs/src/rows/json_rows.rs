@@ -57,7 +57,7 @@ pub(super) fn members(line: &str) -> Result<(Vec<String>, Vec<&RawValue>), Strin
     let Members(object) = serde_json::from_str(line).map_err(|e| {
         let why = e.to_string();
         // There is one line only.
-        format!("no JSON object: {}", why.replace("at line 1 column", "at column"))
+        format!("not a JSON object: {}", why.replace("at line 1 column", "at column"))
     })?;
     Ok(object.into_iter().unzip())
 }
@@ -131,8 +131,8 @@ fn cell(json: &str) -> Result<Cell, String> {
         Value::String(text) => Ok(Cell::Text(text)),
         Value::Null => Ok(Cell::Empty),
         Value::Number(n) => {
-            let term =
-                number(&n.to_string()).ok_or_else(|| format!("{n} is no number of Prolog"))?;
+            let term = number(&n.to_string())
+                .ok_or_else(|| format!("{n} is not a valid Prolog number"))?;
             // With the digits as they were written, for a column of text.
             Ok(Cell::Number(exact(term)?, json.to_owned()))
         }
@@ -160,7 +160,7 @@ fn term(value: Value) -> Result<Term, String> {
         Value::Null => Ok(Term::atom("null")),
         Value::Bool(yes) => Ok(Term::atom(if yes { "true" } else { "false" })),
         Value::String(text) => Ok(Term::Atom(text.into())),
-        Value::Number(n) => exact(number(&n.to_string()).ok_or("no number of Prolog")?),
+        Value::Number(n) => exact(number(&n.to_string()).ok_or("not a valid Prolog number")?),
         Value::Array(items) => Ok(Term::List(all(items)?)),
         Value::Object(mut object) => {
             let mut take = |name: &str| object.remove(name);
@@ -178,7 +178,7 @@ fn term(value: Value) -> Result<Term, String> {
                     let read = super::cell::parse_term(&digits)?;
                     is_number(&read)
                         .then_some(read)
-                        .ok_or_else(|| format!("`{digits}` is no number"))
+                        .ok_or_else(|| format!("`{digits}` is not a number"))
                 }
                 _ => Err(NO_TERM.to_owned()),
             }

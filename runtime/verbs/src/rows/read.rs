@@ -82,8 +82,8 @@ impl Form {
             Some(Format::Jsonl) => Self::Json,
             None if starts_with('{') => Self::Json,
             None if starts_with('[') && has_template => {
-                let why =
-                    "an array of JSON: one object a line is wanted, as `jq -c '.[]'` makes them";
+                let why = "expected one JSON object per line, found an array: convert it with `jq \
+                    -c '.[]'`";
                 return Err(wrong(why.to_owned()));
             }
             Some(Format::Csv) => Self::Csv(Layout::find(text, target).map_err(wrong)?),

@@ -73,7 +73,7 @@ impl Table {
                 Some(format!("the columns are {}", Target::Template(&template).names().join(", ")))
             }
             (_, 0) => None,
-            (_, titles) => Some(format!("lines above the header are no facts: {titles}")),
+            (_, titles) => Some(format!("lines skipped above the header: {titles}")),
         };
         Ok(Self { form, template, is_spread, remark })
     }
@@ -93,7 +93,7 @@ impl Table {
         let mut take = |(line, fact): Row| match fact {
             // Those of different cells would be the same.
             Ok(fact) if has_cells && !fact.is_data() => {
-                take((line, Err("a fact from a table has no variables".to_owned())))
+                take((line, Err("a fact from a table cannot contain variables".to_owned())))
             }
             fact => take((line, fact)),
         };
@@ -217,7 +217,8 @@ fn in_order(text: &str, shape: &Shape, hints: Hints<'_>) -> Result<(Layout, Temp
         _ if !hints.has_header => Ok(format!("Arg{}", n + 1)),
         name if name.contains(char::is_alphabetic) => Ok(name.to_owned()),
         name => Err(format!(
-            "`{name}` is no name for column {}: say --no-header if the first row is data, or name the columns in --term",
+            "`{name}` is not a valid name for column {}: use --no-header if the first row is \
+             data, or name the columns in --term",
             n + 1
         )),
     };

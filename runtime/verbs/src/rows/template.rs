@@ -91,7 +91,8 @@ impl Template {
                 Ok(Self { term, columns, takes_all: false, declared: None })
             }
             _ => Err(format!(
-                "`{text}` is no template: that is a term with a variable a column, as in deposit(Name, Amount)"
+                "`{text}` is not a template: give a term with one variable per column, as in \
+                 deposit(Name, Amount)"
             )),
         }
     }

@@ -190,12 +190,15 @@ fn what_cannot_be_read_for_sure_is_named_with_its_line() {
         ("Name,Amount\na,b\n\u{feff}Name,Amount\nc,d\n", "line 3: this is the header again"),
         (
             "{\"Name\":\"a\",\"Amount\":1,\"Amount\":2}",
-            "line 1: it has not each of Name, Amount once",
+            "line 1: the object must have each of Name, Amount once",
         ),
         ("Name,Amount,Note\na,1\nb,10", "line 3: the last row has fewer cells"),
         ("", "line 1: the file is empty"),
-        ("{\"Name\":\"a\"}", "line 1: it has not each of Name, Amount once, but: Name"),
-        ("{\"Name\":\"a\",\"Amount\":1}\n{\"Name\"", "line 2: no JSON object: EOF"),
+        (
+            "{\"Name\":\"a\"}",
+            "line 1: the object must have each of Name, Amount once, but has: Name",
+        ),
+        ("{\"Name\":\"a\",\"Amount\":1}\n{\"Name\"", "line 2: not a JSON object: EOF"),
         ("{\"Name\":\"a\",\"Amount\":12345678901234567890123}", "too large to be exact"),
         ("{\"Name\":\"a\",\"Amount\":null}", "line 1: Amount: the cell is empty"),
         ("[{\"Name\":\"a\",\"Amount\":1}]", "jq -c"),
@@ -221,8 +224,8 @@ fn a_template_can_say_the_types() {
     assert_eq!(empty.unwrap(), ["p(\"\",3)"]);
     for (wrong, expected) in [
         ("p(Name:text)", "text is no type: use string, atom, integer, number"),
-        ("p(a)", "a variable a column"),
-        ("Name", "a variable a column"),
+        ("p(a)", "one variable per column"),
+        ("Name", "one variable per column"),
         ("p(", "syntax error"),
     ] {
         let said = Template::parse(wrong).unwrap_err();

@@ -44,7 +44,7 @@ fn checked(mut term: Term, kind: &Type) -> Result<Term, String> {
 }
 
 fn of_text(text: String, kind: &Type) -> Result<Term, String> {
-    let wrong = |how: &str| format!("`{text:.60}` is no {kind}: {how}");
+    let wrong = |how: &str| format!("`{text:.60}` is not a valid {kind}: {how}");
     match kind {
         Type::String => Ok(Term::String(text.into())),
         Type::Atom => Ok(Term::Atom(text.into())),
@@ -66,14 +66,12 @@ fn of_text(text: String, kind: &Type) -> Result<Term, String> {
                 _ => Err(format!("`{text:.60}` is none of {}", names.join(", "))),
             }
         }
-        Type::Number => padded_number(&text).ok_or_else(|| wrong("those are written as 1234.5")),
+        Type::Number => padded_number(&text).ok_or_else(|| wrong("write it like 1234.5")),
         Type::Integer => {
             // Programs write `42.0` for the integers of a column with gaps.
             let whole = text.trim().split_once('.').filter(|it| it.1.bytes().all(|b| b == b'0'));
             let number = padded_number(whole.map_or(&text, |it| it.0));
-            number
-                .filter(|it| kind.check(it).is_ok())
-                .ok_or_else(|| wrong("those are written as 1234"))
+            number.filter(|it| kind.check(it).is_ok()).ok_or_else(|| wrong("write it like 1234"))
         }
         Type::Boolean if is_among(&text, &TRUE) => Ok(Term::atom("true")),
         Type::Boolean if is_among(&text, &FALSE) => Ok(Term::atom("false")),
@@ -82,7 +80,7 @@ fn of_text(text: String, kind: &Type) -> Result<Term, String> {
         Type::Json => parse_json(&text),
         Type::List(_) | Type::Record(_) => match parse_json(&text) {
             Ok(json) => match surplus(&json, kind) {
-                Some(name) => Err(format!("{kind} has no place for the member {name}")),
+                Some(name) => Err(format!("{kind} has no member {name}")),
                 None => kind
                     .read(&json)
                     .map_err(|why| why.trim_start_matches([':', ' ', '.']).to_owned()),

@@ -120,7 +120,7 @@ impl<'a> Asker<'a> {
                 Err(_) => {
                     if !std::mem::replace(&mut is_away, true) {
                         say(format_args!(
-                            "synod: the node cannot answer; this goes on when it is back"
+                            "synod: the node cannot answer; retrying until it is back"
                         ));
                     }
                     sleep(PAUSE).await;
