@@ -68,7 +68,7 @@ impl RawBody {
             }
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
                 let why = format!(
-                    "the body is larger than {} KiB; what is larger goes through /v1/propose",
+                    "the body is larger than {} KiB; send larger writes through /v1/propose",
                     MAX_BODY_BYTES >> 10
                 );
                 return Err(ApiError::new(Code::TooLarge, why));
@@ -76,7 +76,7 @@ impl RawBody {
             Ok(Err(error)) => {
                 return Err(ApiError::new(
                     Code::BadRequest,
-                    format!("the body broke off: {error}; send it again"),
+                    format!("the request body was cut short: {error}; send it again"),
                 ));
             }
             Ok(Ok(body)) => body.to_bytes(),

@@ -28,7 +28,7 @@ impl From<ErrorBody> for ApiError {
 
 impl From<QueryRejection> for ApiError {
     fn from(rejection: QueryRejection) -> Self {
-        Self::new(Code::BadRequest, format!("after the `?`: {}", innermost(&rejection)))
+        Self::new(Code::BadRequest, format!("in the query string: {}", innermost(&rejection)))
     }
 }
 

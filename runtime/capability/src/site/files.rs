@@ -33,7 +33,7 @@ pub fn find_folder(flag: &str, name: &str) -> Result<PathBuf, ErrorBody> {
     // A link is resolved for each request, since releases are switched by replacing one.
     let folder = std::path::absolute(name).map_err(|e| wrong(&e))?;
     if !folder.metadata().map_err(|e| wrong(&e))?.is_dir() {
-        return Err(wrong(&"it is no folder"));
+        return Err(wrong(&"it is not a folder"));
     }
     Ok(folder)
 }

@@ -30,9 +30,8 @@ impl Door {
             vec![rustix::system::uname().nodename().to_string_lossy().to_ascii_lowercase()];
         for origin in &mut origins {
             let (host, as_sent) = read_origin(origin).ok_or_else(|| {
-                let text = format!(
-                    "{flag} {origin}: it is no page's origin, as in https://app.example.org"
-                );
+                let text =
+                    format!("{flag} {origin}: expected an origin, as in https://app.example.org");
                 error(Code::Address, text)
             })?;
             names.push(host);
@@ -70,7 +69,8 @@ impl Door {
         // Otherwise any page could have its own name lead here (DNS rebinding).
         if !self.is_known(host) {
             let text = format!(
-                "{host:?} is no name of this node: ask by its address, or allow the name with {}",
+                "{host:?} is not a host name of this node: use its IP address, or allow the name \
+                 with {}",
                 self.name_flag
             );
             return Err(error(Code::Misdirected, text));
@@ -83,7 +83,10 @@ impl Door {
         match self.origins.iter().any(|known| known == origin) {
             true => Ok(Some(origin.to_owned())),
             false => {
-                let text = format!("pages of {origin:?} may not ask: {} allows them", self.flag);
+                let text = format!(
+                    "requests from the origin {origin:?} are not allowed: allow it with {}",
+                    self.flag
+                );
                 Err(error(Code::Forbidden, text))
             }
         }

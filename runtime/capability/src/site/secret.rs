@@ -11,9 +11,8 @@ const PROTOCOL: &str = "synod-token.";
 /// Returns the token of a request.
 pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let missing = || {
-        error(Code::Unauthorized, "this takes a token, which `Authorization: Bearer TOKEN` carries")
-    };
+    let missing =
+        || error(Code::Unauthorized, "this request needs a token in `Authorization: Bearer TOKEN`");
     let mut protocols = text(SEC_WEBSOCKET_PROTOCOL).unwrap_or_default().split(',');
     if let Some(token) = protocols.find_map(|protocol| protocol.trim().strip_prefix(PROTOCOL)) {
         return Ok(token.to_owned());
@@ -27,7 +26,7 @@ pub fn secret_of(headers: &HeaderMap) -> Result<String, ErrorBody> {
     if headers.contains_key(ORIGIN) || headers.contains_key("sec-fetch-site") {
         return Err(error(
             Code::Unauthorized,
-            "pages carry a token by `Authorization: Bearer TOKEN`",
+            "a browser must send its token in `Authorization: Bearer TOKEN`",
         ));
     }
     let decoded =
