@@ -103,7 +103,7 @@ fn pages(folder: Folder) -> Router {
 }
 
 async fn none() -> ApiError {
-    ApiError::new(Code::NotFound, "the node serves no files: `synod up --web-files FOLDER` does")
+    ApiError::new(Code::NotFound, "the node serves no files: start it with --web-files FOLDER")
 }
 
 async fn module(Path(name): Path<String>) -> Result<Response, ApiError> {

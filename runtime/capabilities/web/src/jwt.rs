@@ -42,10 +42,21 @@ impl Issuer {
             one("jwt-url").map(Source::Url),
         ];
         let mut sources = sources.into_iter().flatten();
-        match (one("jwt-issuer"), settings.get("jwt-audience").cloned(), sources.next(), sources.next()) {
+        match (
+            one("jwt-issuer"),
+            settings.get("jwt-audience").cloned(),
+            sources.next(),
+            sources.next(),
+        ) {
             (None, None, None, _) => Ok(None),
-            (Some(name), Some(audiences), Some(source), None) => Ok(Some(Self { name, audiences, keys: Keys::new(source)? })),
-            _ => Err("JWTs take --jwt-issuer, --jwt-audience, and one of --jwt-url, --jwt-key and --jwt-secret".to_owned()),
+            (Some(name), Some(audiences), Some(source), None) => {
+                Ok(Some(Self { name, audiences, keys: Keys::new(source)? }))
+            }
+            _ => {
+                Err("JWT authentication needs --jwt-issuer, --jwt-audience, and one of --jwt-url, \
+                 --jwt-key and --jwt-secret"
+                    .to_owned())
+            }
         }
     }
 
@@ -67,14 +78,14 @@ impl Issuer {
     /// Checks the claims of a signed token (RFC 7519, section 4.1). The error says why the token is refused.
     fn user_of(&self, claims: Value) -> Result<User, &'static str> {
         let now = get_current_timestamp();
-        let until = claims["exp"].as_f64().ok_or("it lacks a proper exp")? as u64;
+        let until = claims["exp"].as_f64().ok_or("its exp claim is missing or invalid")? as u64;
         let from = match &claims["nbf"] {
             Value::Null => 0,
-            from => from.as_f64().ok_or("it lacks a proper nbf")? as u64,
+            from => from.as_f64().ok_or("its nbf claim is invalid")? as u64,
         };
-        let name = claims["sub"].as_str().ok_or("it lacks a proper sub")?;
-        let issuers = texts(&claims["iss"]).ok_or("it lacks a proper iss")?;
-        let audiences = texts(&claims["aud"]).ok_or("it lacks a proper aud")?;
+        let name = claims["sub"].as_str().ok_or("its sub claim is missing or invalid")?;
+        let issuers = texts(&claims["iss"]).ok_or("its iss claim is missing or invalid")?;
+        let audiences = texts(&claims["aud"]).ok_or("its aud claim is missing or invalid")?;
         if until <= now {
             Err("it has expired")
         } else if from > now + MAX_SKEW_S {

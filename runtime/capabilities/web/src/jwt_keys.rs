@@ -150,10 +150,11 @@ pub(crate) fn read_secret(file: &Path) -> Result<Vec<u8>, String> {
             if secret.starts_with(b"-----BEGIN")
                 || secret.starts_with(b"{") && secret.ends_with(b"}") =>
         {
-            Err("it is a key: name it with --jwt-key".to_owned())
+            Err("the file holds a key, not a shared secret: give it with --jwt-key".to_owned())
         }
         secret if secret.len() < MIN_SECRET_BYTES => Err(format!(
-            "a secret has at least {MIN_SECRET_BYTES} bytes: `openssl rand -hex 32` makes one"
+            "the secret must have at least {MIN_SECRET_BYTES} bytes: `openssl rand -hex 32` makes \
+             one"
         )),
         secret => Ok(secret.to_vec()),
     }

@@ -53,7 +53,7 @@ fn of_pem(text: &str) -> Result<Vec<Key>, String> {
     for (number, (block, own)) in (1..).zip(blocks.iter().zip(&names)) {
         if !own.as_ref().is_some_and(is_authority) {
             let key = readers.iter().find_map(|read| read(block.as_bytes()).ok());
-            let key = key.ok_or_else(|| format!("its PEM block {number} is no {KINDS}"))?;
+            let key = key.ok_or_else(|| format!("its PEM block {number} is not a {KINDS}"))?;
             keys.push(Key { id: None, scheme: None, key });
         }
     }

@@ -42,7 +42,7 @@ pub(crate) fn permit(mut request: Request, holder: &Holder) -> Result<Request, A
         Shown::Jwt(_) => {
             return Err(ApiError::new(
                 Code::Forbidden,
-                "a JWT reaches only /v1/rpc, and there what is exported to(users)",
+                "a JWT can only call predicates that are exported to(users), through /v1/rpc",
             ));
         }
     };

@@ -126,7 +126,7 @@ async fn make(
     }
     if agent.is_some() && space.is_none() {
         // Sessions are of a space, and it may not be the default one.
-        return Err(ApiError::new(Code::BadRequest, "a token for an agent names its space, too"));
+        return Err(ApiError::new(Code::BadRequest, "a token for an agent also needs `space`"));
     }
     match tokens.host().zip(space.as_ref()).map(|(host, name)| host.space(name)) {
         Some(Ok(space))

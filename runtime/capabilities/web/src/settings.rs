@@ -163,9 +163,7 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
         let other =
             settings.keys().find(|name| name.starts_with("web-") || name.starts_with("jwt-"));
         return match other {
-            Some(name) => {
-                Err(error(Code::BadRequest, format!("--{name} is for --web, which is not there")))
-            }
+            Some(name) => Err(error(Code::BadRequest, format!("--{name} requires --web"))),
             None => Ok(None),
         };
     };
@@ -173,24 +171,25 @@ pub(crate) fn open(settings: &Settings) -> Result<Option<Opened>, ErrorBody> {
         |why: &dyn std::fmt::Display| error(Code::Address, format!("--web {address}: {why}"));
     let at: SocketAddr = address
         .to_socket_addrs()
-        .map_err(|_| refused(&"it is no address with a port, as in 127.0.0.1:7600"))?
+        .map_err(|_| refused(&"expected an address with a port, as in 127.0.0.1:7600"))?
         .next()
         .ok_or_else(|| refused(&"the name has no address"))?;
     let tls = match (one("web-cert"), one("web-key")) {
         (Some(cert), Some(key)) => Some(Certificate::read(Path::new(cert), Path::new(key))?),
         (None, None) if at.ip().is_loopback() || settings.contains_key("web-plain") => None,
         (None, None) => {
-            let text = "others reach it, and could read tokens on their way: give --web-cert and --web-key, or say \
-                        --web-plain if something else encrypts";
+            let text = "other hosts can reach this address, and tokens could be read in transit: \
+                give --web-cert and --web-key, or --web-plain if something else encrypts the \
+                traffic";
             return Err(refused(&text));
         }
-        _ => return Err(refused(&"--web-cert and --web-key belong together")),
+        _ => return Err(refused(&"--web-cert and --web-key must be given together")),
     };
     let folder = one("web-files").map(|name| find_folder("--web-files", name)).transpose()?;
     let listener = TcpListener::bind(at).map_err(|e| match e.kind() {
         ErrorKind::AddrInUse => {
             let next = SocketAddr::new(at.ip(), at.port().saturating_add(1));
-            refused(&format!("another program has this port: choose one, as in --web {next}"))
+            refused(&format!("another program has this port: choose another, as in --web {next}"))
         }
         ErrorKind::PermissionDenied => refused(&format!(
             "{e}: a node gives up the right to ports below 1024, also as root: choose a higher one"
@@ -221,9 +220,9 @@ mod tests {
         assert!(open(&[("web", "0.0.0.0:0")]).unwrap_err().contains("--web-cert"));
         assert_eq!(open(&[("web", "0.0.0.0:0"), ("web-plain", "")]), Ok(true));
         assert!(open(&[("web", "nonsense")]).unwrap_err().contains("127.0.0.1:7600"));
-        assert!(open(&[("web-plain", "")]).unwrap_err().contains("for --web"));
+        assert!(open(&[("web-plain", "")]).unwrap_err().contains("requires --web"));
         let cert = [("web", "127.0.0.1:0"), ("web-cert", "/none")];
-        assert!(open(&cert).unwrap_err().contains("belong together"));
+        assert!(open(&cert).unwrap_err().contains("must be given together"));
         let both = [("web", "127.0.0.1:0"), ("web-cert", "/none"), ("web-key", "/none")];
         assert!(open(&both).unwrap_err().starts_with("/none: "));
         let origin = [("web", "127.0.0.1:0"), ("web-origin", "app.example.org")];

@@ -177,7 +177,7 @@ async fn close(mut socket: WebSocket, why: axum::Error) {
 fn too_large() -> ErrorBody {
     error(
         Code::TooLarge,
-        format!("a message has at most {MAX_BODY_BYTES} bytes: send less at a time"),
+        format!("a message can have at most {MAX_BODY_BYTES} bytes: send less at a time"),
     )
 }
 

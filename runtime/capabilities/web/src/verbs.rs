@@ -116,7 +116,8 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
                 && request.space.as_ref().is_some_and(|it| it != synod_store::folder::LOCAL)
             {
                 say(format_args!(
-                    "synod: it holds at this node only: for all members, make it on one, once none of them runs 0.2.0"
+                    "synod: the token is valid on this node only: for a token that all members \
+                     accept, make it on a member once none of them runs 0.2.0"
                 ));
             }
             if out.is_json() {
@@ -124,7 +125,7 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             } else {
                 out.line(made.token.as_deref().unwrap_or_default())?;
                 say(format_args!(
-                    "synod: it is shown only now; `synod web revoke {}` ends it",
+                    "synod: the token is shown only now; `synod web revoke {}` revokes it",
                     made.id
                 ));
             }
@@ -205,7 +206,8 @@ async fn url_of(client: &Client) -> Result<Option<String>, Failure> {
     let WebInfo { url } = client.get("/v1/web").await?;
     if url.is_none() {
         say(format_args!(
-            "synod: the node does not serve it: `synod down`, and then `synod up --web --detach`"
+            "synod: the node does not serve the web API: `synod down`, and then `synod up --web \
+             --detach`"
         ));
     }
     Ok(url)
