@@ -62,7 +62,7 @@ impl Pengines {
         let pengine = Arc::new(Pengine { id: id.clone(), agent, source, ends, state, used });
         let mut all = lock(&self.0);
         if all.len() >= MAX_PENGINES {
-            let text = format!("{MAX_PENGINES} pengines are there already: try again later");
+            let text = format!("the limit of {MAX_PENGINES} pengines is reached: try again later");
             return Err(error(Code::Busy, text));
         }
         if all.is_empty() {

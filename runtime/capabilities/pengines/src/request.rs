@@ -77,7 +77,7 @@ impl Sent {
 
 /// Reads `Goal, Options` from `ask(Goal, Options)`.
 fn asked(inner: &str) -> Result<Asked, String> {
-    let at = last_comma(inner).ok_or("ask/2 has a goal and options")?;
+    let at = last_comma(inner).ok_or("ask/2 needs a goal and options")?;
     let (goal, options) = (inner[..at].trim(), inner[at + 1..].trim());
     let read =
         text::read_as_written(options, Dialect::Swi).map_err(|e| format!("the options: {e}"))?;

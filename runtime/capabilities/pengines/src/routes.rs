@@ -111,7 +111,10 @@ async fn pull(State(shared): State<Shared>, Query(of): Query<Of>) -> Response {
         None => None,
     };
     let (Some(pengine), Some(event)) = (pengine, event) else {
-        return (StatusCode::NOT_FOUND, format!("no pengine {} has more to tell", of.id))
+        return (
+            StatusCode::NOT_FOUND,
+            format!("the pengine {} does not exist or has no more events", of.id),
+        )
             .into_response();
     };
     end_if_over(&shared, &pengine, &event);
