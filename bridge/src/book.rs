@@ -60,13 +60,13 @@ pub struct Book {
 #[non_exhaustive]
 pub enum AddError {
     /// It cannot be dialed.
-    #[error("{0} is no address that can be dialed: give one like /ip4/192.0.2.7/tcp/4001")]
+    #[error("{0} is not a dialable address: give one like /ip4/192.0.2.7/tcp/4001")]
     NotDialable(Multiaddr),
     /// The book is full of peers or addresses that the user added.
-    #[error("the address book is full: remove some first")]
+    #[error("the address book is full: remove a peer with `synod peer rm`")]
     Full,
     /// The bridge has ended.
-    #[error("the bridge has ended")]
+    #[error("the node's networking has stopped")]
     Ended,
 }
 

@@ -90,7 +90,7 @@ pub enum ConnectError {
         why: String,
     },
     /// The bridge has ended.
-    #[error("the bridge has ended")]
+    #[error("the node's networking has stopped")]
     Ended,
 }
 
@@ -114,13 +114,13 @@ pub enum PublishError {
         free: usize,
     },
     /// The message is too large.
-    #[error("a gossip message of {0} bytes is over the bound of {MAX_GOSSIP}")]
+    #[error("a gossip message of {0} bytes exceeds the limit of {MAX_GOSSIP}")]
     TooLarge(usize),
     /// The topic's name is empty or too long.
-    #[error("a topic's name has 1 to {MAX_NAME} bytes")]
+    #[error("a topic's name must have 1 to {MAX_NAME} bytes")]
     Name,
     /// Messages of too many topics are queued.
-    #[error("messages of more than {MAX_TOPICS} topics wait")]
+    #[error("messages are queued for more than {MAX_TOPICS} topics: try again later")]
     TooManyTopics,
 }
 
@@ -129,13 +129,13 @@ pub enum PublishError {
 #[non_exhaustive]
 pub enum SubscribeError {
     /// The topic's name is empty or too long.
-    #[error("a topic's name has 1 to {MAX_NAME} bytes")]
+    #[error("a topic's name must have 1 to {MAX_NAME} bytes")]
     Name,
     /// There are too many subscriptions.
     #[error("more than {MAX_TOPICS} topics: unsubscribe from some first")]
     TooMany,
     /// The bridge has ended.
-    #[error("the bridge has ended")]
+    #[error("the node's networking has stopped")]
     Ended,
 }
 
@@ -405,7 +405,7 @@ impl Bridge {
     pub async fn listen(&self, address: Multiaddr) -> Result<Listener, Error> {
         let failed = |why: &str| Error::Listen { address: address.clone(), why: why.to_owned() };
         let opened = self.request(|reply| Command::Listen(address.clone(), reply)).await;
-        let opened = opened.ok_or_else(|| failed("the bridge has ended"))??;
+        let opened = opened.ok_or_else(|| failed("the node's networking has stopped"))??;
         let mut listening = self.listening.clone();
         let has_reported =
             |all: &Listening| all.get(opened.id).is_none_or(|it| !it.addresses.is_empty());

@@ -34,7 +34,7 @@ pub enum OpenError {
     #[error("the peer has too many streams open: try again later")]
     Busy,
     /// The name is empty or too long.
-    #[error("a stream's name has 1 to {} bytes", crate::limits::MAX_NAME)]
+    #[error("a stream's name must have 1 to {} bytes", crate::limits::MAX_NAME)]
     Name,
     /// The connection failed.
     #[error("the stream could not be opened: {0}")]

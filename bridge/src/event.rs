@@ -108,10 +108,10 @@ pub enum Refusal {
     #[error("it is blocked")]
     Blocked,
     /// It sent bytes that are no frame of the protocol.
-    #[error("what it sent is no frame of the protocol")]
+    #[error("it sent an invalid frame")]
     Malformed,
     /// It sent a message of so many bytes, which is over the limit.
-    #[error("it sent a message of {0} bytes")]
+    #[error("it sent a message of {0} bytes, which exceeds the limit")]
     Oversized(usize),
     /// It no longer receives gossip although it is connected, so the connection was closed.
     #[error("it is connected but does not receive gossip: reconnecting")]
@@ -124,7 +124,7 @@ pub enum Refusal {
     TooManyStreams,
     /// The handshake failed: it is no node of this network, or has another network key.
     #[error(
-        "no connection could be agreed on ({0}): it is no node of this network, or has another network key"
+        "the handshake failed ({0}): it is not a node of this network, or has another network key"
     )]
     HandshakeFailed(String),
 }

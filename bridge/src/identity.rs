@@ -81,7 +81,10 @@ impl Identity {
     /// Returns what is wrong with it, as a message for the user.
     pub fn from_json(text: &str) -> Result<Self, String> {
         let json: Json = serde_json::from_str(text).map_err(|error| {
-            format!("this is no identity of the form {{\"id\", \"privKey\", \"pubKey\"}}: {error}")
+            format!(
+                "invalid identity, expected JSON of the form {{\"id\", \"privKey\", \"pubKey\"}}: \
+                 {error}"
+            )
         })?;
         let bytes = base64("privKey", &json.private)?;
         let key = Keypair::from_protobuf_encoding(&ed25519(&bytes)?)
@@ -157,7 +160,7 @@ impl Identity {
 }
 
 fn base64(field: &str, text: &str) -> Result<Vec<u8>, String> {
-    BASE64.decode(text.as_bytes()).map_err(|error| format!("{field} is no base64: {error}"))
+    BASE64.decode(text.as_bytes()).map_err(|error| format!("{field} is not valid base64: {error}"))
 }
 
 /// Checks that a protobuf holds an Ed25519 key, and returns it. Field 1 is the type, field 2 the key.
@@ -170,7 +173,8 @@ fn ed25519(bytes: &[u8]) -> Result<Vec<u8>, String> {
         _ => return Err("privKey holds no key in libp2p's encoding".into()),
     };
     Err(format!(
-        "its key is of the kind {kind}, but nodes have Ed25519 keys: move the file away, and a new identity is made"
+        "its key is of type {kind}, but nodes need Ed25519 keys: move the file away, and the node \
+         creates a new identity with a new peer id"
     ))
 }
 
@@ -240,11 +244,11 @@ mod tests {
         let others: Json = serde_json::from_str(&other.to_json()).unwrap();
         assert!(json(&|json| json.id = other.id().to_string()).contains("but its key is that of"));
         assert!(json(&|json| json.public = others.public.clone()).contains("does not belong"));
-        assert!(json(&|json| json.private = "%".into()).contains("no base64"));
+        assert!(json(&|json| json.private = "%".into()).contains("not valid base64"));
         assert!(json(&|json| json.private = BASE64.encode(&[8, 0, 18, 0])).contains("kind RSA"));
         assert!(json(&|json| json.private = BASE64.encode(&[8, 2, 18, 0])).contains("secp256k1"));
         assert!(json(&|json| json.private = BASE64.encode(b"?")).contains("no key in libp2p"));
-        assert!(Identity::from_json("{}").unwrap_err().contains("this is no identity"));
+        assert!(Identity::from_json("{}").unwrap_err().contains("invalid identity"));
     }
 
     #[test]

@@ -230,10 +230,12 @@ pub enum Error {
     #[error("cannot set up gossip: {0}")]
     Gossip(String),
     /// mDNS could not be started.
-    #[error("cannot look for peers on the local network: {0}; do without by --no-mdns")]
+    #[error("cannot look for peers on the local network: {0}; turn this off with --no-mdns")]
     Mdns(std::io::Error),
     /// The bridge's thread could not be started.
-    #[error("cannot start the bridge's thread: {0}; `ulimit -u` shows how many this user may have")]
+    #[error(
+        "cannot start the networking thread: {0}; `ulimit -u` shows how many this user may have"
+    )]
     Thread(std::io::Error),
 }
 

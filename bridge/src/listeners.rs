@@ -65,7 +65,8 @@ pub(crate) fn check(
         return Err(Error::QuicInPrivate(address.clone()));
     }
     if !has_certificate && websocket::is_secure(address) {
-        let why = "it takes a certificate: give --listen-cert and --listen-key".to_owned();
+        let why =
+            "this address needs a certificate: give --listen-cert and --listen-key".to_owned();
         return Err(Error::Listen { address: address.clone(), why });
     }
     Ok(())

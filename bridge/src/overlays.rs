@@ -26,7 +26,10 @@ pub enum Carried {
 type Overlay = Box<dyn Fn(PeerId, IpAddr) -> Option<Carried> + Send>;
 
 #[derive(Debug, thiserror::Error)]
-#[error("that leads through the private network or the tunnel that this connection would carry")]
+#[error(
+    "routing loop: the address leads through the private network or the tunnel that this \
+     connection would carry"
+)]
 pub(crate) struct Loop;
 
 pub(crate) struct Overlays {

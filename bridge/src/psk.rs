@@ -56,7 +56,8 @@ impl PrivateKey {
         let lines: Vec<_> = text.lines().map(str::trim_end).collect();
         let [head, encoding, key] = *lines.get(..3).unwrap_or_default() else {
             return Err(
-                "a key has three lines: /key/swarm/psk/1.0.0/, /base16/ and 64 digits".into()
+                "a key file must have three lines: /key/swarm/psk/1.0.0/, /base16/ and 64 digits"
+                    .into(),
             );
         };
         if head != "/key/swarm/psk/1.0.0/" {
@@ -67,7 +68,7 @@ impl PrivateKey {
         }
         let bytes = data_encoding::HEXLOWER_PERMISSIVE
             .decode(key.as_bytes())
-            .map_err(|error| format!("its third line is no hexadecimal number: {error}"))?;
+            .map_err(|error| format!("its third line is not hexadecimal: {error}"))?;
         let bytes = <[u8; 32]>::try_from(bytes)
             .map_err(|bytes| format!("its key has {} bytes, not 32", bytes.len()))?;
         Ok(Self(PreSharedKey::new(bytes)))

@@ -30,7 +30,7 @@ pub enum SendError {
         free: usize,
     },
     /// The message is too large for the lane.
-    #[error("a message of {length} bytes is over the lane's bound of {max}: open a stream for it")]
+    #[error("a message of {length} bytes exceeds the lane's limit of {max}: open a stream for it")]
     TooLarge {
         /// Its length.
         length: usize,

@@ -42,7 +42,7 @@ fn read(text: &str) -> Result<Multiaddr, String> {
         "tcp" => return Err("only /p2p/ID may follow a port".to_owned()),
         "ws" => (Some(Protocol::Ws(path.into())), Some(80)),
         "wss" => (Some(Protocol::Wss(path.into())), Some(443)),
-        _ => return Err(format!("peers are not reached by {scheme}://")),
+        _ => return Err(format!("{scheme}:// is not supported for peers")),
     };
     let (name, port) = match place.rsplit_once(':').filter(|_| !place.ends_with(']')) {
         Some((name, port)) => (name, port.parse().map_err(|_| "a port is a number up to 65535")?),
@@ -60,13 +60,13 @@ fn multiaddress(text: &str) -> Result<Multiaddr, String> {
 fn host(name: &str) -> Result<Protocol<'_>, &'static str> {
     if let Some(inner) = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
         let ip = inner.parse::<Ipv6Addr>();
-        return ip.map(Protocol::Ip6).map_err(|_| "brackets are for an address of IPv6");
+        return ip.map(Protocol::Ip6).map_err(|_| "only an IPv6 address may be in brackets");
     }
     let is_of_name = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
     match name.parse::<Ipv4Addr>() {
         Ok(ip) => Ok(Protocol::Ip4(ip)),
         Err(_) if name.is_empty() => Err("it has no host"),
         Err(_) if name.chars().all(is_of_name) => Ok(Protocol::Dns(name.into())),
-        Err(_) => Err("a host is a name, an address of IPv4, or one of IPv6 in brackets"),
+        Err(_) => Err("the host must be a name, an IPv4 address, or an IPv6 address in brackets"),
     }
 }

@@ -139,8 +139,10 @@ impl Node {
             None => match addresses.into_iter().next() {
                 Some(address) => DialOpts::unknown_peer_id().address(address).build(),
                 None if self.is_private => {
-                    return self
-                        .fail_dial(dial, "no such host, or QUIC, which a private network lacks");
+                    return self.fail_dial(
+                        dial,
+                        "no such host, or a QUIC address, which cannot be used with a network key",
+                    );
                 }
                 None => return self.fail_dial(dial, "no such host"),
             },

@@ -138,8 +138,8 @@ impl Node {
         self.counters.add(&self.counters.gossip_frames_in, 1);
         let Some(messages) = batch::decode(&message.data) else {
             self.counters.add(&self.counters.gossip_garbage, 1);
-            let why = "it is no frame, which is the byte 01 and then, for each message, its length in four bytes \
-                       and its CBOR";
+            let why = "invalid frame: a frame is the byte 01 and then, for each message, its \
+                length in four bytes and its CBOR";
             self.tell_guest(from, topic, Fault::Frame, why);
             return self.refuse(Some(from), None, Refusal::Malformed);
         };

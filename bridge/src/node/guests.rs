@@ -73,7 +73,7 @@ impl Node {
 
     /// Answers a guest's message that cannot be read. Gossip on its own topic is all that it is known to hear.
     pub(super) fn tell_guest(&mut self, peer: PeerId, topic: &str, fault: Fault, why: &str) {
-        let why = format!("a message is dropped: {why}");
+        let why = format!("a message was dropped: {why}");
         if self.note_fault(peer, fault, &why) {
             let (topic, notice) =
                 (IdentTopic::new(in_network(topic)), format!("{NOTICE}{peer}: {why}"));

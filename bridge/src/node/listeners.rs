@@ -87,7 +87,8 @@ impl Node {
         if !self.handle_lost_relay(id, Instant::now())
             && let Err(error) = reason
         {
-            tracing::error!("no longer listening on {addresses:?}: {error}");
+            let addresses: Vec<String> = addresses.iter().map(Multiaddr::to_string).collect();
+            tracing::error!("no longer listening on {}: {error}", addresses.join(", "));
         }
     }
 

@@ -75,7 +75,7 @@ impl Node {
         if !self.refusals.is_new((peer, host, reason.name()), Instant::now()) {
             return;
         }
-        let who = peer.map_or_else(|| "a stranger".to_owned(), |peer| peer.to_string());
+        let who = peer.map_or_else(|| "an unidentified peer".to_owned(), |peer| peer.to_string());
         let at = address.as_ref().map(|address| format!(" at {address}")).unwrap_or_default();
         if matches!(reason, Refusal::HandshakeFailed(_)) && !self.is_private {
             // Without a network key, this is mostly a peer that has dialed several addresses and connected by another.

@@ -37,7 +37,7 @@ impl Relays {
             peer.is_none() || !is_dialable(&address) || is_relayed(relay)
         });
         if let Some(address) = wrong.cloned() {
-            let why = "a relay is named like /ip4/192.0.2.7/tcp/4001/p2p/ID".to_owned();
+            let why = "write a relay's address like /ip4/192.0.2.7/tcp/4001/p2p/ID".to_owned();
             return Err(Error::Listen { address, why });
         }
         let waiting = relays.iter().map(|relay| (now, relay.clone())).collect();

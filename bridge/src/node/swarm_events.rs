@@ -253,7 +253,7 @@ impl Node {
                 self.refuse(Some(conn.peer), Some(conn.address.clone()), reason);
             }
             Report::NotSynod => {
-                let why = "it speaks libp2p but is no node of Synod";
+                let why = "it speaks libp2p but is not a Synod node";
                 self.fail_connection(conn.peer, conn.id, why);
                 self.fail_waiting(conn.peer, why);
                 self.add_guest(conn);
@@ -312,9 +312,9 @@ impl Node {
     /// new process for the old one and send it no subscriptions.
     pub(super) fn handle_restart(&mut self, conn: &Conn, now: Instant) {
         self.counters.add(&self.counters.restarts, 1);
-        tracing::info!("{} was restarted: connecting with it anew", conn.peer);
+        tracing::info!("{} was restarted: reconnecting", conn.peer);
         if let Some(dial) = self.dials.remove(&conn.id) {
-            self.fail_dial(dial, "it was restarted: connecting anew");
+            self.fail_dial(dial, "it was restarted: reconnecting");
         }
         self.disconnect(conn.peer);
         self.dial_at = now;

@@ -49,10 +49,11 @@ impl Key {
     /// Returns what is wrong with it, as a message for the user.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        let bytes =
-            BASE64.decode(text.as_bytes()).map_err(|e| format!("the key is no base64: {e}"))?;
+        let bytes = BASE64
+            .decode(text.as_bytes())
+            .map_err(|e| format!("the key is not valid base64: {e}"))?;
         let pair = Keypair::from_protobuf_encoding(&without_copy(&bytes)).map_err(|_| {
-            "the key is no private key of libp2p, Ed25519 or RSA with 2,048 to 4,096 bits"
+            "the key is not a libp2p private key: use Ed25519, or RSA with 2,048 to 4,096 bits"
                 .to_owned()
         })?;
         Ok(Self { pair, text: text.to_owned() })

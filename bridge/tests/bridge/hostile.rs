@@ -156,5 +156,5 @@ async fn what_cannot_be_started_is_refused_in_words() {
     let error = start(&|config| config.limits.gossip_transmit = 65_536);
     assert!(error.contains("gossip_transmit"), "{error}");
     let error = start(&|config| config.peers = vec!["/ip4/10.0.0.1".parse().unwrap()]);
-    assert!(error.contains("/ip4/10.0.0.1 is no address"), "{error}");
+    assert!(error.contains("/ip4/10.0.0.1 is not a dialable address"), "{error}");
 }

@@ -42,7 +42,7 @@ fn what_is_no_address_is_refused_with_the_reason() {
         ("alpha:70000", "65535"),
         ("::1:7", "brackets"),
         ("[alpha]:7", "IPv6"),
-        ("ws://ada@alpha:7", "a host is"),
+        ("ws://ada@alpha:7", "the host must be"),
         ("alpha:7/ws", "only /p2p/ID"),
         ("http://alpha:7", "http://"),
         ("alpha:7/p2p/nobody", "is not an address"),
