@@ -66,8 +66,8 @@ pub struct ReceiveBuffer {
 pub enum Warning {
     /// The interface is down.
     #[error(
-        "interface {interface} is down, and nothing comes in by it until \
-         `ip link set dev {interface} up`"
+        "interface {interface} is down, and receives nothing until you run `ip link set dev \
+         {interface} up`"
     )]
     Down {
         /// The interface's name.
@@ -75,8 +75,8 @@ pub enum Warning {
     },
     /// The interface lacks the `MULTICAST` flag.
     #[error(
-        "interface {interface} is not marked as carrying multicast; should nothing come \
-         in, try `ip link set dev {interface} multicast on`"
+        "interface {interface} is not marked as carrying multicast; if nothing is received, try \
+         `ip link set dev {interface} multicast on`"
     )]
     NotMulticast {
         /// The interface's name.
@@ -84,8 +84,8 @@ pub enum Warning {
     },
     /// The receive buffer is smaller than requested.
     #[error(
-        "the receive buffer is {bytes} bytes of {wanted}, and bursts beyond it are lost; \
-         `sysctl -w net.core.rmem_max={wanted}` or CAP_NET_ADMIN gives the whole",
+        "the receive buffer has only {bytes} of {wanted} bytes, and bursts beyond it are lost; \
+         `sysctl -w net.core.rmem_max={wanted}` or CAP_NET_ADMIN allows the full size",
         bytes = .0.bytes, wanted = .0.wanted
     )]
     SmallBuffer(ReceiveBuffer),

@@ -38,7 +38,7 @@ pub enum ParseJoinSpecError {
     #[error("`{0}` is not an IPv4 address; write GROUP:PORT or GROUP:PORT%INTERFACE")]
     Address(Box<str>),
     /// The part after the `%` cannot be the name of an interface.
-    #[error("`{0}` can be neither an interface's name nor an IPv4 address")]
+    #[error("`{0}` is neither a valid interface name nor an IPv4 address")]
     Interface(Box<str>),
     /// There is no port.
     #[error("`{0}` has no port; write GROUP:PORT or GROUP:PORT%INTERFACE")]
@@ -180,14 +180,14 @@ mod tests {
                 "prices:20005",
                 "`prices` is not an IPv4 address; write GROUP:PORT or GROUP:PORT%INTERFACE",
             ),
-            ("239.0.0.2:20005%", "`` can be neither an interface's name nor an IPv4 address"),
+            ("239.0.0.2:20005%", "`` is neither a valid interface name nor an IPv4 address"),
             (
                 "239.0.0.2:20005%a name",
-                "`a name` can be neither an interface's name nor an IPv4 address",
+                "`a name` is neither a valid interface name nor an IPv4 address",
             ),
             (
                 "239.0.0.2:20005%sixteen-letters-",
-                "`sixteen-letters-` can be neither an interface's name nor an IPv4 address",
+                "`sixteen-letters-` is neither a valid interface name nor an IPv4 address",
             ),
         ] {
             assert_eq!(parse(text), Err(message.to_owned()), "{text}");

@@ -255,13 +255,15 @@ pub(super) fn claim_error(what: &str, error: ClaimError) -> NetworkError {
                 format!("process {process} ({command})")
             });
             NetworkError::Cannot(format!(
-                "{what} is carried on this host already, by {who}: one node of a host carries a group \
-                 and port, or it would be carried twice; `synod tunnel rm` takes it off the other"
+                "{what} is carried on this host already, by {who}: one node of a host carries a \
+                 group and port, or it would be carried twice; `synod tunnel rm` on the other \
+                 node frees it"
             ))
         }
         ClaimError::Releasing(process) => NetworkError::Cannot(format!(
-            "{what} is still being taken out of the kernel for a node that was killed, by process {process}: \
-             try again; if that process hangs, end it, and then `synod doctor --fix-network`"
+            "{what} is still being removed from the kernel for a node that was killed, by process \
+             {process}: try again; if that process hangs, end it, and then `synod doctor \
+             --fix-network`"
         )),
         ClaimError::Kernel(why) => NetworkError::Kernel { what: format!("claiming {what}"), why },
     }

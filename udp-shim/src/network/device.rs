@@ -60,7 +60,10 @@ impl DeviceSpec {
     /// Why nobody may ask for such a device.
     pub(super) fn problem(&self) -> Option<String> {
         if !is_device_name(&self.name) {
-            return Some(format!("{:?} is no name for a private network's device", self.name));
+            return Some(format!(
+                "{:?} is not a valid name for a private network's device",
+                self.name
+            ));
         }
         if self.addresses.len() > MAX_ADDRESSES {
             return Some(format!("a device has {MAX_ADDRESSES} addresses at most"));
@@ -71,7 +74,9 @@ impl DeviceSpec {
             });
             let is_inside = self.addresses.iter().any(|range| range.contains((*address).into()));
             if !domain.ends_with(DOMAIN) || !is_plain || !is_inside {
-                return Some(format!("{domain:?} at {address} is no domain of a private network"));
+                return Some(format!(
+                    "{domain:?} at {address} is not a domain of a private network"
+                ));
             }
         }
         let foreign = self.addresses.iter().find(|prefix| !prefix.is_private());
@@ -89,8 +94,9 @@ impl DeviceSpec {
         let taken = netlink::routed()?;
         for prefix in &self.addresses {
             if let Some(other) = taken.iter().find(|other| other.overlaps(prefix)) {
-                let text =
-                    format!("{prefix} overlaps with {other}, which this host reaches another way");
+                let text = format!(
+                    "{prefix} overlaps with {other}, to which this host already has a route"
+                );
                 return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
             }
         }
@@ -133,7 +139,8 @@ pub fn is_device_name(name: &str) -> bool {
 fn open_tun(name: &str) -> io::Result<OpenDevice> {
     // The library would create the driver's file, and attach to a persistent device of somebody else.
     std::fs::File::options().read(true).write(true).open("/dev/net/tun").map_err(|e| {
-        let how = "load it by `sudo modprobe tun`; a container needs --device /dev/net/tun";
+        let how =
+            "load the tun module with `sudo modprobe tun`; a container needs --device /dev/net/tun";
         io::Error::new(e.kind(), format!("/dev/net/tun: {e}: {how}"))
     })?;
     if Interfaces::index_of(name).is_ok() {
@@ -187,7 +194,10 @@ mod tests {
             assert_eq!(spec(name, "10.1.1.1/24").problem(), None);
         }
         for name in ["", "all", "-x", "tun%d", "a b", "syn-", "syn-../x", "syn-aaaaaaaaaaaa"] {
-            assert!(spec(name, "10.1.1.1/24").problem().unwrap().contains("no name"), "{name}");
+            assert!(
+                spec(name, "10.1.1.1/24").problem().unwrap().contains("not a valid name"),
+                "{name}"
+            );
         }
         assert!(spec("syn-a", "1.1.1.1/24").problem().unwrap().contains("private"));
         let named = |address: [u8; 4], domain: &str| DeviceSpec {
@@ -198,7 +208,7 @@ mod tests {
         for (address, domain) in
             [([8, 8, 8, 8], "a.synod"), ([10, 1, 1, 254], "com"), ([10, 1, 1, 254], "a b.synod")]
         {
-            assert!(named(address, domain).problem().unwrap().contains("no domain"), "{domain}");
+            assert!(named(address, domain).problem().unwrap().contains("not a domain"), "{domain}");
         }
     }
 }

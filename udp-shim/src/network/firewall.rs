@@ -23,9 +23,9 @@ pub fn loopback_problem(group: Ipv4Addr) -> Result<Option<String>, JoinError> {
     let port = sender.local_addr().map_err(kernel("asking for a port"))?.port();
     let shut = |how, rule| {
         Ok(Some(format!(
-            "a firewall of this host {how} what is sent on lo: nothing that a tunnel carries is heard here; let it \
-             accept what goes out and comes in by lo (`nft insert rule inet filter {rule} lo accept`, or as it is \
-             called there)"
+            "a firewall of this host {how} what is sent on lo: nothing that a tunnel carries is \
+             heard here; let it accept what goes out and comes in by lo (`nft insert rule inet \
+             filter {rule} lo accept`, with your firewall's table and chain)"
         )))
     };
     match sender.send_to(b"", to) {

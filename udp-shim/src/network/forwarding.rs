@@ -85,7 +85,7 @@ impl Need {
             self.is_guarded = !forwards(HOST)? && (!is_on || has_guard || self.is_guarded);
             if !self.is_guarded && !forwards(name)? {
                 return Err(io::Error::other(
-                    "this host is a router, whose administrator has excepted that interface",
+                    "this host is a router, and forwarding is disabled for that interface",
                 ));
             }
             match (self.is_guarded, has_guard) {

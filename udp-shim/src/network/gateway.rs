@@ -45,7 +45,7 @@ impl Gateway {
     /// Why nobody may ask for it.
     pub(super) fn problem(&self) -> Option<String> {
         if !is_device_name(&self.device) {
-            return Some(format!("{:?} is no private network's device", self.device));
+            return Some(format!("{:?} is not the device of a private network", self.device));
         }
         if self.to.len().max(self.behind.len()) > MAX_RANGES {
             return Some(format!("a private network leads to {MAX_RANGES} ranges at most"));
@@ -55,7 +55,7 @@ impl Gateway {
         };
         let foreign =
             self.to.iter().filter(|it| !is_block(it)).chain(&self.behind).find(|it| !it.is_route());
-        foreign.map(|range| format!("{range} is no range of IPv4 for private use"))
+        foreign.map(|range| format!("{range} is not a private IPv4 range"))
     }
 
     /// The table and its rules. They hide the members behind this host's address, since hosts of the range know no way to them.
@@ -94,7 +94,7 @@ impl Gateways {
         if !Devices::list().has(&gateway.device) {
             // It may have been one, until somebody removed it.
             self.0.remove(&gateway.device);
-            let text = format!("{:?} is no private network's device", gateway.device);
+            let text = format!("{:?} is not the device of a private network", gateway.device);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
         let routed = lead(gateway);
@@ -144,8 +144,9 @@ fn lead(gateway: &Gateway) -> io::Result<()> {
     for range in gateway.to.iter().filter(|range| !before.contains(range)) {
         match others.iter().find(|other| other.overlaps(range)) {
             Some(other) => {
-                let text =
-                    format!("{range} overlaps with {other}, which this host reaches another way");
+                let text = format!(
+                    "{range} overlaps with {other}, to which this host already has a route"
+                );
                 refused = Some(io::Error::new(io::ErrorKind::AddrInUse, text));
             }
             None => netlink::add_range(*range, interface)?,
@@ -175,7 +176,9 @@ mod tests {
         assert_eq!(gateway("syn-a", "192.168.5.0/24").problem(), None);
         for device in ["eth0", "lo"] {
             let refused = Gateways::default().set(&gateway(device, "192.168.5.0/24"));
-            assert!(refused.unwrap_err().to_string().contains("no private network's device"));
+            assert!(
+                refused.unwrap_err().to_string().contains("not the device of a private network")
+            );
         }
         for (device, range) in [
             ("syn-a\" x", "192.168.5.0/24"),

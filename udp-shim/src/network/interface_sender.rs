@@ -271,8 +271,9 @@ impl InterfaceSender {
     pub(super) fn stand_ins_on_lo(&self) -> Option<String> {
         self.has_refused.load(Ordering::Relaxed).then(|| {
             format!(
-                "sources with stand-ins are heard on lo, because the group's route leads there or a firewall drops \
-                 127.64.0.0/10 on {}: listeners that hear that interface only, as Java's do, miss them",
+                "sources with stand-ins are heard on lo, because the group's route leads there or \
+                 a firewall drops 127.64.0.0/10 on {}: listeners that are bound to that \
+                 interface, as Java's do, miss them",
                 lock(&self.target).interface.name
             )
         })

@@ -82,7 +82,8 @@ fn interface_names() -> Result<Vec<String>, NetworkError> {
     let names: Vec<String> = interfaces.non_loopback().map(|one| one.name.to_string()).collect();
     match names.iter().find(|name| !mirror::is_valid_name(name)) {
         Some(name) => Err(NetworkError::Cannot(format!(
-            "a network interface is called {name:?}, which no rule can name: give it another name"
+            "a network interface is called {name:?}, which cannot be used in a firewall rule: \
+             rename the interface"
         ))),
         None => Ok(names),
     }
@@ -160,7 +161,8 @@ impl KernelConfig {
     pub(super) fn repair(&self, with_rules: bool) -> Vec<String> {
         let mut reports = match self.restore_routes() {
             Ok(groups) => {
-                let report = |group| format!("the route to {group} was gone, and is there again");
+                let report =
+                    |group| format!("the route to {group} was gone, and has been restored");
                 groups.into_iter().map(report).collect()
             }
             Err(e) => vec![e.to_string()],
@@ -170,17 +172,22 @@ impl KernelConfig {
             Err(e) => reports.push(e.to_string()),
         }
         match self.update_interfaces() {
-            Ok(true) => reports
-                .push("there are other network interfaces now: the rules are for them, too".into()),
+            Ok(true) => reports.push(
+                "the network interfaces have changed: the tunnel's firewall rules were updated"
+                    .into(),
+            ),
             Ok(false) => {}
             Err(e) => reports.push(e.to_string()),
         }
         match if with_rules { self.restore_rules() } else { Ok(None) } {
-            Ok(Some(Damage::Flushed)) => {
-                reports.push("somebody had flushed the rules, which are there again".to_owned())
-            }
+            Ok(Some(Damage::Flushed)) => reports.push(
+                "another program flushed the rules of the tunnel: they have been restored"
+                    .to_owned(),
+            ),
             Ok(Some(Damage::Changed)) => reports.push(
-                "somebody had changed the rules, perhaps by loading saved ones: they are right again".to_owned(),
+                "another program changed the rules of the tunnel, perhaps by loading saved ones: \
+                 they have been restored"
+                    .to_owned(),
             ),
             Ok(None) => {}
             Err(e) => reports.push(e.to_string()),
@@ -210,7 +217,8 @@ impl KernelConfig {
         probed.blocked.clone().or_else(|| {
             let name = &probed.without_carrier.as_ref()?.name;
             Some(format!(
-                "{name} has no carrier, so groups of IPv6 may not be heard until it has: see to its cable or link"
+                "{name} has no carrier, so IPv6 groups may not be received: check its cable or \
+                 link"
             ))
         })
     }
@@ -365,8 +373,8 @@ impl KernelConfig {
         for group in &state.routes {
             if !self.add_route(*group)? && redirects && !is_own(group) {
                 remarks.push(format!(
-                    "there is a route to {group} already, which is left as it is: applications send \
-                     from the address that it says"
+                    "there is a route to {group} already, which is left as it is: applications \
+                     send from that route's source address"
                 ));
             }
         }
@@ -390,7 +398,7 @@ pub(super) fn remove(state: &NetworkState, path: &Path) -> Result<(), NetworkErr
     let shared = shared_routes(path, &state.table);
     for group in state.routes.iter().filter(|group| !shared.contains(group)) {
         let removed = netlink::remove_route(*group, state.address);
-        removed.map_err(kernel(format!("taking out the route to {group}")))?;
+        removed.map_err(kernel(format!("removing the route to {group}")))?;
     }
     forget_flows(&state.routes)
 }

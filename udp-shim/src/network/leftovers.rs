@@ -32,8 +32,8 @@ pub fn restore(path: &Path) -> Result<bool, NetworkError> {
             Location::Elsewhere(file) => {
                 let file = file.map(|file| file.display().to_string());
                 return Err(error(format!(
-                    "it tells of another network namespace, and can be taken out from there alone: \
-                     nsenter --net={} synod doctor --fix-network --data DIR",
+                    "it lists changes in another network namespace, which can only be undone from \
+                     there: nsenter --net={} synod doctor --fix-network --data DIR",
                     file.as_deref().unwrap_or("FILE")
                 )));
             }
@@ -103,7 +103,7 @@ pub fn remove_leftovers() -> Result<Leftovers, NetworkError> {
     }
     for (group, from) in &leftovers.routes {
         let removed = netlink::remove_route(*group, *from);
-        removed.map_err(kernel(format!("taking out the route to {group}")))?;
+        removed.map_err(kernel(format!("removing the route to {group}")))?;
     }
     if !leftovers.is_empty() {
         forget_flows(&leftovers.routes.iter().map(|(group, _)| *group).collect::<Vec<_>>())?;

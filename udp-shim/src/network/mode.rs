@@ -93,8 +93,8 @@ impl FromStr for Mode {
             let [first, second, last] = Self::ALL.map(Self::name);
             let known = format!("{first}, {second} and {last}");
             match text {
-                "tun" => format!("`tun` is not in this version; there are {known}"),
-                _ => format!("`{text}` is no way to capture; those are {known}"),
+                "tun" => format!("`tun` is not in this version; the capture modes are {known}"),
+                _ => format!("`{text}` is not a capture mode; the modes are {known}"),
             }
         })
     }
@@ -112,11 +112,11 @@ mod tests {
         let error = |text: &str| text.parse::<Mode>().unwrap_err();
         assert_eq!(
             error("sniff"),
-            "`sniff` is no way to capture; those are join, redirect and mirror"
+            "`sniff` is not a capture mode; the modes are join, redirect and mirror"
         );
         assert_eq!(
             error("tun"),
-            "`tun` is not in this version; there are join, redirect and mirror"
+            "`tun` is not in this version; the capture modes are join, redirect and mirror"
         );
     }
 }

@@ -68,10 +68,10 @@ impl MulticastInterface {
         )) {
             Ok(text) if text.trim() == "0" => None,
             Ok(_) => Some(format!(
-                "IPv6 is switched off on {name}: `sysctl -w net.ipv6.conf.{name}.disable_ipv6=0`, or leave out the \
-                 groups of IPv6"
+                "IPv6 is switched off on {name}: `sysctl -w net.ipv6.conf.{name}.disable_ipv6=0`, \
+                 or leave out the IPv6 groups"
             )),
-            Err(_) => Some("this host has no IPv6: leave out the groups of it".to_owned()),
+            Err(_) => Some("this host has no IPv6: leave out the IPv6 groups".to_owned()),
         };
         disabled("lo").or_else(|| disabled(&self.name))
     }

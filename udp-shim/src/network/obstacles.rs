@@ -21,8 +21,8 @@ pub(super) fn missing_route(groups: &[IpAddr]) -> Option<String> {
     let group = groups.iter().find(|group| matches!(interface_to(**group), Ok(None)))?;
     let card = MulticastInterface::of(groups).map_or_else(|_| "CARD".to_owned(), |one| one.name);
     Some(format!(
-        "no route leads to {group} any more, so programs that name no card can neither send to it nor join it: bring \
-         the route back, or `ip route add 224.0.0.0/4 dev {card}`"
+        "no route leads to {group} any more, so programs that choose no interface can neither \
+         send to it nor join it: bring the route back, or `ip route add 224.0.0.0/4 dev {card}`"
     ))
 }
 

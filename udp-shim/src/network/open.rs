@@ -24,7 +24,7 @@ use std::time::Instant;
 
 /// What those should know who get `redirect` without having asked for it.
 const REDIRECT_COST: &str =
-    " (listeners that are tied to a card, as Java's are, hear nothing, not even this host)";
+    " (listeners that are bound to an interface, as Java's are, hear nothing, not even this host)";
 
 /// The broadcast address of `lo`.
 const LO_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
@@ -55,9 +55,9 @@ impl Opened {
         opened.remarks.extend(leftovers.and_then(|leftovers| match leftovers {
             Ok(leftovers) if leftovers.is_empty() => None,
             Ok(leftovers) => {
-                Some(format!("what a killed node had left here is taken out: {leftovers}"))
+                Some(format!("removed what a killed node had left in the kernel: {leftovers}"))
             }
-            Err(e) => Some(format!("what killed nodes may have left here is not known: {e}")),
+            Err(e) => Some(format!("cannot check for kernel changes left by killed nodes: {e}")),
         }));
         Ok(opened)
     }
@@ -69,17 +69,20 @@ impl Opened {
             (Some(mode), _) => Self::by(mode, spec),
             (None, Some(group)) => Self::by(Mode::Mirror, spec).map_err(|why| {
                 NetworkError::Cannot(format!(
-                    "{}, and that cannot be: {why}",
+                    "{}; but mirror is unavailable: {why}",
                     GroupsError::TakesMirror(*group)
                 ))
             }),
             (None, None) => match spec.groups.destinations() {
-                Err(GroupsError::TooManyPairs(pairs)) => Self::by(Mode::Mirror, spec).map_err(|why| {
-                    NetworkError::Cannot(format!(
-                        "{pairs} pairs of a group and a port take `mirror`, and mirror cannot be: {why}. Or name only the \
-                         ports that the application uses: other captures carry {MAX_DESTINATIONS} pairs a tunnel"
-                    ))
-                }),
+                Err(GroupsError::TooManyPairs(pairs)) => {
+                    Self::by(Mode::Mirror, spec).map_err(|why| {
+                        NetworkError::Cannot(format!(
+                            "{pairs} pairs of a group and a port need `mirror`, which is \
+                             unavailable: {why}. Or name only the ports that the application \
+                             uses: other captures carry {MAX_DESTINATIONS} pairs a tunnel"
+                        ))
+                    })
+                }
                 _ => Self::with_fallback(Mode::Mirror, spec),
             },
         }
@@ -98,8 +101,9 @@ impl Opened {
                 if opened.mode == next {
                     let (by, better) = (next.name(), mode.name());
                     let cost = if next == Mode::Redirect { REDIRECT_COST } else { "" };
-                    let remark =
-                        format!("it captures by {by}{cost}, because {better} cannot be: {why}");
+                    let remark = format!(
+                        "it captures by {by}{cost}, because {better} is unavailable: {why}"
+                    );
                     opened.remarks.insert(0, remark);
                 }
                 Ok(opened)
@@ -112,11 +116,13 @@ impl Opened {
     pub(super) fn by(mode: Mode, spec: &NetworkSpec) -> Result<Self, NetworkError> {
         match mode {
             Mode::Join if spec.tcp.is_some() => {
-                let why = "TCP is carried by rules, which `mirror` and `redirect` put in: leave `--tcp` out";
+                let why = "TCP needs the firewall rules of `mirror` or `redirect`, and `join` has \
+                    none: leave `--tcp` out";
                 Err(NetworkError::Cannot(why.to_owned()))
             }
             Mode::Redirect if spec.groups.groups().is_empty() => {
-                let why = "it diverts groups, and this tunnel has none: broadcast alone takes `mirror` or `join`";
+                let why = "it diverts groups, and this tunnel has none: broadcast alone needs \
+                    `mirror` or `join`";
                 Err(NetworkError::Cannot(format!("`redirect` is of no use here: {why}")))
             }
             Mode::Join => Self::join(spec),
@@ -140,9 +146,9 @@ impl Opened {
             let join = match Join::open(&JoinSpec::new(actual(spec, to)?, Interface::ByRoute)) {
                 Err(JoinError::NoRoute(_)) => {
                     remarks.push(format!(
-                        "{NO_ROUTE_LED} {0} when the tunnel was opened: until one does nothing of it is \
-                         carried, except by `--lo`; `ip route add {0}/32 dev lo` lets applications that choose \
-                         no interface send",
+                        "{NO_ROUTE_LED} {0} when the tunnel was opened: until there is a route, \
+                         its datagrams are not carried, except by `--lo`; `ip route add {0}/32 \
+                         dev lo` lets applications that choose no interface send",
                         to.ip()
                     ));
                     Join::open(&JoinSpec::new(to, Interface::Name("lo".into())))?
@@ -160,7 +166,8 @@ impl Opened {
     fn redirect(spec: &NetworkSpec) -> Result<Self, NetworkError> {
         let tool = find_tool().map_err(NetworkError::Cannot)?;
         if tool != Tool::Nft && spec.tcp.is_some() {
-            let why = "TCP is carried by rules of `nft`, and here is `iptables` alone: `apt-get install nftables`";
+            let why = "TCP is carried by rules of `nft`, but only `iptables` is installed: \
+                `apt-get install nftables`";
             return Err(NetworkError::Cannot(why.to_owned()));
         }
         let (mut captures, mut redirects) = (Vec::new(), Vec::new());
@@ -200,7 +207,8 @@ impl Opened {
 
     fn mirror(spec: &NetworkSpec) -> Result<Self, NetworkError> {
         if find_tool().map_err(NetworkError::Cannot)? != Tool::Nft {
-            let why = "it needs `nft`, and here is `iptables` alone: `apt-get install nftables`";
+            let why =
+                "it needs `nft`, but only `iptables` is installed: `apt-get install nftables`";
             return Err(NetworkError::Cannot(why.to_owned()));
         }
         let families = spec.groups.families();
@@ -301,6 +309,7 @@ pub(super) fn find_tool() -> Result<Tool, String> {
     };
     let tools = [Tool::Nft, Tool::Iptables];
     tools.into_iter().find(is_there).ok_or_else(|| {
-        "it needs `nft` or `iptables`, and neither is here: `apt-get install nftables`".to_owned()
+        "it needs `nft` or `iptables`, and neither is installed: `apt-get install nftables`"
+            .to_owned()
     })
 }

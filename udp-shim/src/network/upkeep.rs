@@ -53,7 +53,7 @@ impl Upkeep {
         }
         match self.interface_sender.as_ref().map_or(Ok(None), |sender| sender.follow_route()) {
             Ok(Some(name)) => {
-                reports.push(format!("what comes of other hosts arrives on {name} now"));
+                reports.push(format!("datagrams from other hosts arrive on {name} now"));
             }
             Ok(None) => {}
             Err(e) => reports.push(e.to_string()),

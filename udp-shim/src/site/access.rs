@@ -149,7 +149,9 @@ impl OpenPorts {
             let (ports, protocol) =
                 text.split_once('/').map_or((&**text, None), |it| (it.0, Some(it.1)));
             let (Ok(ports), None | Some("tcp" | "udp")) = (ports.parse::<Ports>(), protocol) else {
-                return Err(format!("{text:?} is no port: write 631, 80/tcp or 5000-5010/udp"));
+                return Err(format!(
+                    "{text:?} is not a valid port: write 631, 80/tcp or 5000-5010/udp"
+                ));
             };
             open.tcp.extend((protocol != Some("udp")).then_some(ports));
             open.udp.extend((protocol != Some("tcp")).then_some(ports));

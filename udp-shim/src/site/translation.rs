@@ -108,10 +108,11 @@ impl Translation {
         let mut names = self.lans.iter().map(|lan| &lan.interface).chain(&self.device);
         let mut pairs = self.lans.iter().flat_map(|lan| &lan.far).chain(&self.near);
         if self.tag.is_empty() || !self.tag.bytes().all(|it| it.is_ascii_alphanumeric()) {
-            Some(format!("{:?} is nothing that rules of ours are called by", self.tag))
+            Some(format!("{:?} is not a valid tag for Synod's firewall rules", self.tag))
         } else if let Some(name) = names.find(|name| !is_plain(name)) {
             Some(format!(
-                "an interface is called {name:?}, which no rule can name: give it another name"
+                "an interface is called {name:?}, which cannot be used in a firewall rule: rename \
+                 the interface"
             ))
         } else {
             pairs

@@ -77,10 +77,10 @@ pub struct Frame<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The frame has an unknown version.
-    #[error("a frame of version {0}, and this node knows {IPV4} to {IPV6_WITH_TTL}")]
+    #[error("unsupported frame version {0}: this node supports {IPV4} to {IPV6_WITH_TTL}")]
     Version(u64),
     /// The bytes at this offset do not match the grammar.
-    #[error("byte {0} of a frame is not what the grammar says")]
+    #[error("malformed frame at byte {0}")]
     Malformed(usize),
     /// A limit is exceeded.
     #[error("a frame with more than {bound} {of}")]

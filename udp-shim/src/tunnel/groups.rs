@@ -56,17 +56,18 @@ pub struct Groups {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupsError {
     /// There is no group, or no port.
-    #[error("a tunnel carries at least one group, or broadcast, and one port")]
+    #[error("a tunnel needs at least one group, or broadcast, and one port")]
     Empty,
     /// An address is not a multicast group.
     #[error("{0} is not a multicast group; those are 224.0.0.0 to 239.255.255.255, and ff00::/8")]
     NotMulticast(IpAddr),
     /// The group's scope is a single host.
-    #[error("{0} is for one host alone, as its scope says: what is sent to it goes nowhere else")]
+    #[error("{0} is for one host alone (interface-local scope), so it cannot be tunneled")]
     OneHost(IpAddr),
     /// The mode does not support IPv6 groups.
     #[error(
-        "{0} is a group of IPv6, which takes `--capture mirror`: what comes of other hosts has to arrive from its own source"
+        "{0} is an IPv6 group, which needs `--capture mirror`: datagrams from other hosts must \
+         keep their source address"
     )]
     TakesMirror(IpAddr),
     /// There are too many groups.
@@ -430,7 +431,7 @@ mod tests {
             (
                 &["239.0.0.2"][..],
                 &[][..],
-                "a tunnel carries at least one group, or broadcast, and one port",
+                "a tunnel needs at least one group, or broadcast, and one port",
             ),
             (
                 &["192.0.2.1"],
@@ -440,7 +441,7 @@ mod tests {
             (
                 &["ff01::5"],
                 &["1"],
-                "ff01::5 is for one host alone, as its scope says: what is sent to it goes nowhere else",
+                "ff01::5 is for one host alone (interface-local scope), so it cannot be tunneled",
             ),
             (&["239.0.0.2"], &["0"], "`0` is not a port; those are 1 to 65535"),
             (
@@ -453,7 +454,7 @@ mod tests {
             assert_eq!(groups(of, ports), Err(why.to_owned()));
         }
         let ipv6 = groups(&["239.0.0.2", "ff02::fb"], &["1"]).unwrap().destinations().unwrap_err();
-        assert!(ipv6.to_string().starts_with("ff02::fb is a group of IPv6, which takes"), "{ipv6}");
+        assert!(ipv6.to_string().starts_with("ff02::fb is an IPv6 group, which needs"), "{ipv6}");
         let many = groups(&["239.0.0.2"], &["any"]).unwrap().destinations().unwrap_err();
         assert!(many.to_string().starts_with("65535 pairs"), "{many}");
     }

@@ -164,7 +164,10 @@ pub struct Delivery {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// Another node has the same virtual address.
-    #[error("its address here, {0}, is another node's already: give one of them a new identity")]
+    #[error(
+        "its virtual address, {0}, is already used by another node: give one of them a new \
+         identity"
+    )]
     SameAddress(Ipv4Addr),
     /// There are too many peers.
     #[error("a tunnel has at most {MAX_PEERS} peers")]

@@ -110,7 +110,7 @@ fn where_it_cannot_be_carried_that_is_said() {
     mirroring(name, firewall, || {
         let refused = |spec| Network::open(&spec).unwrap_err().to_string();
         let why = refused(with_broadcast(name, Mode::Redirect, &[]));
-        assert!(why.ends_with("broadcast alone takes `mirror` or `join`"), "{why}");
+        assert!(why.ends_with("broadcast alone needs `mirror` or `join`"), "{why}");
         let why = refused(NetworkSpec {
             capture: None,
             ..with_broadcast(name, Mode::Mirror, &[GROUP.into()])

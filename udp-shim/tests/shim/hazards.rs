@@ -192,7 +192,7 @@ fn routes_that_go_with_their_interface_are_there_again() {
         ip("link del va");
         let any = bound("0.0.0.0:0");
         assert!(any.send_to(b"nowhere", TO).is_err());
-        assert_eq!(upkeep.uphold(), ["the route to 239.0.0.2 was gone, and is there again"]);
+        assert_eq!(upkeep.uphold(), ["the route to 239.0.0.2 was gone, and has been restored"]);
         any.send_to(b"by our route", TO).unwrap();
         assert_eq!(*pass_on(&network, &captures).ip(), me());
         // So does the tunnel's route.
@@ -242,7 +242,7 @@ fn rules_that_somebody_flushes_are_there_again() {
             }
             assert_eq!(
                 notes,
-                ["somebody had flushed the rules, which are there again"],
+                ["another program flushed the rules of the tunnel: they have been restored"],
                 "{command}"
             );
             for _ in 0..2 {

@@ -314,7 +314,7 @@ fn where_a_firewall_lets_nothing_in_it_is_refused_with_the_reason() {
         };
         let error = refused(None).unwrap_err();
         assert!(
-            error.starts_with("ff02::c is a group of IPv6, which takes `--capture mirror`"),
+            error.starts_with("ff02::c is an IPv6 group, which needs `--capture mirror`"),
             "{error}"
         );
         assert!(
@@ -322,7 +322,7 @@ fn where_a_firewall_lets_nothing_in_it_is_refused_with_the_reason() {
             "{error}"
         );
         assert!(refused(Some(Mode::Mirror)).unwrap().starts_with("a firewall of this host"));
-        assert!(refused(Some(Mode::Redirect)).unwrap_err().contains("takes `--capture mirror`"));
+        assert!(refused(Some(Mode::Redirect)).unwrap_err().contains("needs `--capture mirror`"));
         let rule = "add rule ip6 filter input ip6 daddr ff02::c udp dport 20005 accept";
         assert!(Command::new("nft").arg(rule).status().unwrap().success());
         assert_eq!(refused(None), Ok(String::new()));

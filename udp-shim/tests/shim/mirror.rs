@@ -456,7 +456,7 @@ fn a_host_with_docker_and_a_second_card_is_captured_from_like_any_other() {
         assert!(silent(&there));
         ip("route add 239.0.0.2 dev vc");
         let notes = network.upkeep().unwrap().uphold();
-        assert!(notes.iter().any(|note| note.contains("arrives on vc")), "{notes:?}");
+        assert!(notes.iter().any(|note| note.contains("arrive on vc")), "{notes:?}");
         deliver(&network, &[b"far"]);
         assert_eq!(recv(&there), (b"far".to_vec(), FAR.into()));
         assert!(silent(&here));
@@ -565,7 +565,10 @@ fn nothing_is_left_in_the_kernel_and_a_new_card_is_kept_from_it_too() {
         assert!(is_kept_from("va") && !is_kept_from("vc"), "{}", rules());
         ip("link add vc type veth peer name vd");
         let notes = upkeep.uphold();
-        assert!(notes.iter().any(|note| note.contains("other network interfaces")), "{notes:?}");
+        assert!(
+            notes.iter().any(|note| note.contains("network interfaces have changed")),
+            "{notes:?}"
+        );
         assert!(is_kept_from("vc"), "{}", rules());
         // A killed node leaves its rules to the next one.
         let left = std::fs::read_to_string(&spec.state).unwrap();

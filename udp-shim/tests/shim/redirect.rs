@@ -412,7 +412,8 @@ fn without_privilege_it_says_what_is_missing_and_joins() {
         let mut network = Network::open(&auto).unwrap();
         assert_eq!(network.mode(), Mode::Join);
         assert!(
-            network.remarks()[0].contains("by join, because redirect cannot be: it needs CAP_")
+            network.remarks()[0]
+                .contains("by join, because redirect is unavailable: it needs CAP_")
         );
         let captures = network.take_captures();
         let any = UdpSocket::bind("0.0.0.0:0").unwrap();

@@ -28,13 +28,13 @@ pub fn lan_interface(name: &str) -> Result<LanInterface, String> {
         return Err(format!("there is no interface {name}; this host has {all}"));
     };
     let Some(mac) = info.mac else {
-        return Err(format!("{name} is no interface of Ethernet or Wi-Fi; this host has {all}"));
+        return Err(format!("{name} is not an Ethernet or Wi-Fi interface; this host has {all}"));
     };
     match (info.is_up && info.has_carrier, info.subnets.is_empty()) {
         (false, _) => Err(format!("{name} is down, or has no carrier")),
-        (_, true) => Err(format!(
-            "{name} has no address of IPv4; if it is a port of a bridge, name the bridge"
-        )),
+        (_, true) => {
+            Err(format!("{name} has no IPv4 address; if it is a port of a bridge, name the bridge"))
+        }
         _ => Ok(LanInterface { index: info.index, mac, subnets: info.subnets.clone() }),
     }
 }

@@ -197,7 +197,7 @@ impl Monitor {
     pub fn counted(&self, tag: &str) -> Result<Vec<(Ipv4Addr, Usage)>, String> {
         match self.request(Request::Count(tag.to_owned()))? {
             (Answer::Counted(all), _) => Ok(all),
-            _ => Err("the monitor has answered another question".to_owned()),
+            _ => Err("the monitor's reply does not match the request".to_owned()),
         }
     }
 

@@ -308,10 +308,10 @@ fn read_open(r: &mut Reader<'_>) -> Result<Open, Refused> {
     let (name, tag) = (r.text(MAX_NAME_BYTES)?, r.text(MAX_NAME_BYTES)?);
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     if name.is_empty() || !name.chars().all(is_plain) {
-        return forbidden(format!("{name:?} is no name for a tunnel"));
+        return forbidden(format!("{name:?} is not a valid tunnel name"));
     }
     if !is_synod_table(&table_name(tag)) {
-        return forbidden(format!("{tag:?} is nothing that rules of ours are called by"));
+        return forbidden(format!("{tag:?} is not a valid tag for Synod's firewall rules"));
     }
     let mut groups = Vec::new();
     for _ in 0..r.u16()? {

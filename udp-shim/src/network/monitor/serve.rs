@@ -198,9 +198,9 @@ impl Server {
                 }
                 Err(Errno::WOULDBLOCK) => {
                     return Err(format!(
-                        "{}: what a killed node had put into the kernel is still being taken out after \
-                         {} s, by a process called {NAME}…: try again; if it hangs, end it, and then \
-                         `synod doctor --fix-network`",
+                        "{}: a killed node's changes to the kernel are still being undone after \
+                         {} s, by a process called {NAME}…: try again; if it hangs, end it, and \
+                         then `synod doctor --fix-network`",
                         self.folder.display(),
                         CLEANUP_TIMEOUT.as_secs()
                     ));
@@ -268,8 +268,8 @@ impl Server {
             let state = self.state_file(&name);
             if state.exists() {
                 (self.log)(&format!(
-                    "tunnel {name}: not all that was put into the kernel could be taken out: {} says \
-                     what it is; `synod doctor --fix-network`, or the next start, tries again",
+                    "tunnel {name}: some changes to the kernel could not be undone: {} lists \
+                     them; `synod doctor --fix-network`, or the next start, tries again",
                     state.display()
                 ));
             }

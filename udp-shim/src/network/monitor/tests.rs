@@ -125,11 +125,11 @@ fn what_nobody_may_ask_for_is_refused() {
     assert!(Message::decode(&bytes(&|_| {})).is_ok());
     for name in ["", "..", "../x", "a/b", "a.state", "a b", "\0", "\u{fc}"] {
         let message = refused(&bytes(&|open| open.name = name.to_owned()));
-        assert!(message.contains("no name"), "{message}");
+        assert!(message.contains("not a valid tunnel name"), "{message}");
     }
     for tag in ["", "a b", "a;flush", "a}", "../x", "1234567890123456789012345"] {
         let message = refused(&bytes(&|open| open.tag = tag.to_owned()));
-        assert!(message.contains("rules of ours"), "{tag}: {message}");
+        assert!(message.contains("not a valid tag"), "{tag}: {message}");
     }
     for address in [[127, 0, 0, 1], [10, 0, 0, 1], [239, 0, 0, 2], [127, 128, 0, 1], [0; 4]] {
         let message = refused(&bytes(&|open| open.address = address.into()));
