@@ -188,7 +188,7 @@ async fn ask(client: Client, mut turns: Turns) -> Result<Turns, Failure> {
         let call = connection.call(Method::POST, "/v1/query", request.clone());
         let answers: Answers = turns.timed(call).await?;
         if answers.answers.len() != 1 {
-            return Err(Failure::error("a call has no answer: what was measured is wrong"));
+            return Err(Failure::error("a call has no answer: the measurement is invalid"));
         }
     }
     Ok(turns)

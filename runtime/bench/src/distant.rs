@@ -112,5 +112,5 @@ async fn transact(client: &Client, goal: &str) -> Result<(), Failure> {
             _ => {}
         }
     }
-    Err(Failure::error(format!("{goal} is false: what was measured is wrong")))
+    Err(Failure::error(format!("{goal} is false: the measurement is invalid")))
 }

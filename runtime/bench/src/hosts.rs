@@ -180,5 +180,7 @@ fn ip(arguments: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    Err(Failure::error(format!("`ip {arguments}`: {why}; hosts are made by root alone")))
+    Err(Failure::error(format!(
+        "`ip {arguments}`: {why}; creating network namespaces requires root"
+    )))
 }

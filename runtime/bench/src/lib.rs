@@ -202,6 +202,6 @@ async fn measure(matches: &ArgMatches, global: &Global) -> Result<Verdict, Failu
     };
     tokio::select! {
         measured = measured => measured.map(|()| Verdict::Yes),
-        () = signals.next() => Err(Failure::error("stopped before it was done")),
+        () = signals.next() => Err(Failure::error("the benchmark was interrupted")),
     }
 }

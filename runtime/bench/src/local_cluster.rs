@@ -78,7 +78,7 @@ impl LocalCluster {
             }
             sleep(POLL_INTERVAL).await;
         }
-        Err(Failure::error("the nodes do not agree in time"))
+        Err(Failure::error("timeout while waiting for the nodes to agree"))
     }
 
     /// Returns the bytes that all nodes have sent to each other, without gossip.

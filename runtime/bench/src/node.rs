@@ -221,7 +221,7 @@ impl BenchNode {
         let agent = agent.ok_or_else(|| Failure::error("the agent does not run"))?;
         if agent.failed > 0 || agent.deaths > 0 {
             let why = agent.why.as_deref().unwrap_or("a handler failed");
-            return Err(Failure::error(format!("the agent that is measured is not well: {why}")));
+            return Err(Failure::error(format!("the benchmark's agent is unhealthy: {why}")));
         }
         Ok(agent)
     }
@@ -269,7 +269,7 @@ impl BenchNode {
                 GoalEvent::End { .. } => break,
             }
         }
-        Err(Failure::error(format!("{goal} is false: what was measured is wrong")))
+        Err(Failure::error(format!("{goal} is false: the measurement is invalid")))
     }
 }
 
@@ -340,6 +340,11 @@ fn cursor(agent: &AgentInfo) -> Option<(u64, u64)> {
 pub(crate) fn committed(outcome: Outcome) -> Result<u64, Failure> {
     match outcome {
         Outcome::Committed { index } => Ok(index),
-        other => Err(Failure::error(format!("an event was not committed: {other:?}"))),
+        Outcome::Refused { why } => {
+            Err(Failure::error(format!("an event was not committed: {why}")))
+        }
+        Outcome::Unknown { id } => {
+            Err(Failure::error(format!("the outcome of the event {id} is unknown")))
+        }
     }
 }

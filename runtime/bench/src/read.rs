@@ -141,7 +141,8 @@ async fn read(
         let body: Bytes = body.map_err(|error| Failure::error(format!("JSON: {error}")))?.into();
         let found: Facts = turns.timed(connection.call(Method::POST, "/v1/facts", body)).await?;
         if found.facts.len() != 1 {
-            return Err(Failure::error(format!("{} found {found:?}", request.pattern)));
+            let (pattern, count) = (&request.pattern, found.facts.len());
+            return Err(Failure::error(format!("{pattern} matched {count} facts instead of one")));
         }
         key += STRIDE;
     }

@@ -18,7 +18,8 @@ impl Process {
 
     /// Starts a program that is compared with.
     pub(crate) fn rival(command: &mut Command) -> Result<Self, Failure> {
-        Self::start(command).map_err(|e| Failure::error(format!("a rival: {e}")))
+        Self::start(command)
+            .map_err(|e| Failure::error(format!("cannot start a program to compare with: {e}")))
     }
 
     /// Waits for the line by which it says that it is ready. That is empty if it has ended.

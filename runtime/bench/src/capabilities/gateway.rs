@@ -188,7 +188,7 @@ impl Page {
                 .socket
                 .next()
                 .await
-                .ok_or_else(|| failed("it has closed a page"))?
+                .ok_or_else(|| failed("it closed a page's connection"))?
                 .map_err(failed)?
             {
                 Message::Binary(message) if message.first() == Some(&kind) => return Ok(message),

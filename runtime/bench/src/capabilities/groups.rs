@@ -92,7 +92,8 @@ async fn simulate(n: u16, bridge: synod_bridge::Bridge) {
 async fn next(changes: &mut Events<Value>, expected: &str) -> Result<(), Failure> {
     match timeout(TIMEOUT, changes.next()).await.map_err(failed)?? {
         Some(member) if member["event"] == expected => Ok(()),
-        other => Err(failed(format!("somebody should have {expected}: {other:?}"))),
+        Some(other) => Err(failed(format!("expected the event {expected}, but got {other}"))),
+        None => Err(failed(format!("the stream ended before the event {expected}"))),
     }
 }
 

@@ -75,7 +75,7 @@ impl Introducer {
             let found = load::discover(&host, peer).await.map_err(failed)?;
             times.add(started.elapsed());
             if found != expected {
-                return Err(failed(format!("it has named {found} peers, and not {expected}")));
+                return Err(failed(format!("it returned {found} peers instead of {expected}")));
             }
         }
         report.latencies(

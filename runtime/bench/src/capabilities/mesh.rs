@@ -230,7 +230,7 @@ async fn wait_reached(
         }
         sleep(Duration::from_millis(5)).await;
     }
-    Err(Failure::error(format!("{to} is not reached as it should be")))
+    Err(Failure::error(format!("{to} is not reached by the expected path")))
 }
 
 /// The device of one of its ends. All hosts share the folder of its sockets, so the names differ.

@@ -71,7 +71,8 @@ impl Kv {
         let in_trailers = body.trailers().and_then(status).cloned();
         match in_trailers.or(in_headers) {
             Some(status) if status == "0" => Ok(body.to_bytes()),
-            status => Err(failed(format_args!("a call ended with status {status:?}"))),
+            Some(status) => Err(failed(format_args!("a call ended with status {status:?}"))),
+            None => Err(failed("a call ended without a status")),
         }
     }
 

@@ -176,7 +176,7 @@ impl<'a> Shop<'a> {
     /// Completes the books from the facts.
     async fn read(&self, mut books: Books) -> Result<Books, Failure> {
         let number = |value: &Value| {
-            value.as_u64().ok_or_else(|| Failure::error(format!("{value} is no count")))
+            value.as_u64().ok_or_else(|| Failure::error(format!("{value} is not a count")))
         };
         for order in self.facts("order(_, _, _, _, _)").await? {
             books.orders.push((number(&order[0])?, order[4].as_str().unwrap_or("?").to_owned()));

@@ -50,7 +50,7 @@ pub(super) async fn run(
     let (load, started) = (Load { sender: &sender, member: &member, to: TO }, Instant::now());
     while load.burst(SMALL, 1)?.arrived == 0 {
         if started.elapsed() > READY_TIMEOUT {
-            return Err(Failure::error("the boxes carry nothing"));
+            return Err(Failure::error("no datagram arrives through the tunnel between the LANs"));
         }
     }
     let rate = load.max_rate(SMALL, time)?;

@@ -115,7 +115,7 @@ impl Load<'_> {
             let took = started.elapsed();
             is_over.store(true, Ordering::Relaxed);
             let received =
-                received.join().unwrap_or_else(|_| Err(io::Error::other("its thread died")));
+                received.join().unwrap_or_else(|_| Err(io::Error::other("its thread panicked")));
             let (arrived, times) = received.map_err(failed)?;
             Ok(Sent { sent, arrived, took, times })
         })

@@ -176,7 +176,10 @@ impl Rpc {
                     let right = if call == Call::Balance { most } else { added }..=most;
                     let total = reply.pointer(service.outputs).and_then(total);
                     if !total.is_some_and(|total| right.contains(&total)) {
-                        let why = format!("{path} answers {body} with {reply}, not with {right:?}");
+                        let least = right.start();
+                        let why = format!(
+                            "{path} answers {body} with {reply}, not with {least} to {most}"
+                        );
                         return Err(Failure::error(why));
                     }
                 }

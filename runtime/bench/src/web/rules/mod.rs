@@ -207,9 +207,12 @@ impl Follower {
     }
 
     async fn take_change(&mut self, call: &Call) -> Result<(), Failure> {
-        let shown = self.shown;
+        let (count, sum) = self.shown;
         let wrong = |why: &str| {
-            Failure::error(format!("the live goal {} shows {shown:?}, and {why}", call.text()))
+            let goal = call.text();
+            Failure::error(format!(
+                "the live goal {goal} shows {count} answers with the sum {sum}, and {why}"
+            ))
         };
         let reply = timeout(TIMEOUT, self.socket.reply()).await;
         let change = reply.map_err(|_| wrong("does not change"))??.data;

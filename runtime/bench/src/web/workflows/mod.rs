@@ -154,7 +154,7 @@ impl Workflows {
         node.broadcast(&format!("loop({})", tenth * 10), None).await?;
         for _ in 0..=10 {
             let lap = timeout(PATIENCE, laps.next()).await.unwrap_or(Ok(None))?;
-            lap.ok_or_else(|| Failure::error("the loop does not go on"))?;
+            lap.ok_or_else(|| Failure::error("the workflow's loop makes no progress"))?;
             times.push(Instant::now());
         }
         for (which, n) in [("first", 1), ("last", 10)] {
