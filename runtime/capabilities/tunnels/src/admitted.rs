@@ -51,9 +51,10 @@ impl Admitted {
         let space = self.host.shared_space(Some(name))?;
         match space.admits(&self.me.to_bytes()) {
             true => Ok(space),
-            false => {
-                Err(error(Code::Removed, "this node is no member of it, so it exchanges nothing"))
-            }
+            false => Err(error(
+                Code::Removed,
+                "this node is not a member of that space, so the tunnel exchanges nothing",
+            )),
         }
     }
 }

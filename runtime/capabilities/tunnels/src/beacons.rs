@@ -75,7 +75,7 @@ async fn receive(shared: &Shared, socket: &BeaconSocket, new_node: &Notify) {
     let readable = socket.as_fd().try_clone_to_owned().map(UdpSocket::from);
     let readable = match readable.and_then(tokio::net::UdpSocket::from_std) {
         Ok(readable) => readable,
-        Err(e) => return tracing::error!("tunnel {}: {e}", shared.name()),
+        Err(e) => return tracing::error!("tunnel {}: cannot receive beacons: {e}", shared.name()),
     };
     let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
     let (mut since, mut count) = (Instant::now(), 0);

@@ -23,9 +23,10 @@ pub(super) fn find(net: &Net, place: &Place, sources: &BTreeSet<Ipv4Addr>) -> Op
     })?;
     let node = &place.node;
     Some(format!(
-        "{node} is connected at {used}, not by the card from which programs here send ({source}), so they are heard \
-         there from stand-ins, and not by listeners that are tied to a card: if this host reaches it at {better}, let \
-         both nodes --listen at the addresses of these cards alone, and give those as --peer"
+        "{node} is connected at {used}, not on the interface from which programs here send \
+         ({source}), so they are heard there from stand-ins, and not by listeners that are bound \
+         to an interface: if this host reaches it at {better}, let both nodes --listen at the \
+         addresses of these interfaces only, and give those as --peer"
     ))
 }
 

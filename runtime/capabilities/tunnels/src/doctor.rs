@@ -39,7 +39,12 @@ fn repair(data: &Path) -> Vec<Finding> {
 
 fn restored(file: &str, restored: Result<bool, String>) -> Finding {
     match restored {
-        Ok(_) => Finding::new("network", Finding::OK, format!("taken out: what {file} says"), None),
+        Ok(_) => Finding::new(
+            "network",
+            Finding::OK,
+            format!("removed the kernel changes listed in {file}"),
+            None,
+        ),
         Err(why) => {
             let how =
                 Some("try again as root: sudo synod doctor --fix-network --data DIR".to_owned());
@@ -51,10 +56,11 @@ fn restored(file: &str, restored: Result<bool, String>) -> Finding {
 fn removed(left: Result<String, String>) -> Option<Finding> {
     match left {
         Ok(left) if left.is_empty() => None,
-        Ok(left) => Some(Finding::new("network", Finding::OK, format!("taken out: {left}"), None)),
+        Ok(left) => Some(Finding::new("network", Finding::OK, format!("removed {left}"), None)),
         Err(why) => {
-            let found =
-                format!("what nodes of other data folders may have left is not known: {why}");
+            let found = format!(
+                "cannot check for kernel changes left by nodes of other data folders: {why}"
+            );
             let how = Some("try again as root: sudo synod doctor --fix-network".to_owned());
             Some(Finding::new("network", Finding::WARN, found, how))
         }
@@ -70,7 +76,7 @@ fn left_by_node(file: &str) -> Finding {
         "network",
         Finding::BAD,
         found,
-        Some("take it out: sudo synod doctor --fix-network --data DIR".to_owned()),
+        Some("undo the changes: sudo synod doctor --fix-network --data DIR".to_owned()),
     )
 }
 
@@ -84,7 +90,7 @@ fn left_in_kernel(left: Result<String, String>) -> Option<Finding> {
         "network",
         Finding::BAD,
         found,
-        Some("take it out: sudo synod doctor --fix-network".to_owned()),
+        Some("undo the changes: sudo synod doctor --fix-network".to_owned()),
     ))
 }
 
@@ -97,7 +103,8 @@ fn tunnel(tunnel: &TunnelInfo) -> Option<Finding> {
     match &tunnel.remarks[..] {
         _ if tunnel.capture == "none" => None,
         [] if all == 0 => {
-            let how = "add it on others, and see with `synod peer connections` whether they are connected";
+            let how = "add the tunnel on other nodes, and see with `synod peer connections` \
+                whether they are connected";
             Some(Finding::new(&what, Finding::WARN, found, Some(how.to_owned())))
         }
         [] => Some(Finding::new(&what, Finding::OK, found, None)),

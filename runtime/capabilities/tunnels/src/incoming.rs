@@ -122,7 +122,7 @@ impl Tunnels {
                 }
                 return Ok(());
             }
-            Ok(_) => Err("it is a frame of another tunnel".to_owned()),
+            Ok(_) => Err("the frame belongs to another tunnel".to_owned()),
             Err(e) => Err(e.to_string()),
         };
         shared.count_malformed();

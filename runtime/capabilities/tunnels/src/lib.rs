@@ -184,7 +184,7 @@ impl Tunnels {
         };
         let mut file = match file {
             Ok(file) => file,
-            Err(e) => return tracing::error!("no tunnel is opened: {}", e.message),
+            Err(e) => return tracing::error!("cannot open any tunnel: {}", e.message),
         };
         for request in &file.tunnels.clone() {
             let open = self.reopen(net, host, request, &file).await.map_err(|e| e.message);
@@ -259,8 +259,8 @@ impl Tunnels {
             let why = network.remarks().first().cloned().unwrap_or_default();
             self.close(vec![open]).await;
             let text = format!(
-                "{group} is source-specific: its members name their sources, which stand-ins hide. \
-                 That takes `--capture mirror`. {why}"
+                "{group} is source-specific: its members name their sources, which stand-ins \
+                 hide. It needs `--capture mirror`. {why}"
             );
             return Err(error(Code::Multicast, text.trim_end().to_owned()));
         }
@@ -283,7 +283,12 @@ impl Tunnels {
             drop(timeout(JOIN_TIMEOUT, lans.settled()).await);
         }
         upkeep::watch_firewall(&shared, firewall).await;
-        let removed = || error(Code::NotFound, format!("{name} was removed meanwhile"));
+        let removed = || {
+            error(
+                Code::NotFound,
+                format!("the tunnel {name} was removed while it was being opened"),
+            )
+        };
         self.lock().get(&name).map(info).ok_or_else(removed)
     }
 
@@ -326,7 +331,7 @@ impl Tunnels {
         file.mirrored.remove(name);
         if file.tunnels.len() == before {
             let text =
-                format!("there is no tunnel {name}: `synod tunnel list` shows those that are");
+                format!("there is no tunnel {name}: `synod tunnel list` shows this node's tunnels");
             return Err(error(Code::NotFound, text));
         }
         self.write(&file)?;
@@ -334,8 +339,8 @@ impl Tunnels {
         let open = removed.into_iter().filter_map(|running| running.open.ok()).collect();
         let remark = |group: Ipv4Addr| {
             format!(
-                "programs here have joined {group} on lo while the tunnel was there: they receive it as long as \
-                 this node runs, and are best started again"
+                "programs here have joined {group} on lo while the tunnel was there: they receive \
+                 it as long as this node runs, so restart them"
             )
         };
         let kept = self.close(open).await;

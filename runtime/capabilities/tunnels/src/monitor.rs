@@ -85,7 +85,7 @@ async fn wait_for_end(tunnels: Weak<Tunnels>, end: io::Result<OwnedFd>) {
         Err(e) => Err(e),
     };
     if let Err(e) = ended {
-        return tracing::error!("whether the node's privileges are held cannot be seen: {e}");
+        return tracing::error!("cannot watch the process that holds the node's privileges: {e}");
     }
     let Some(tunnels) = tunnels.upgrade() else { return };
     let why = tunnels.monitor.as_ref().and_then(|monitor| monitor.ended());

@@ -108,7 +108,9 @@ impl Ordering {
     pub(super) fn warning(&self) -> Option<String> {
         let trouble = self.trouble().clone()?;
         let space = &self.space;
-        Some(format!("what it captures is carried and not ordered into {space}: {trouble}"))
+        Some(format!(
+            "its datagrams are carried, but not ordered into the space {space}: {trouble}"
+        ))
     }
 
     /// Blocks until all captured datagrams are events, for up to [`DRAIN_TIMEOUT`].
@@ -218,7 +220,10 @@ impl Ordering {
     fn set_trouble(&self, why: String) {
         let mut trouble = self.trouble();
         if trouble.is_none() {
-            tracing::warn!("a tunnel orders nothing into {}: {why}", self.space);
+            tracing::warn!(
+                "a tunnel cannot order its datagrams into the space {}: {why}",
+                self.space
+            );
         }
         *trouble = Some(why);
     }

@@ -28,7 +28,7 @@ impl Part for Tunnels {
             }
             self.agents.set_host(&host);
             if let Err(e) = self.read() {
-                tracing::error!("no tunnel is opened: {}", e.message);
+                tracing::error!("cannot open any tunnel: {}", e.message);
             }
             if self.are_configured()
                 && let Ok(net) = host.net().await

@@ -30,7 +30,11 @@ impl Preset {
     pub(super) fn named(name: &str) -> Result<&'static Self, String> {
         PRESETS.iter().find(|preset| preset.name == name).ok_or_else(|| {
             let all: Vec<_> = PRESETS.iter().map(|preset| preset.name).collect();
-            format!("there are {}; `synod tunnel scan` shows what others use", all.join(", "))
+            format!(
+                "the presets are {}; `synod tunnel scan` shows the groups and ports that other \
+                 devices use",
+                all.join(", ")
+            )
         })
     }
 

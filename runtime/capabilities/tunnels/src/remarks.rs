@@ -49,8 +49,9 @@ pub(super) fn too_many_sources(
 /// Says that a peer's tunnel is for other nodes only.
 pub(super) fn excluded_by(node: &str) -> String {
     format!(
-        "{node} exchanges nothing with this node, which its `tunnel add --peer` does not name, or which is no member of \
-         its --space: join that space, or remove the tunnel there, and add it with the id that `synod peer id` shows here"
+        "{node} exchanges nothing with this node, because its tunnel is limited to other nodes by \
+         --peer or --space: join that space, or remove the tunnel there, and add it again with \
+         --peer and the id that `synod peer id` shows here"
     )
 }
 

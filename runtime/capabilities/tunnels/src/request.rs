@@ -17,7 +17,8 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_plain) {
         let text = format!(
-            "{name:?} is not a tunnel's name: use letters, digits, _ and -, up to {MAX_NAME_BYTES}"
+            "{name:?} is not a valid tunnel name: use letters, digits, _ and -, up to \
+             {MAX_NAME_BYTES} bytes"
         );
         return Err(error(Code::Name, text));
     }
@@ -26,15 +27,14 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
     tcp_ports(request)?;
     Options::of(request)?;
     if !(MIN_IDLE..=MAX_IDLE).contains(&idle_timeout(request)) {
-        let text =
-            "--idle: a source may be silent for no less than 1s, and no more than 30 days (720h)";
+        let text = "--idle must be between 1s and 30 days (720h)";
         return Err(wrong(text.to_owned()));
     }
     let groups = Groups::with_broadcast(request.groups.clone(), ports, request.broadcast);
     let groups = groups.map_err(|e| wrong(e.to_string()))?.with_lo(request.lo);
     match groups.groups().iter().find(|group| group.is_ipv6()) {
         Some(group) if request.order.is_some() => Err(wrong(format!(
-            "--order works with groups of IPv4 alone: put {group} into a tunnel of its own"
+            "--order works only with IPv4 groups: put {group} into a tunnel of its own"
         ))),
         _ => Ok(groups),
     }
@@ -46,7 +46,7 @@ pub(super) fn tcp_ports(request: &TunnelRequest) -> Result<Vec<Ports>, ErrorBody
     match ports.len() > MAX_TCP_PORTS {
         true => Err(error(
             Code::BadRequest,
-            format!("--tcp: there are {MAX_TCP_PORTS} ports and ranges of ports at most"),
+            format!("--tcp: give at most {MAX_TCP_PORTS} ports and port ranges"),
         )),
         false => Ok(ports),
     }
@@ -66,7 +66,8 @@ pub(super) fn transport(request: &TunnelRequest) -> Result<Transport, ErrorBody>
         _ if request.peers.is_empty() && request.space.is_none() => Ok(transport),
         // Gossip reaches all subscribers of the topic, not only the named peers.
         Transport::Gossip => Err(wrong(
-            "gossip goes to all that have the tunnel: carry by streams to the peers that are named, or name none, and no space"
+            "gossip goes to all nodes that have the tunnel: use --carry streams, or leave out \
+             --peer and --space"
                 .to_owned(),
         )),
         Transport::Auto | Transport::Streams => Ok(Transport::Streams),

@@ -337,7 +337,10 @@ impl Shared {
                     match self.open(delivery.stand_in, at) {
                         Ok(socket) => drop(state.sockets.insert(delivery.stand_in, socket)),
                         Err(e) => {
-                            tracing::warn!("tunnel {}: no socket at {at}: {e}", self.name);
+                            tracing::warn!(
+                                "tunnel {}: cannot open a stand-in's socket at {at}: {e}",
+                                self.name
+                            );
                             state.tunnel.remove_stand_in(delivery.stand_in);
                         }
                     }

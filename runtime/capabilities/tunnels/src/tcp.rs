@@ -53,7 +53,9 @@ pub(super) fn listen(ports: &[Ports]) -> io::Result<Option<(std::net::TcpListene
 pub(super) async fn accept(shared: Arc<Shared>, listener: std::net::TcpListener) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
-        Err(e) => return tracing::error!("tunnel {}: no TCP: {e}", shared.name()),
+        Err(e) => {
+            return tracing::error!("tunnel {}: cannot accept TCP connections: {e}", shared.name());
+        }
     };
     loop {
         let Ok((client, _)) = listener.accept().await else {

@@ -46,7 +46,9 @@ impl FromStr for Transport {
             "auto" => Ok(Self::Auto),
             "streams" => Ok(Self::Streams),
             "gossip" => Ok(Self::Gossip),
-            _ => Err(format!("{text:?} is no way to carry: say auto, streams or gossip")),
+            _ => Err(format!(
+                "{text:?} is not a valid value for --carry: use auto, streams or gossip"
+            )),
         }
     }
 }
@@ -208,6 +210,6 @@ mod tests {
         assert!(topic(true).names.iter().all(|name| tunnel_of_topic(name) == Some("prices")));
         assert_eq!(topic(true).names[..1], topic(false).names);
         assert_eq!(tunnel_of_topic("synod/directory/1"), None);
-        assert!("by pigeon".parse::<Transport>().unwrap_err().contains("say auto"));
+        assert!("by pigeon".parse::<Transport>().unwrap_err().contains("use auto"));
     }
 }

@@ -364,8 +364,8 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let open = tunnels.iter().filter(|tunnel| tunnel.capture != "none");
     for tunnel in open.filter(|tunnel| tunnel.peers.is_empty()) {
         say(format_args!(
-            "synod: tunnel {}: no peer has it at present: add it on others, and see with `synod peer connections` and \
-             `synod doctor` whether they are connected",
+            "synod: tunnel {}: no peer has it at present: add it on other nodes, and see with \
+             `synod peer connections` and `synod doctor` whether they are connected",
             tunnel.name
         ));
     }

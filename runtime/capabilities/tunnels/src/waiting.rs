@@ -11,7 +11,8 @@ use synod_capability::Host;
 use synod_net::Net;
 use synod_udp_shim::network::{Mode, UPKEEP_INTERVAL, cards_for};
 
-const NO_CARD: &str = "only `mirror` can capture it, and no network card is up with an address: it is opened when one is";
+const NO_CARD: &str = "only `mirror` can capture it, and no network interface is up with an \
+    address: the tunnel opens as soon as one is";
 
 impl Tunnels {
     /// Has a tunnel that could not be opened wait for a card, if one may help. Other captures are not tried again: `join`
@@ -43,7 +44,9 @@ impl Tunnels {
             let open = async { self.open(&net, &host, &request, &self.read()?).await };
             let open = open.await.map_err(|e| e.message);
             match &open {
-                Ok(_) => tracing::info!("tunnel {name}: opened, as a network card is up"),
+                Ok(_) => {
+                    tracing::info!("tunnel {name}: opened, now that a network interface is up")
+                }
                 Err(why) => tracing::error!("tunnel {name}: {why}"),
             }
             if let Some(running) = self.lock().get_mut(&name) {

@@ -47,7 +47,7 @@ impl Tunnels {
     ) -> Result<(), ErrorBody> {
         let failed = |why: String| error(Code::Multicast, why);
         let (node, one) =
-            read_goal(&call).ok_or_else(|| failed("tunnel_send: wrong arguments".to_owned()))?;
+            read_goal(&call).ok_or_else(|| failed("tunnel_send: invalid arguments".to_owned()))?;
         let space = &call.space;
         let is_here =
             one.is_for_group() && self.lock().values().any(|it| orders(it, space, one.group));

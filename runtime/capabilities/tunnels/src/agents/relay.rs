@@ -75,7 +75,7 @@ pub(super) struct Queues(Mutex<BTreeMap<PeerId, Queue>>);
 
 impl Queues {
     pub(super) fn send(&self, net: &Arc<Net>, place: Place, one: &Outgoing) -> Result<(), String> {
-        let full = format!("too many datagrams wait for the node {}", place.node);
+        let full = format!("too many datagrams are queued for the node {}", place.node);
         let mut all = lock(&self.0);
         all.retain(|_, queue| !queue.messages.is_closed());
         let queue = all.entry(place.peer).or_insert_with(|| {

@@ -67,7 +67,8 @@ fn unknown(text: &str) -> ErrorBody {
     error(
         Code::NotFound,
         format!(
-            "{text:?} is no known device or rule: `synod tunnel devices` shows their names and addresses"
+            "{text:?} is not a known device or rule: `synod tunnel devices` shows their names and \
+             addresses"
         ),
     )
 }
@@ -147,13 +148,15 @@ impl Tunnels {
         let _changing = self.changing.lock().await;
         let mut file = self.read()?;
         let Some(request) = file.tunnels.iter_mut().find(|it| it.name == tunnel) else {
-            let text =
-                format!("there is no tunnel {tunnel}: `synod tunnel list` shows those that are");
+            let text = format!(
+                "there is no tunnel {tunnel}: `synod tunnel list` shows this node's tunnels"
+            );
             return Err(error(Code::NotFound, text));
         };
         if request.lans.is_empty() {
             return Err(wrong(format!(
-                "the tunnel {tunnel} has no --lan here, and so no devices: ask their box"
+                "the tunnel {tunnel} has no --lan here, and so no devices: run this on the node \
+                 that serves the LAN"
             )));
         }
         let result = change(&mut request.rules, self.lans_of(tunnel).as_deref())?;

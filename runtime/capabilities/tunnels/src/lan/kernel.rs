@@ -17,7 +17,7 @@ pub(crate) fn open_port(
         Some(monitor) => monitor.open_tap(spec)?,
         None => spec.open().map_err(|e| e.to_string())?,
     };
-    Port::new(spec.interface, sockets, groups).map_err(|e| format!("joining the groups: {e}"))
+    Port::new(spec.interface, sockets, groups).map_err(|e| format!("cannot join the groups: {e}"))
 }
 
 /// The rules of one tunnel.

@@ -129,7 +129,7 @@ impl Memory {
     pub(super) fn read(path: PathBuf) -> Self {
         let saved = read_or_default(&path).unwrap_or_else(|e| {
             tracing::warn!(
-                "{}: {e}: devices are learned anew, and get new aliases",
+                "{}: {e}: devices are discovered again, and get new aliases",
                 path.display()
             );
             Contents::default()

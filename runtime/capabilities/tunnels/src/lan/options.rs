@@ -50,7 +50,8 @@ impl Options {
             ),
             (
                 !lans.is_empty() && request.space.is_none() && request.peers.is_empty(),
-                "--lan opens a LAN to other sites, so say to which: --space for the members of a space, or --peer",
+                "--lan opens a LAN to other sites, so name them: --space for the members of a \
+                 space, or --peer",
             ),
             (
                 !lans.is_empty() && is_for_host,

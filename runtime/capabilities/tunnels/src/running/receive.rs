@@ -19,13 +19,13 @@ pub(crate) async fn capture(shared: Arc<Shared>, capture: Capture) {
     let socket = capture.as_fd().try_clone_to_owned().map(UdpSocket::from);
     let socket = match socket.and_then(tokio::net::UdpSocket::from_std) {
         Ok(socket) => socket,
-        Err(e) => return tracing::error!("tunnel {}: {e}", shared.name),
+        Err(e) => return tracing::error!("tunnel {}: capturing has stopped: {e}", shared.name),
     };
     let mut dropped = capture.dropped();
     let (mut local, mut asked) = (LocalAddresses::now().unwrap_or_default(), Instant::now());
     loop {
         if let Err(e) = socket.readable().await {
-            return tracing::error!("tunnel {}: {e}", shared.name);
+            return tracing::error!("tunnel {}: capturing has stopped: {e}", shared.name);
         }
         let mut batch = shared.spare().pop().unwrap_or_default();
         let at = Instant::now();

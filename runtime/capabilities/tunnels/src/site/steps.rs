@@ -108,8 +108,8 @@ fn check_name(name: &str) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::error(format!(
-        "{name:?} is no name for sites: use up to {MAX_NAME_BYTES} small letters, digits and hyphens, as in home, \
-         but not {LOCAL}"
+        "{name:?} is not a valid name for sites: use up to {MAX_NAME_BYTES} lowercase letters, \
+         digits and hyphens, as in home, but not {LOCAL}"
     )))
 }
 

@@ -44,7 +44,8 @@ impl SiteTicket {
 
     pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
         let (of_space, rest) = text.trim().split_once('.').ok_or(
-            "this is no whole ticket of sites: `synod site ticket NAME` on a box prints one",
+            "this is not a complete site ticket: `synod site ticket NAME` prints one on a node \
+             that has joined the sites",
         )?;
         let json = BASE32_NOPAD.decode(rest.to_uppercase().as_bytes()).or(Err(DAMAGED))?;
         let json: serde_json::Value = serde_json::from_slice(&json).or(Err(DAMAGED))?;
