@@ -15,25 +15,31 @@ const MAX_TRIED: u32 = 1 << 16;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum NoAddress {
     #[error(
-        "{0} is not an address for private use: take one of 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16"
+        "{0} is not an address for private use: choose one in 10.0.0.0/8, 172.16.0.0/12 or \
+         192.168.0.0/16"
     )]
     Public(Prefix),
-    #[error("{0} is too small a range: the most bits are 29")]
+    #[error("{0} is too small a range: use a prefix length of at most 29")]
     Small(Prefix),
     #[error("{0} is not in the network's range, {1}")]
     Outside(Ipv4Addr, Prefix),
     #[error(
-        "{0} is not for a host: it is the first of {1}, or one of the last two, which are for names and for all hosts"
+        "{0} is not for a host: it is the first address of {1}, or one of the last two, which are \
+         reserved for DNS and broadcast; choose another"
     )]
     Reserved(Ipv4Addr, Prefix),
-    #[error("{0} is {1}'s: give another one as --ip of `synod net add` or `synod net set`")]
+    #[error(
+        "{0} is already {1}'s address: give another one as --ip of `synod net add` or `synod net \
+         set`"
+    )]
     Taken(Ipv4Addr, String),
     #[error("all addresses of {0} are taken")]
     Full(Prefix),
-    #[error("{0} overlaps with {1}, which this host reaches another way")]
+    #[error("{0} overlaps with {1}, to which this host already has a route")]
     Overlaps(Prefix, Prefix),
     #[error(
-        "this host reaches all ranges of 10.0.0.0/8 another way: say one, as in --ip 192.168.77.1/24"
+        "this host already has routes to all ranges of 10.0.0.0/8: give a free range, as in --ip \
+         192.168.77.1/24"
     )]
     NoRange,
 }

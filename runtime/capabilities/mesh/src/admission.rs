@@ -10,7 +10,7 @@ pub(crate) fn space_shared_with(peer: PeerId, id: &str, net: &Net) -> io::Result
     let id = fixed(id).ok_or_else(|| io::Error::other("a malformed id"))?;
     let space = net.spaces().into_iter().find(|space| space.id() == id);
     if space.is_none_or(|space| !space.admits(&peer.to_bytes())) {
-        return Err(io::Error::other("it is no member of a space here"));
+        return Err(io::Error::other("the peer is not a member of any space of this node"));
     }
     Ok(id)
 }

@@ -142,7 +142,8 @@ pub(crate) fn read_ranges(texts: &[String]) -> Result<Vec<String>, ErrorBody> {
     let read = |text: &String| {
         let range = text.parse::<Prefix>().map(Prefix::masked).ok().filter(Prefix::is_route);
         let text = format!(
-            "{text:?} is no range that can be shared: write one for private use, as in 192.168.5.0/24"
+            "{text:?} is not a range that can be shared: give a private range, as in \
+             192.168.5.0/24"
         );
         range.map(|range| range.to_string()).ok_or_else(|| error(Code::Address, text))
     };
@@ -165,7 +166,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     if is_fine {
         return Ok(());
     }
-    let text = "a network's name has 1 to 63 small letters, digits and hyphens, as in office";
+    let text =
+        "a network's name must have 1 to 63 lowercase letters, digits and hyphens, as in office";
     Err(error(Code::Name, text))
 }
 
@@ -175,8 +177,8 @@ pub(crate) fn check_device(name: &str) -> Result<(), ErrorBody> {
         return Ok(());
     }
     let text = format!(
-        "{name:?} is no name for a device: take up to {MAX_DEVICE_NAME} letters, digits, hyphens and underscores, with a \
-         letter first, as in vpn0"
+        "{name:?} is not a valid device name: use up to {MAX_DEVICE_NAME} letters, digits, \
+         hyphens and underscores, with a letter first, as in vpn0"
     );
     Err(error(Code::Name, text))
 }

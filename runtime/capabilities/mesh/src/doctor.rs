@@ -20,7 +20,8 @@ fn host(data: &Path, _is_up: bool) -> Vec<Finding> {
     }
     let opened = OpenOptions::new().read(true).write(true).open(TUN);
     let found = |e| format!("{TUN}: {e}: private networks have no device here");
-    let how = "load it: sudo modprobe tun; a container needs --device /dev/net/tun".to_owned();
+    let how = "load the tun module: sudo modprobe tun; a container needs --device /dev/net/tun"
+        .to_owned();
     opened
         .err()
         .map(|e| Finding::new("private network", Finding::BAD, found(e), Some(how)))
@@ -83,7 +84,8 @@ fn network(network: &NetworkInfo) -> Vec<Finding> {
             return Some(finding(level, found, Some(how.to_owned())));
         }
         let found = format!("{name}: {} {way}. No answer at: {}", peer.node, peer.silent.join(", "));
-        let how = format!("let UDP port {port} of this host, and its like of the other, through the firewalls between them");
+        let how = format!("let UDP port {port} of this host, and the network's UDP port on \
+            {node}, through the firewalls between them");
         Some(finding(level, found, Some(how)))
     }));
     all

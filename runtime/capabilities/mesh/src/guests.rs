@@ -36,7 +36,8 @@ impl Networks {
         request: &GuestRequest,
     ) -> Result<GuestSettings, ErrorBody> {
         check_name(&request.guest).map_err(|_| {
-            let text = "a guest's name has 1 to 63 small letters, digits and hyphens, as in phone";
+            let text = "a guest's name must have 1 to 63 lowercase letters, digits and hyphens, \
+                as in phone";
             error(Code::Name, text)
         })?;
         let _changing = self.changing.lock().await;
@@ -53,8 +54,8 @@ impl Networks {
         if request.remove {
             let at = known.ok_or_else(|| {
                 let text = format!(
-                    "{name} has no guest {} by this node: remove it on the node that has exported it, or remove that \
-                     node from the space",
+                    "{name} has no guest {} that this node exported: remove it on the node that \
+                     has exported it, or remove that node from the space",
                     request.guest
                 );
                 error(Code::NotFound, text)
@@ -73,7 +74,8 @@ impl Networks {
         }
         if known.is_some() {
             let text = format!(
-                "{} is a guest already, and its key is known to nobody else: remove it first",
+                "{} is a guest already, and its key cannot be shown again: remove it first with \
+                 --remove, which invalidates that key",
                 request.guest
             );
             return Err(error(Code::Exists, text));
@@ -118,9 +120,10 @@ async fn admit(
     guest: Guest,
 ) -> Result<Ipv4Addr, ErrorBody> {
     let IpAddr::V4(own) = running.address.address else {
-        return Err(error(Code::Internal, "this node has no address of IPv4"));
+        return Err(error(Code::Internal, "this node has no IPv4 address"));
     };
-    let mut refused = error(Code::Busy, "others join the network all the time: do it again");
+    let mut refused =
+        error(Code::Busy, "conflict with other nodes that are joining the network: try again");
     for _ in 0..MAX_ATTEMPTS {
         let (_, claimed) = claims_of(space, &config.name).await?;
         let claims: Vec<Claim> = claimed.into_iter().map(|it| it.claim).collect();
@@ -150,7 +153,8 @@ async fn own_host(net: &Net, running: &Arc<Running>) -> Result<String, ErrorBody
     let mut fit =
         hosts.filter(|ip| super::candidates::is_other_host(*ip) && !running.address.contains(*ip));
     let host = fit.next().ok_or_else(|| {
-        let text = "this node listens on no address that a guest could reach: say one, as in --at vpn.example.org";
+        let text = "this node listens on no address that a guest could reach: give one, as in \
+            --at vpn.example.org";
         error(Code::Address, text)
     })?;
     Ok(host.to_string())
@@ -173,8 +177,8 @@ fn endpoint(at: &str, port: u16) -> Result<String, ErrorBody> {
     };
     let port = port.filter(|port| is_host && *port != 0).ok_or_else(|| {
         let text = format!(
-            "a guest cannot connect to {at:?}: say a host, with a port from 1 to 65535 or none, as in \
-             --at vpn.example.org:51820"
+            "a guest cannot connect to {at:?}: give a host, with a port from 1 to 65535 or none, \
+             as in --at vpn.example.org:51820"
         );
         error(Code::Address, text)
     })?;

@@ -36,7 +36,10 @@ pub(crate) fn read_wanted(text: &str) -> Result<Wanted, ErrorBody> {
         Err(_) => text.parse().ok().map(|address| (address, None)),
     };
     address.ok_or_else(|| {
-        error(Code::Address, format!("{text:?} is no address: write 10.10.10.1, or 10.10.10.1/24"))
+        error(
+            Code::Address,
+            format!("{text:?} is not a valid address: write 10.10.10.1, or 10.10.10.1/24"),
+        )
     })
 }
 
@@ -66,8 +69,8 @@ pub(crate) async fn claim(
         let namesake = others.iter().filter_map(|it| node_of(it.peer)).find(is_namesake);
         if let Some(node) = namesake.filter(|_| own.is_empty()) {
             let text = format!(
-                "{node} takes part, and has this node's name in DNS, which ignores case: start this one on a new data folder, with \
-                 another --node"
+                "{node} takes part, and has this node's name in DNS, which ignores case: start \
+                 this node on a new data folder, with another --node"
             );
             return Err(error(Code::Address, text));
         }
@@ -76,7 +79,8 @@ pub(crate) async fn claim(
             IpAddr::V4(ip) => Some((ip, Some(address.bits))),
             IpAddr::V6(_) => None,
         });
-        let routed = routed().map_err(|e| error(Code::Net, format!("this host's routes: {e}")))?;
+        let routed = routed()
+            .map_err(|e| error(Code::Net, format!("cannot read this host's routes: {e}")))?;
         // The network's own device leads to its range, also after others have withdrawn this node's claim.
         let own_range = config.address().ok().or(own_address).map(network);
         let mut routed: Vec<Prefix> =
@@ -91,8 +95,10 @@ pub(crate) async fn claim(
         if let Some(guest) =
             config.guests.iter().find(|it| others.iter().any(|of| of.has(it.address)))
         {
-            let text =
-                format!("{} is taken, and was that of the guest {}", guest.address, guest.name);
+            let text = format!(
+                "{}, the address of the guest {}, is now used by another member",
+                guest.address, guest.name
+            );
             return Err(error(Code::Address, text));
         }
         if let Some(why) = overlap(config, address, &others) {
@@ -122,7 +128,7 @@ pub(crate) async fn claim(
         }
         sleep(RETRY_INTERVAL).await;
     }
-    Err(error(Code::Busy, "others join the network all the time: do it again"))
+    Err(error(Code::Busy, "conflict with other nodes that are joining the network: try again"))
 }
 
 /// Why the ranges behind this host cannot be reached by the network.
@@ -162,7 +168,7 @@ pub(crate) async fn withdraw(net: &Net, space: &Space, network: &str) -> Result<
         }
         sleep(RETRY_INTERVAL).await;
     }
-    Err(error(Code::Busy, "others join the network all the time: do it again"))
+    Err(error(Code::Busy, "conflict with other nodes that are joining the network: try again"))
 }
 
 /// As [`read_claims`]. The error is that the space is closed.
@@ -170,7 +176,7 @@ pub(crate) async fn claims_of(
     space: &Space,
     network: &str,
 ) -> Result<(u64, Vec<Claimed>), ErrorBody> {
-    let closed = || error(Code::Stopping, "the node is going down: ask again when it is up");
+    let closed = || error(Code::Stopping, "the node is shutting down: try again when it is up");
     read_claims(space, network).await.ok_or_else(closed)
 }
 

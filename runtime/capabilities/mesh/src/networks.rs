@@ -75,7 +75,7 @@ impl Networks {
         let _changing = self.changing.lock().await;
         let networks = match self.file.read() {
             Ok(networks) => networks,
-            Err(e) => return tracing::error!("no private network is opened: {}", e.message),
+            Err(e) => return tracing::error!("cannot open any private network: {}", e.message),
         };
         for config in networks {
             let name = config.name.clone();
@@ -279,7 +279,8 @@ impl Networks {
         let running = self.open_ones(Some(name)).pop().ok_or_else(|| unknown(name))?;
         let valid = request.valid_ms.map(Duration::from_millis);
         if valid.is_some_and(|valid| valid < MIN_KEY_TIME) {
-            let text = "a key is valid for a minute at least, since each one is written to the space's log";
+            let text = "a key must be valid for a minute at least, since each one is written to \
+                the space's log";
             return Err(error(Code::BadRequest, text));
         }
         if request.now || valid.is_some() {

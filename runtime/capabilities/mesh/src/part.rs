@@ -34,7 +34,7 @@ impl Service for Networks {
             let find = |space, network: &str| {
                 let found = self.open_ones(Some(network)).pop();
                 let found = found.filter(|running| running.space == space);
-                found.ok_or_else(|| io::Error::other("it is no network of this node"))
+                found.ok_or_else(|| io::Error::other("this node has no such network"))
             };
             match protocol {
                 streams::STREAM => streams::serve(&net, peer, stream, find).await,

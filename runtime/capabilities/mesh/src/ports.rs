@@ -15,8 +15,8 @@ pub(crate) fn read_ports(ports: &Ports) -> Result<RangeInclusive<u16>, ErrorBody
     match (first.parse(), last.parse()) {
         (Ok(first @ 1..), Ok(last)) if first <= last => Ok(first..=last),
         _ => {
-            let how = "write one of 1 to 65535, as in 51820, or a range, as in 51820-51829";
-            Err(error(Code::Address, format!("{text:?} is no port: {how}")))
+            let how = "write a number from 1 to 65535, as in 51820, or a range, as in 51820-51829";
+            Err(error(Code::Address, format!("{text:?} is not a valid port: {how}")))
         }
     }
 }
@@ -45,8 +45,8 @@ pub(crate) fn choose_port(
         };
     }
     let what = match first == last {
-        true => format!("UDP port {first} cannot be had"),
-        false => format!("no UDP port of {first}-{last} can be had"),
+        true => format!("cannot bind UDP port {first}"),
+        false => format!("cannot bind any UDP port of {first}-{last}"),
     };
     Err(error(Code::Net, format!("{what}: {why}: give another one as --port")))
 }
@@ -77,7 +77,11 @@ mod tests {
         assert_eq!((choose(None, &[]), choose(None, &[5001])), (Ok(40_000), Ok(5001)));
         assert_eq!(choose(Some(5000..=5009), &[6000]), Ok(5002));
         assert_eq!(choose(Some(5000..=5009), &[6000, 5001]), Ok(5001));
-        assert!(choose(Some(5000..=5001), &[]).unwrap_err().contains("no UDP port of 5000-5001"));
+        assert!(
+            choose(Some(5000..=5001), &[])
+                .unwrap_err()
+                .contains("cannot bind any UDP port of 5000-5001")
+        );
         assert!(choose(Some(443..=443), &[]).unwrap_err().contains("below 1024"));
     }
 }

@@ -325,7 +325,7 @@ impl Rotation {
             state.secrets.iter().map(|(number, secret)| (*number, hex(secret))).collect();
         let folder = self.file.parent().map_or(Ok(()), make);
         if let Err(e) = folder.and_then(|()| write_bare_json(&self.file, &secrets)) {
-            tracing::error!("the key of a private network is not stored: {e}");
+            tracing::error!("cannot store the key of a private network: {e}");
         }
     }
 

@@ -109,7 +109,7 @@ impl Running {
         let (address, space) = (config.address()?, config.space_id()?);
         let ipv6 = ipv6(&space, &config.name, me);
         let IpAddr::V4(ip) = address.address else {
-            return Err(error(Code::Address, "a network needs an address of IPv4"));
+            return Err(error(Code::Address, "a network needs an IPv4 address"));
         };
         let rotation = Rotation::open(keys)?;
         let mut plane = Plane::new(config.secret()?, ip);
@@ -134,7 +134,7 @@ impl Running {
             plane.set_lacking(ipv6.address);
         }
         let no_socket = |e: std::io::Error| {
-            let how = format!("`synod net set {} --port N` takes another one", config.name);
+            let how = format!("`synod net set {} --port N` sets another port", config.name);
             error(Code::Net, format!("port {}: {e}: {how}", config.port))
         };
         let batch = bind(config.port).and_then(|socket| Batch::new(socket, plane.drops()));
@@ -203,7 +203,7 @@ impl Running {
             shared.filter(|_| self.config.accepts).copied().chain(blocks).collect();
         let routed = match to.is_empty() && self.config.ranges.is_empty() {
             true => Vec::new(),
-            false => routed().map_err(|e| format!("this host's routes: {e}"))?,
+            false => routed().map_err(|e| format!("cannot read this host's routes: {e}"))?,
         };
         let led = lock(&self.connections).last.as_ref().map(|last| last.gateway.to.clone());
         let others = without(routed.clone(), &led.unwrap_or_default());
@@ -213,8 +213,8 @@ impl Running {
         self.set_gateway(Gateway { device, to: free, behind }, routed)?;
         match to.iter().find_map(|range| Some((range, rival(range)?))) {
             Some((range, other)) => Err(format!(
-                "{range} overlaps with {other}, which this host reaches another way: the network leads there \
-                 when that has ended"
+                "{range} overlaps with {other}, to which this host already has a route: the \
+                 network routes this range once that route is gone"
             )),
             None => Ok(()),
         }
@@ -273,7 +273,7 @@ impl Running {
     pub(crate) fn trouble(&self) -> Option<String> {
         match self.worker.has_ended() {
             true => Some(format!(
-                "somebody has removed the device {}: start the node again",
+                "the network device {} was removed by another program: restart the node",
                 self.config.device()
             )),
             false => lock(&self.trouble).clone(),

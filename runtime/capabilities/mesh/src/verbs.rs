@@ -259,7 +259,7 @@ fn tell_key(key: &KeyInfo, request: &KeyRequest, out: &mut Out) -> Result<Verdic
     out.line(format_args!("key {number} is used since {since}, until {until} at most"))?;
     if *request != KeyRequest::default() {
         say(format_args!(
-            "synod: its successor takes over when all members that are there have it"
+            "synod: the next key takes over when all members that are online have it"
         ));
     }
     Ok(Verdict::Yes)

@@ -130,7 +130,8 @@ impl Running {
             } else {
                 ""
             };
-            let text = format!("this node is no member of the space {}{recovered}", space.name());
+            let text =
+                format!("this node is not a member of the space {}{recovered}", space.name());
             return Err(error(Code::Removed, text));
         }
         let config = self.current_config();

@@ -64,7 +64,9 @@ impl Carrier {
             }
             let Some((device, file)) = device.as_ref().zip(files.last()) else { continue };
             if file.revents().intersects(PollFlags::ERR | PollFlags::HUP | PollFlags::NVAL) {
-                return tracing::error!("a private network's device was removed");
+                return tracing::error!(
+                    "a private network's device was removed: restart the node to create it again"
+                );
             }
             if is_ready(file) {
                 self.send(device);
