@@ -64,7 +64,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Member>, String> {
             return Err(format!("{} is too large", excerpt(path)));
         }
         if !paths.insert(path.as_str()) {
-            return Err(format!("{} is there twice", excerpt(path)));
+            return Err(format!("{} is listed twice", excerpt(path)));
         }
     }
     for path in &paths {

@@ -27,11 +27,11 @@ fn is_device(name: &str) -> bool {
 /// Checks the name of one file or folder. The error says what is wrong with it.
 pub(crate) fn check_name(name: &str) -> Result<(), &'static str> {
     if name.is_empty() || name.len() > MAX_NAME_BYTES {
-        Err("a name has 1 to 255 bytes")
+        Err("a name must have 1 to 255 bytes")
     } else if name.contains(['/', '\\']) {
-        Err("a name has no slash or backslash")
+        Err("a name must have no slash or backslash")
     } else if name.contains(is_hidden) {
-        Err("a name has no control characters")
+        Err("a name must have no control characters")
     } else if name.chars().all(|c| c == '.' || c == ' ') || is_device(name) {
         Err("this name is reserved")
     } else {
@@ -42,7 +42,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), &'static str> {
 /// Checks a path below a folder.
 pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
     if path.len() > MAX_PATH_BYTES || path.split('/').count() > MAX_DEPTH {
-        return Err("a path has up to 64 names and 4,095 bytes");
+        return Err("a path can have at most 64 names and 4,095 bytes");
     }
     path.split('/').try_for_each(check_name)
 }

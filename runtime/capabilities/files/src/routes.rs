@@ -71,7 +71,7 @@ fn sorted(mut files: Vec<FileInfo>) -> Json<Vec<FileInfo>> {
 fn bounded(text: &str) -> Result<&str, ApiError> {
     match text.len() {
         0..=MAX_NAME_BYTES => Ok(text),
-        _ => Err(ApiError::new(Code::BadRequest, "the name of a file has up to 255 bytes")),
+        _ => Err(ApiError::new(Code::BadRequest, "a file name can have at most 255 bytes")),
     }
 }
 
@@ -223,8 +223,12 @@ async fn content(
     hash: Result<Path<Hash>, PathRejection>,
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash?;
-    let absent =
-        || error(Code::NotFound, format!("{hash} is not whole on this node: fetch it first"));
+    let absent = || {
+        error(
+            Code::NotFound,
+            format!("{hash} is missing or incomplete on this node: fetch it first"),
+        )
+    };
     let opened = files.in_store(move |store| store.open_any(hash)).await?.ok_or_else(absent)?;
     let read = |file: File| {
         let mut chunk = Vec::with_capacity(CHUNK_BYTES as usize);
@@ -305,7 +309,7 @@ async fn set_limits(
     if rate.is_some_and(|rate| (1..MIN_RATE).contains(&rate)) {
         return Err(ApiError::new(
             Code::BadRequest,
-            "the rate is at least 1Mbit, or 0 for no limit",
+            "the rate must be at least 1Mbit, or 0 for no limit",
         ));
     }
     let change = move |limits: &mut Limits| {

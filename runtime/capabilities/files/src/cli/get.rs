@@ -56,7 +56,11 @@ pub(crate) async fn fetch(
             Some(Fetching::Progress { .. }) => return Ok(None),
             Some(Fetching::Done(fetched)) => return Ok(Some(fetched)),
             Some(Fetching::Failed(e)) => return Err(CallError::ErrorReply(e)),
-            None => return Err(CallError::NoReply("the node broke off".to_owned())),
+            None => {
+                return Err(CallError::NoReply(
+                    "the node closed the connection before the fetch was done".to_owned(),
+                ));
+            }
         }
     }
 }
@@ -64,11 +68,12 @@ pub(crate) async fn fetch(
 fn write_error(path: &Path, e: &io::Error) -> Failure {
     match e.kind() {
         ErrorKind::IsADirectory => {
-            let how = "put the file in there by --out with a / at the end";
-            failed(path, format!("it is a folder, which no file replaces: {how}"))
+            let how = "end --out with a / to put the file inside it";
+            failed(path, format!("it is a folder, which a file cannot replace: {how}"))
         }
         ErrorKind::AlreadyExists if path.is_dir() => {
-            let how = "put it in there by --out with a / at the end, or write a folder over it by --force";
+            let how =
+                "end --out with a / to save inside it, or write a folder over it with --force";
             failed(path, format!("it is a folder that exists: {how}"))
         }
         ErrorKind::AlreadyExists => {
@@ -143,7 +148,7 @@ impl Get {
 
     pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let (client, mut signals, started) = (global.client()?, Signals::new()?, Instant::now());
-        let stopped = || Failure::error("stopped; the same command goes on where it was");
+        let stopped = || Failure::error("interrupted; run the same command again to resume");
         if self.out.as_deref() == Some(Path::new("-")) {
             return tokio::select! {
                 printed = self.print(&client, !global.is_remote()) => printed,
@@ -232,7 +237,7 @@ impl Get {
         }
         // Unless --out names that very folder, a / at its end is no way out.
         if !self.force && path.is_dir() && self.out.as_ref() != Some(&path) {
-            let how = "write a folder over it by --force, or name another with --out";
+            let how = "write a folder over it with --force, or name another with --out";
             return Err(failed(&path, format!("it is a folder that exists: {how}")));
         }
         if !self.force && path.symlink_metadata().is_ok() {

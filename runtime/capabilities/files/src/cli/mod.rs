@@ -65,7 +65,7 @@ fn rate(text: &str) -> Result<u64, String> {
     let lower = text.to_ascii_lowercase();
     let number = lower.trim_end_matches("/s").strip_suffix("bit").or((text == "0").then_some("0"));
     let rate = number.and_then(|number| units::count(number).ok());
-    rate.ok_or_else(|| "as in 100Mbit or 1.5Gbit; 0 for no limit".to_owned())
+    rate.ok_or_else(|| "write a rate such as 100Mbit or 1.5Gbit, or 0 for no limit".to_owned())
 }
 
 impl File {
@@ -129,7 +129,7 @@ impl File {
 async fn remark_namesakes(client: &Client, file: &FileInfo) -> Result<(), Failure> {
     let path = format!("/v1/files?name={}", encode(&file.name));
     for FileInfo { hash, audience, .. } in client.get::<Vec<FileInfo>>(&path).await? {
-        let end = format!("`synod file rm {hash} --{audience}` ends that");
+        let end = format!("`synod file rm {hash} --{audience}` stops sharing it");
         if hash != file.hash {
             say(format_args!("synod: another {} is still shared ({audience}); {end}", file.name));
         } else if audience != file.audience {

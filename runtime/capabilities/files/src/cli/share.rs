@@ -112,12 +112,12 @@ fn check_outside_data(path: &Path) -> Result<(), Failure> {
 /// Returns the name under which an entry of a folder is shared, or why it is left out.
 fn shared_name<'a>(at: &'a Path, found: &fs::Metadata) -> Result<&'a str, &'static str> {
     if !found.is_dir() && !found.is_file() {
-        return Err("it is no regular file");
+        return Err("it is not a regular file");
     }
     if found.is_dir() && is_data_folder(at) {
         return Err(SECRET);
     }
-    let name = at.file_name().and_then(|name| name.to_str()).ok_or("a name is UTF-8")?;
+    let name = at.file_name().and_then(|name| name.to_str()).ok_or("a name must be valid UTF-8")?;
     check_name(name).map(|()| name)
 }
 

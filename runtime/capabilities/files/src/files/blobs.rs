@@ -52,7 +52,7 @@ impl Files {
             let found =
                 file.metadata().ok().filter(|found| found.is_file() && file.rewind().is_ok());
             let found =
-                found.ok_or_else(|| error(Code::BadRequest, "a blob is made of a regular file"))?;
+                found.ok_or_else(|| error(Code::BadRequest, "a blob must be a regular file"))?;
             let audience = Audience::Space(space);
             let mut intake = Intake::new(store, &audience)?;
             store.room.check(found.len())?;

@@ -37,7 +37,10 @@ impl Read for BodyReader {
                 Ok(None) => return Ok(0),
                 Ok(Some(Ok(frame))) => self.chunk = frame.into_data().unwrap_or_default(),
                 _ => {
-                    return Err(io::Error::new(ErrorKind::ConnectionAborted, "the body broke off"));
+                    return Err(io::Error::new(
+                        ErrorKind::ConnectionAborted,
+                        "the upload was interrupted or timed out",
+                    ));
                 }
             }
         }
@@ -55,7 +58,7 @@ fn audience_of(host: &dyn Host, query: &ShareQuery) -> Result<Audience, ErrorBod
             if group.is_empty() || group.len() > MAX_NAME_BYTES || printable(group) != *group {
                 return Err(error(
                     Code::Name,
-                    "a group's name has 1 to 255 bytes, and no control characters",
+                    "a group's name must have 1 to 255 bytes, and no control characters",
                 ));
             }
             Ok(Audience::Group(group.clone()))
@@ -81,7 +84,7 @@ impl Files {
         body: Body,
     ) -> Result<Offer, ErrorBody> {
         let name = &query.name;
-        let is_hash = Hash::parse(name).map(|_| "a name does not look like a hash");
+        let is_hash = Hash::parse(name).map(|_| "a name must not look like a hash");
         if let Some(why) = check_name(name).err().or(is_hash) {
             return Err(error(Code::Name, format!("{name:?}: {why}; give another with --name")));
         }
@@ -119,8 +122,12 @@ fn take(
 /// Takes the files of a folder, and then their manifest, which it returns.
 fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content, ErrorBody> {
     let (mut members, mut path_bytes, mut lacking) = (Vec::new(), 0, LeftOut::default());
-    let malformed =
-        |e| error(Code::BadRequest, format!("the body is no folder, or broke off: {e}"));
+    let malformed = |e| {
+        error(
+            Code::BadRequest,
+            format!("the upload is not a valid folder, or was interrupted: {e}"),
+        )
+    };
     while let Some(Item { path, size, executable, left_out }) =
         next_item(body).map_err(malformed)?
     {
@@ -132,8 +139,9 @@ fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content,
             .map_err(|why| error(Code::Name, format!("{path:?}: {why}; rename it")))?;
         path_bytes += path.len() as u64;
         if members.len() >= MAX_MEMBERS || path_bytes > MAX_MANIFEST_BYTES {
-            let why =
-                format!("a folder has up to {MAX_MEMBERS} files: share its parts, or an archive");
+            let why = format!(
+                "a folder can have at most {MAX_MEMBERS} files: share its parts, or an archive"
+            );
             return Err(error(Code::TooLarge, why));
         }
         let content = size.map(|size| intake.take(body.by_ref().take(size), Some(size)));

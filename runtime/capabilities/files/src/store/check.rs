@@ -57,7 +57,7 @@ impl Store {
             stored.checked = before;
             return Ok(false);
         }
-        tracing::warn!("{} does not have its hash, and is dropped", path.display());
+        tracing::warn!("{} is corrupt (hash mismatch), and is dropped", path.display());
         self.room.give_back(stored.bytes);
         (stored.bytes, stored.is_whole, stored.checked) = (0, false, None);
         self.discard_bytes(&key);

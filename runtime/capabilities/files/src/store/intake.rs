@@ -76,11 +76,14 @@ impl<'a> Intake<'a> {
             store.room.add(copied);
             draft.bytes += copied;
             if draft.bytes > MAX_FILE_BYTES {
-                return Err(error(Code::TooLarge, "a file has up to 4 TiB: split it"));
+                return Err(error(Code::TooLarge, "the file exceeds the limit of 4 TiB: split it"));
             }
         }
         if let Some(size) = size.filter(|size| *size != draft.bytes) {
-            let why = format!("{} bytes came of a file of {size}: has it changed?", draft.bytes);
+            let why = format!(
+                "received {} bytes, but expected {size}: has the file changed?",
+                draft.bytes
+            );
             return Err(error(Code::BadRequest, why));
         }
         writer.flush().map_err(failed)?;

@@ -238,7 +238,10 @@ impl Store {
         let path = self.path(&(offer.audience.clone(), offer.hash));
         let bytes = fs::read(&path).map_err(|e| disk_error(&path, &e))?;
         if Hash::of(&bytes) != offer.hash {
-            return Err(error(Code::Damaged, format!("{} does not have its hash", path.display())));
+            return Err(error(
+                Code::Damaged,
+                format!("{} is corrupt (hash mismatch)", path.display()),
+            ));
         }
         let refused = |why| error(Code::Refused, format!("the folder {:?}: {why}", offer.name));
         manifest::decode(&bytes).map_err(refused)

@@ -82,7 +82,7 @@ impl Room {
         let (limit, used) = (self.disk.load(Relaxed), self.used());
         if limit > 0 && used.saturating_add(more) > limit {
             let (more, used, limit) = (bytes(more), bytes(used), bytes(limit));
-            let how = "raise it with `synod file serve --disk`, or use `synod file rm`";
+            let how = "raise the limit with `synod file serve --disk`, or use `synod file rm`";
             let why =
                 format!("{more} more do not fit: files take {used}, and the limit is {limit}");
             return Err(error(Code::Full, format!("{why}; {how}")));
@@ -93,8 +93,9 @@ impl Room {
         let kept = self.min_free.load(Relaxed).saturating_add(HEADROOM_BYTES);
         if free < kept.saturating_add(more) {
             let (more, free, kept) = (bytes(more), bytes(free), bytes(kept));
-            let why =
-                format!("{more} more do not fit: {free} are free, and {kept} stay for the log");
+            let why = format!(
+                "{more} more do not fit: {free} are free, and {kept} are reserved for the log"
+            );
             return Err(error(Code::Full, format!("the disk is full: {why}; make room")));
         }
         Ok(())

@@ -42,7 +42,7 @@ impl Job {
         drop(self.stop.subscribe().wait_for(|is_stopped| *is_stopped).await);
         error(
             Code::Stopped,
-            "the fetch was stopped, since the file was removed or the node goes down",
+            "the fetch was stopped, since the file was removed or the node is shutting down",
         )
     }
 

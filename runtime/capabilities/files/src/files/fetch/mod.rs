@@ -166,7 +166,7 @@ impl Files {
             turn = turn => turn,
             stopped = job.stopped() => return Err(stopped),
         };
-        let _running = running.map_err(|_| error(Code::Stopping, "the node is going down"))?;
+        let _running = running.map_err(|_| error(Code::Stopping, "the node is shutting down"))?;
         let (net, is_partial) = (host.net().await?, located.found.is_partial);
         let search = Search { is_hasty: false, ..located.search.clone() };
         match self.try_claims(&net, located, job).await {
@@ -188,12 +188,15 @@ impl Files {
             match (Attempt { files: self, net, job, audience, sources }).run(offer).await {
                 Err(e) if matches!(e.code, Code::Unreachable | Code::Refused) => why = e.message,
                 Err(e) if e.code == Code::Full => {
-                    return Err(error(Code::Full, format!("{}; what has come is kept", e.message)));
+                    return Err(error(
+                        Code::Full,
+                        format!("{}; the data received so far is kept", e.message),
+                    ));
                 }
                 ended => return ended.inspect(|_| net.announce()),
             }
         }
-        let how = "what has come is kept, and the next try goes on from there";
+        let how = "the data received so far is kept, and the next try resumes from there";
         Err(error(
             Code::Unreachable,
             format!("{} was not fetched: {why}; {how}", located.search.wanted),

@@ -86,7 +86,8 @@ impl Attempt<'_> {
         };
         let (store, audience) = (Arc::clone(&self.files.store), self.audience.clone());
         let opened = blocking(move || {
-            let other_size = || error(Code::Unreachable, "a peer has named a wrong size");
+            let other_size =
+                || error(Code::Unreachable, "a peer announced a wrong size for the file");
             match store.stored(&audience, content.hash) {
                 (size, true) if size == content.size => return Ok(None),
                 (_, true) => return Err(other_size()),
