@@ -142,10 +142,8 @@ fn has_one_dash(arg: &str) -> bool {
 fn peer(text: &str) -> Result<(PeerId, Multiaddr), String> {
     match split_peer_id(&parse_address(text).map_err(|e| e.to_string())?) {
         (address, Some(peer)) if !address.is_empty() => Ok((peer, address)),
-        _ => {
-            Err("a peer is named like alpha:4001/p2p/ID or /ip4/192.0.2.7/tcp/4001/p2p/ID"
-                .to_owned())
-        }
+        _ => Err("write a peer's address like alpha:4001/p2p/ID or /ip4/192.0.2.7/tcp/4001/p2p/ID"
+            .to_owned()),
     }
 }
 

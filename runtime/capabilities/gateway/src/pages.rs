@@ -90,7 +90,8 @@ impl Pages {
             Some(claim) => claim,
             None => self.claim(Key::generate()).await,
         };
-        let full = "the gateway has no files left for another host: close a page, or raise its `ulimit -n`";
+        let full = "the gateway has no file descriptors left for another page: close a page, or \
+            raise its `ulimit -n`";
         claim.room = Some(Arc::clone(&self.room).try_acquire_owned().map_err(|_| full)?);
         let (host, incoming) =
             Host::start(&claim.key, &self.listen(port), relays).map_err(|e| e.to_string())?;

@@ -48,7 +48,10 @@ impl Part for Gateway {
             return Ok(());
         }
         if !settings.contains_key("web") {
-            return Err(error(Code::BadRequest, "--gateway is for --web, which is not there"));
+            return Err(error(
+                Code::BadRequest,
+                "--gateway requires --web: add it, or leave out --gateway",
+            ));
         }
         self.0.get_or_init(|| Pages::new(HostOptions::default()));
         Ok(())
@@ -60,7 +63,7 @@ impl Part for Gateway {
 
     fn routes(self: Arc<Self>, node: Arc<dyn Host>) -> Routes {
         let Some(pages) = self.0.get().cloned() else {
-            let text = "the node has no gateway: `synod up --web --gateway` has one";
+            let text = "the node has no gateway: start it with `synod up --web --gateway`";
             let none = get(async move || ApiError::new(Code::NotFound, text));
             return Routes::new().foreign(SOCKET, Write, none.clone()).page(ENTRY, none);
         };

@@ -36,9 +36,15 @@ pub(crate) fn open(
     relays: Relays,
     expiry: Option<&Expiry>,
 ) -> Result<Response, ApiError> {
-    let upgrade = upgrade
-        .map_err(|e| ApiError::new(Code::BadRequest, format!("this is a WebSocket: {e}")))?;
-    let busy = |_| ApiError::new(Code::Busy, format!("{MAX_PAGES} pages use the gateway already"));
+    let upgrade = upgrade.map_err(|e| {
+        ApiError::new(Code::BadRequest, format!("this route requires a WebSocket connection: {e}"))
+    })?;
+    let busy = |_| {
+        ApiError::new(
+            Code::Busy,
+            format!("{MAX_PAGES} pages use the gateway already, which is the limit: close one"),
+        )
+    };
     let slot = Arc::clone(&pages.slots).try_acquire_owned().map_err(busy)?;
     let expired = expiry.map_or_else(|| Box::pin(pending()) as _, Expiry::wait);
     let upgrade = upgrade.protocols(["synod"]).read_buffer_size(READ_BYTES);
@@ -65,7 +71,7 @@ async fn set_cookie(headers: HeaderMap) -> Result<Response, ApiError> {
     let secret = secret_of(&headers)?;
     let is_plain = secret.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-".contains(&it));
     let name = cookie_name(&headers).filter(|_| is_plain);
-    let name = name.ok_or_else(|| ApiError::new(Code::BadRequest, "this is no token"))?;
+    let name = name.ok_or_else(|| ApiError::new(Code::BadRequest, "invalid token"))?;
     let is_secure = headers.get(ORIGIN).is_some_and(|page| page.as_bytes().starts_with(b"https:"));
     let secure = if is_secure { "; Secure" } else { "" };
     let cookie = format!("{name}={secret}; Path={SOCKET}; HttpOnly; SameSite=Strict{secure}");

@@ -34,8 +34,8 @@ pub(crate) const GATEWAY: Verb = Verb {
     run: |given, global| {
         let (options, global) = Verb::parse::<Options>(given)?.complete(global)?;
         let runtime = tokio::runtime::Runtime::new();
-        let runtime =
-            runtime.map_err(|e| Failure::error(format!("threads cannot be started: {e}")))?;
+        let runtime = runtime
+            .map_err(|e| Failure::error(format!("cannot start the gateway's threads: {e}")))?;
         let ended = runtime.block_on(run(options, &global));
         runtime.shutdown_background();
         ended
@@ -81,7 +81,7 @@ async fn run(options: Options, global: &Global) -> Result<Verdict, Failure> {
     }
     if token.is_some() {
         say(format_args!(
-            "synod: the link's token is not encrypted on its way; `synod up --web --gateway` has HTTPS"
+            "synod: the link's token is sent unencrypted; `synod up --web --gateway` has HTTPS"
         ));
     }
     if options.browse.is_some() && !options.nobrowse {
@@ -103,9 +103,9 @@ async fn listen(Options { addr, port, .. }: &Options) -> Result<TcpListener, Fai
     // As in the original.
     let host = if addr.is_empty() { "0.0.0.0" } else { addr.trim_matches(['[', ']']) };
     TcpListener::bind((host, *port)).await.map_err(|e| match e.kind() {
-        ErrorKind::AddrInUse => {
-            Failure::error(format!("another program has the port {port}: choose one with -port"))
-        }
+        ErrorKind::AddrInUse => Failure::error(format!(
+            "port {port} is in use by another program: choose another with -port"
+        )),
         _ => Failure::error(format!("-addr {addr} -port {port}: {e}")),
     })
 }
@@ -172,7 +172,7 @@ async fn admit(
     if takes_token && !guard.has_token(request.headers()) {
         return Err(ApiError::new(
             Code::Unauthorized,
-            "this takes the token of the link that `synod gateway` has printed",
+            "missing or invalid token: open the link that `synod gateway` printed",
         ));
     }
     let mut response = next.run(request).await;

@@ -267,7 +267,8 @@ fn protocol_of(name: &str) -> Result<StreamProtocol, String> {
     let protocol = is_plain.then(|| StreamProtocol::try_from_owned(name.to_owned()).ok());
     protocol.flatten().ok_or_else(|| {
         format!(
-            "a protocol begins with /, as in /x/chat, and has at most {MAX_PROTOCOL_BYTES} bytes"
+            "a protocol must begin with /, as in /x/chat, and have at most {MAX_PROTOCOL_BYTES} \
+             bytes"
         )
     })
 }

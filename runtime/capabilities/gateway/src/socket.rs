@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const PING_INTERVAL: Duration = Duration::from_secs(54);
 /// How long a page has to read why it is closed. Closing with unread bytes would destroy that on its way.
 const LINGER_TIME: Duration = Duration::from_secs(1);
-const ONLY_BINARY: &str = "messages are binary, and this one is text";
+const ONLY_BINARY: &str = "messages must be binary, and this one is text";
 
 /// Serves a page until it goes, or `expired` ends.
 pub(crate) async fn serve(
@@ -88,7 +88,7 @@ impl Reader {
     async fn receive(&mut self) -> Received {
         loop {
             let Ok(message) = timeout_at(self.deadline, self.source.next()).await else {
-                return Received::Broken("the page is silent".to_owned());
+                return Received::Broken("timeout: the page did not answer a ping".to_owned());
             };
             self.deadline = Instant::now() + PING_INTERVAL + PATIENCE;
             return match message {

@@ -129,7 +129,8 @@ async fn write(
             writer.write_all(&data).await?;
             writer.flush().await
         };
-        let late = |_| io::Error::other(format!("the peer has read nothing for {patience:?}"));
+        let seconds = patience.as_secs_f64();
+        let late = |_| io::Error::other(format!("the peer has read nothing for {seconds} s"));
         is_broken = timeout(patience, written).await.map_err(late)?.is_err();
     }
     Ok(())
@@ -196,7 +197,7 @@ mod tests {
             assert_eq!(carried(Deaf(cut, true)).await, ended("the stream ends within a frame"));
         }
         let silent = carried(Deaf(b"\0\0\0\x02ab", false)).await;
-        assert_eq!(silent, ended("the peer has read nothing for 100ms"));
+        assert_eq!(silent, ended("the peer has read nothing for 0.1 s"));
         let large = carried(Deaf(b"GET / HTTP", false)).await;
         assert!(large[0].1.contains("does it use frames?"), "{large:?}");
     }

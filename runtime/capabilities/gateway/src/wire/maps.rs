@@ -56,7 +56,7 @@ pub(super) fn decode(kind: u8, body: &Bytes) -> Result<Request, String> {
     let mut reader = rmp_serde::Deserializer::from_read_ref(&body[..]);
     reader.set_max_depth(MAX_DEPTH);
     let fields = Fields::deserialize(&mut reader).map_err(|e| e.to_string())?;
-    let id = || fields.id.and_then(|id| id.parse().ok()).ok_or("conID is no decimal string");
+    let id = || fields.id.and_then(|id| id.parse().ok()).ok_or("conID is not a decimal string");
     let flag = fields.bool_param.unwrap_or_default();
     Ok(match kind {
         0 => Request::Start {

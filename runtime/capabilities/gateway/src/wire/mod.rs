@@ -163,7 +163,7 @@ impl Dialect {
         let names = ["Start", "Listen", "Stop", "Close", "Data", "Connect", "Friends"];
         let known = &names[..if self == Self::Two { 7 } else { 6 }];
         let name = known.get(usize::from(kind));
-        let name = name.ok_or_else(|| format!("there is no message of the type {kind}"))?;
+        let name = name.ok_or_else(|| format!("unknown message type {kind}"))?;
         let body = message.slice(1..);
         let request = match self {
             Self::Two => maps::decode(kind, &body),

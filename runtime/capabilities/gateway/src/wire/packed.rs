@@ -31,7 +31,7 @@ impl Fields {
     }
 
     fn rest(self) -> Result<String, String> {
-        String::from_utf8(self.0.into()).map_err(|_| "a text is no UTF-8".to_owned())
+        String::from_utf8(self.0.into()).map_err(|_| "a string is not valid UTF-8".to_owned())
     }
 }
 
@@ -44,7 +44,7 @@ pub(super) fn decode(dialect: Dialect, kind: u8, body: Bytes) -> Result<Request,
         2 => Request::Stop { retain: body.flag()?, protocol: body.rest()? },
         3 if body.0.len() > 8 => return Err("an id has 8 bytes, and nothing follows it".to_owned()),
         3 => Request::Close(body.id()?),
-        4 if body.0.len() == 8 => return Err("there is no data behind the id".to_owned()),
+        4 if body.0.len() == 8 => return Err("there is no data after the id".to_owned()),
         4 => Request::Data(body.id()?, body.0),
         _ => Request::Connect {
             frames: body.flag()?,

@@ -17,12 +17,14 @@ impl Target {
     /// Reads a peer's id, an address that ends in one, or `/addrs/` and the Ascii85 of `{"peerID": …, "addrs": […]}`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if let Some(encoded) = text.strip_prefix("/addrs/") {
-            return Self::of_json(&ascii85(encoded).ok_or("what follows /addrs/ is no Ascii85")?);
+            return Self::of_json(
+                &ascii85(encoded).ok_or("what follows /addrs/ is not valid Ascii85")?,
+            );
         }
         if !text.starts_with('/') {
             return Ok(Self { peer: peer_id(text)?, addresses: Vec::new() });
         }
-        let address = text.parse().map_err(|e| format!("it is no address: {e}"))?;
+        let address = text.parse().map_err(|e| format!("invalid address: {e}"))?;
         let (address, peer) = split_peer_id(&address);
         let peer = peer.ok_or("the address does not end in /p2p/ID")?;
         Ok(Self {
@@ -48,7 +50,7 @@ impl Target {
 fn peer_id(text: &str) -> Result<PeerId, String> {
     // Base 58 takes a time that grows with the square of the length.
     let peer = Some(text).filter(|text| text.len() <= 128).and_then(|text| text.parse().ok());
-    peer.ok_or_else(|| "it is no peer's id".to_owned())
+    peer.ok_or_else(|| "invalid peer id".to_owned())
 }
 
 /// Decodes Ascii85 without the delimiters `<~` and `~>`.

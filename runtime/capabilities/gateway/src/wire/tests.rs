@@ -156,10 +156,10 @@ fn what_is_cut_off_or_unknown_is_named() {
     }
     let error = |dialect: Dialect, golden: &str| dialect.decode(&bytes(golden)).unwrap_err();
     assert_eq!(error(One, "0300"), "Close: the message ends too soon");
-    assert_eq!(error(One, "040000000000000001"), "Data: there is no data behind the id");
-    assert_eq!(error(One, "0101ff"), "Listen: a text is no UTF-8");
-    assert_eq!(error(OneOne, "06"), "there is no message of the type 6");
-    assert_eq!(error(Two, "03 81 a5'conID' a1'x'"), "Close: conID is no decimal string");
+    assert_eq!(error(One, "040000000000000001"), "Data: there is no data after the id");
+    assert_eq!(error(One, "0101ff"), "Listen: a string is not valid UTF-8");
+    assert_eq!(error(OneOne, "06"), "unknown message type 6");
+    assert_eq!(error(Two, "03 81 a5'conID' a1'x'"), "Close: conID is not a decimal string");
     let deep = format!("03 81 a1'x' {}00", "91".repeat(100_000));
     assert!(error(Two, &deep).contains("depth"));
 }
