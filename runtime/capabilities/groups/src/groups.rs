@@ -71,7 +71,7 @@ impl Groups {
         if let Some(bridge) = self.net().as_deref().and_then(Net::bridge)
             && let Err(e) = bridge.subscribe(TOPIC).await
         {
-            tracing::warn!("the groups of other nodes are not heard: {e}");
+            tracing::warn!("cannot subscribe to the groups of other nodes: {e}");
         }
         let mut ticks = interval(PUBLISH_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -93,7 +93,10 @@ impl Groups {
                 true => Ok(()),
                 false => Err(error(
                     Code::Full,
-                    format!("a node is in at most {MAX_GROUPS} groups: part from one"),
+                    format!(
+                        "a node can be in at most {MAX_GROUPS} groups: leave one with `synod \
+                         group part`"
+                    ),
                 )),
             }
         })
@@ -104,7 +107,7 @@ impl Groups {
         let missing = || {
             error(
                 Code::NotFound,
-                format!("this node is in no group {group:?}: see `synod group list`"),
+                format!("this node is not in the group {group:?}: see `synod group list`"),
             )
         };
         self.followers.end(group);
@@ -117,7 +120,10 @@ impl Groups {
     ) -> Result<(), ErrorBody> {
         let _changing = self.changing.lock().await;
         if self.is_stopping() {
-            return Err(error(Code::Stopping, "the node is going down: ask again when it is up"));
+            return Err(error(
+                Code::Stopping,
+                "the node is shutting down: try again when it is up",
+            ));
         }
         let mut own = self.own();
         change(&mut own)?;

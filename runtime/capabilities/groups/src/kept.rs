@@ -19,7 +19,10 @@ pub(crate) fn read(file: &Path) -> Result<Memberships, ErrorBody> {
     let broken = |why: &dyn std::fmt::Display| {
         error(
             Code::Damaged,
-            format!("{}: {why}; without this file the node is in no group", file.display()),
+            format!(
+                "{}: {why}; if you remove this file, the node has to join its groups again",
+                file.display()
+            ),
         )
     };
     let text = match std::fs::read_to_string(file) {

@@ -34,12 +34,12 @@ pub struct Record {
 pub(crate) fn check(group: &str, address: &str) -> Result<(), String> {
     if group.is_empty() || !is_plain(group) {
         return Err(format!(
-            "a group's name has 1 to {MAX_NAME_BYTES} bytes, and no control characters"
+            "a group's name must have 1 to {MAX_NAME_BYTES} bytes, and no control characters"
         ));
     }
     if !is_plain(address) {
         return Err(format!(
-            "an address has at most {MAX_NAME_BYTES} bytes, and no control characters"
+            "an address must have at most {MAX_NAME_BYTES} bytes, and no control characters"
         ));
     }
     Ok(())
@@ -64,7 +64,7 @@ impl Record {
         let mut r = Reader::new(bytes);
         r.array_of(4)?;
         if r.uint()? != VERSION {
-            return Err(r.invalid("another version of records"));
+            return Err(r.invalid("unsupported record version"));
         }
         let (time, node, count) = (r.uint()?, name(&mut r)?, r.array()?);
         if count > MAX_GROUPS {

@@ -82,7 +82,7 @@ async fn search(client: &Client, group: &str, out: &mut Out) -> Result<Verdict, 
     let all: Vec<MemberInfo> =
         client.get(&format!("/v1/groups/members?group={}", encode(group))).await?;
     if all.is_empty() {
-        let why = format!("nobody is in {group}; `synod group list` has the groups that there are");
+        let why = format!("nobody is in {group}; `synod group list` shows the existing groups");
         return Err(Failure::No(why));
     }
     let mut table = Table::new(["NODE", "ADDRESS", "ROUND TRIP", "PEER"]);
