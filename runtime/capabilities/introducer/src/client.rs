@@ -17,7 +17,7 @@ const MAX_ANSWER_BYTES: usize = 2 * MAX_FOUND_BYTES;
 /// The characters of an introducer's text that are shown.
 const MAX_SHOWN: usize = 200;
 const TIMEOUT: Duration = Duration::from_secs(15);
-const NO_ANSWER: &str = "it has not answered as the protocol says";
+const NO_ANSWER: &str = "its answer is invalid";
 
 /// A stream to an introducer that is being opened.
 pub(crate) trait Opening: Future<Output = Result<Stream, String>> {}
@@ -41,7 +41,7 @@ fn check(status: Option<i32>, text: Option<String>) -> Result<(), String> {
     match (status.unwrap_or_default(), text) {
         (status, _) if status == i32::from(Status::Ok) => Ok(()),
         (_, Some(text)) => Err(printable(&text).chars().take(MAX_SHOWN).collect()),
-        (status, None) => Err(format!("it refuses, with the status {status}")),
+        (status, None) => Err(format!("it refused the request with status {status}")),
     }
 }
 

@@ -75,7 +75,7 @@ async fn list(
             format!("give a limit of at most {MAX_LIMIT}"),
         ));
     }
-    let why = "this node is no introducer: start it with `synod up --introducer`";
+    let why = "this node is not an introducer: start it with `synod up --introducer`";
     let server = server.ok_or_else(|| ApiError::new(Code::NotFound, why))?;
     let (rows, count) = server.registry.list(namespace, limit).await.map_err(|refusal| {
         ApiError::new(

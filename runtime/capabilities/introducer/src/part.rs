@@ -47,8 +47,9 @@ impl Introducer {
     fn lapsed(&self) -> Option<String> {
         (self.server.get().is_none() && self.file.exists()).then(|| {
             format!(
-                "this node was an introducer, and runs without --introducer: nodes that need it may not find each \
-                 other. Start it again with that flag, or remove {} if it is to be none",
+                "this node was an introducer, and runs without --introducer: nodes that need it \
+                 may not find each other. Start it again with that flag, or remove {} if it \
+                 should no longer be one",
                 self.file.display()
             )
         })

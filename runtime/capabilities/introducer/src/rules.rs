@@ -38,11 +38,11 @@ pub(crate) enum Refusal {
     Namespace,
     #[error("give a signed peer record of at most {MAX_RECORD_BYTES} bytes, with an address")]
     Record,
-    #[error("a peer registers nobody but itself")]
+    #[error("a peer can only register itself")]
     OtherPeer,
     #[error("a registration lasts 1 to {MAX_TTL} seconds")]
     Ttl,
-    #[error("the cookie is not one of this namespace: ask without it")]
+    #[error("the cookie does not belong to this namespace: ask without it")]
     Cookie,
     #[error("a peer may have {0} registrations: unregister one first")]
     PeerFull(i64),

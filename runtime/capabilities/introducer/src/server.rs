@@ -106,7 +106,7 @@ impl Server {
                     Some(DiscoverResponse { status, text, ..found.unwrap_or_default() });
                 Ok(Some(Message { discover_response, ..Message::of(Type::DiscoverResponse) }))
             }
-            _ => Err(wire::invalid("it is no request")),
+            _ => Err(wire::invalid("the message is not a request")),
         }
     }
 
@@ -153,8 +153,12 @@ impl Server {
 
     pub(crate) fn warning(&self) -> Option<String> {
         let is_full = self.registry.count() >= LIMITS.all;
-        let full =
-            || format!("the introducer refuses newcomers: it has {} registrations", LIMITS.all);
+        let full = || {
+            format!(
+                "the introducer refuses newcomers: it has {} registrations, which is the limit",
+                LIMITS.all
+            )
+        };
         self.registry.problem().or_else(|| is_full.then(full))
     }
 

@@ -118,7 +118,7 @@ pub(crate) async fn read(
 ) -> io::Result<Option<Message>> {
     let Some(length) = read_length(stream).await? else { return Ok(None) };
     if length > max {
-        return Err(invalid(format!("a message of {length} bytes, where {max} are the most")));
+        return Err(invalid(format!("a message of {length} bytes exceeds the limit of {max}")));
     }
     let mut bytes = vec![0; length];
     stream.read_exact(&mut bytes).await?;
@@ -136,7 +136,7 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option
             return Ok(Some(length));
         }
     }
-    Err(invalid("the length of a message does not end"))
+    Err(invalid("invalid length prefix of a message"))
 }
 
 pub(crate) async fn write(
