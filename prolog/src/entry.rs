@@ -1,6 +1,6 @@
 //! The beginning of an engine's process: its first frame says which machine it runs.
 
-use crate::engine::{exit, take_socket};
+use crate::engine::{exit, take_socket, unexpected};
 use crate::frame::{Frame, ToEngine};
 use crate::{scryer, swi};
 use std::io;
@@ -35,6 +35,7 @@ fn run(fd: RawFd) -> io::Result<()> {
             None => scryer::run(socket, *start),
         },
         Ok(None) => Ok(()),
-        other => Err(io::Error::other(format!("expected a start, got {other:?}"))),
+        Ok(Some(other)) => unexpected("a start", &other),
+        Err(error) => Err(io::Error::other(error)),
     }
 }

@@ -122,7 +122,10 @@ fn a_diff_tells_what_changed_between_two_moments() {
             serde_json::json!({"what": "assert", "functor": "stock/2", "term": "stock(tea,7)"})
         );
         let late = diff(&["1", "99999"]);
-        assert!(late.code == 2 && late.stderr.contains("index 99999 has not come"), "{late:?}");
+        assert!(
+            late.code == 2 && late.stderr.contains("index 99999 does not exist yet"),
+            "{late:?}"
+        );
         let wrong = diff(&["some day", "now"]);
         assert!(
             wrong.code == 2 && wrong.stderr.contains("neither an index nor a time"),

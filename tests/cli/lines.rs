@@ -221,7 +221,7 @@ fn what_ended_early_goes_on_and_sends_nothing_twice() {
         &resume[1],
     ]);
     assert!(
-        wrong.code == 2 && wrong.stderr.contains("not the events that the mark is of"),
+        wrong.code == 2 && wrong.stderr.contains("do not match the --resume mark"),
         "{wrong:?}"
     );
     // A script may use a mark again.
@@ -287,7 +287,7 @@ fn a_pipe_is_committed_as_it_arrives_and_a_file_is_checked_first() {
     let resume = ["--resume", &mark(&said)];
     for other in ["a\n", "a\nb(2)\nc\n"] {
         let (code, said) = through_pipe(&world, &resume, other);
-        assert!(code == 2 && said[0].contains("not the events"), "{said:?}");
+        assert!(code == 2 && said[0].contains("events do not match"), "{said:?}");
     }
     assert_eq!(through_pipe(&world, &resume, "a\nb(1)\nc\nd").0, 0);
     assert_eq!(events(&world), ["a", "b(1)", "c", "d"]);

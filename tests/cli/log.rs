@@ -79,7 +79,8 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
     assert_eq!((no.code, no.stdout.as_str(), no.stderr.as_str()), (1, "", ""));
     let late = (last + 7).to_string();
     let ahead = world.run(["log", "show", "--from", &late]);
-    let expected = format!("synod: index {late} has not come: the log ends at index {last}\n");
+    let expected =
+        format!("synod: index {late} does not exist yet: the log ends at index {last}\n");
     assert_eq!((ahead.code, ahead.stderr.as_str()), (2, expected.as_str()));
     for (args, expected) in
         [(["--functor", "stock"], "NAME/ARITY"), (["--since", "some day"], "2025-01-31T09:30:00Z")]
@@ -93,7 +94,10 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
         assert_eq!(&show(query), offline);
     }
     let ahead = world.run(["log", "show", "--from", &(last + 70).to_string()]);
-    assert!(ahead.code == 2 && ahead.stderr.contains("has not come: the log ends at"), "{ahead:?}");
+    assert!(
+        ahead.code == 2 && ahead.stderr.contains("does not exist yet: the log ends at"),
+        "{ahead:?}"
+    );
     node.down();
 }
 
@@ -174,7 +178,7 @@ fn an_export_comes_back_as_the_same_space() {
     let socket = world.path().join("socket");
     drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
     let segment = world.data.join("spaces/local/log/00000000000000000001.log");
-    for (path, why) in [(socket, "no ordinary file"), (segment, "folder of a space")] {
+    for (path, why) in [(socket, "not a regular file"), (segment, "folder of a space")] {
         let refused = world.run(["log", "export", path.to_str().unwrap()]);
         assert!(refused.code == 2 && refused.stderr.contains(why), "{refused:?}");
     }
@@ -237,7 +241,7 @@ fn what_is_wrong_with_an_export_is_said_and_exits_1() {
     let name = bytes.windows(5).rposition(|five| five == b"green").unwrap();
     let with_more = [&bytes[..], b"x"].concat();
     for (changed, expected) in [
-        (flip(name), "its check does not fit"),
+        (flip(name), "checksum mismatch"),
         (bytes[..bytes.len() - 50].to_vec(), "its end is missing"),
         (bytes[..2].to_vec(), "not an export of a Synod log"),
         (b"hello".to_vec(), "not an export of a Synod log"),
@@ -326,7 +330,7 @@ fn the_past_answers_from_a_file_a_folder_and_a_node() {
         let none = until(&before, &["-q", "stock(coffee, _)"]);
         assert_eq!((none.code, none.stdout.as_str()), (1, "false.\n"));
         let limited = until("99999999999", &["-q", "repeat", "--limit", "2"]);
-        let ahead = format!("index 99999999999 has not come: the log ends at index {last}\n");
+        let ahead = format!("index 99999999999 does not exist yet: the log ends at index {last}\n");
         assert!(limited.code == 2 && limited.stderr.ends_with(&ahead), "{limited:?}");
         // Before the first and after the last index.
         assert_eq!(until("1971-01-01T00:00:00Z", &[]).stdout, "");
@@ -358,7 +362,7 @@ fn the_past_answers_from_a_file_a_folder_and_a_node() {
     let early = world.run(["query", "--as-of", "1971-01-01T00:00:00Z", "stock(_, _)"]);
     assert_eq!((early.code, early.stdout.as_str()), (1, "false.\n"));
     let ahead = world.run(["query", "--as-of", "99999", "stock(_, _)"]);
-    assert!(ahead.stderr.contains("index 99999 has not come"), "{ahead:?}");
+    assert!(ahead.stderr.contains("index 99999 does not exist yet"), "{ahead:?}");
     let write = world.run(["query", "--as-of", &at, "assertz(stock(a, 1))"]);
     assert!(write.code == 2 && write.stderr.contains("permission_error(modify,past"), "{write:?}");
     let live = world.run_ok(["replay", "--until", &at]);

@@ -159,7 +159,7 @@ fn the_past_can_be_asked_and_changes_watched() {
     repl.until("\n   N = 4.\n");
     repl.query(":help", ":watch NAME/ARITY");
     repl.query(":agents", "shop");
-    repl.query(":fly", "there is no :fly; see :help");
+    repl.query(":fly", "there is no command :fly; see :help");
     repl.query(":unwatch stock/2", "?- ");
 }
 
@@ -186,7 +186,7 @@ fn what_is_no_text_or_too_long_is_told_and_nothing_more_read() {
     let (world, _node) = shop();
     let ran = piped(&world, b"true.\n\x7fELF\x02\x01\xff\xfe\0\0\ntrue.\n");
     assert_eq!((ran.code, ran.stdout.as_str()), (2, "true.\n"));
-    assert!(ran.stderr.starts_with("synod: line 2 of standard input is no text"), "{ran:?}");
+    assert!(ran.stderr.starts_with("synod: line 2 of standard input is not text"), "{ran:?}");
     let ran = piped(&world, vec![b'a'; 10 << 20]);
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""));
     assert!(ran.stderr.contains("more than 1 MiB"), "{ran:?}");

@@ -20,10 +20,10 @@ fn a_new_program_passes_its_test_and_is_never_overwritten() {
     let program = world.path().join("chat.pl");
     std::fs::write(&program, "mine.").unwrap();
     let again = here(&world, &["new", "chat"]);
-    assert!(again.code == 2 && again.stderr.contains("there is a chat.pl here"), "{again:?}");
+    assert!(again.code == 2 && again.stderr.contains("chat.pl already exists"), "{again:?}");
     assert_eq!(std::fs::read_to_string(program).unwrap(), "mine.");
     let refused = here(&world, &["new", "../Chat"]);
-    assert!(refused.code == 2 && refused.stderr.contains("small letters"), "{refused:?}");
+    assert!(refused.code == 2 && refused.stderr.contains("lower-case letters"), "{refused:?}");
 }
 
 #[test]

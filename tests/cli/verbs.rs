@@ -395,7 +395,7 @@ fn a_space_is_recovered_by_who_types_what_is_lost_and_only_where_it_must_be() {
         terminal
     };
     let mut other = typed("yes");
-    other.until("those are other words: bank is as it was");
+    other.until("the confirmation does not match: bank was not changed");
     assert_eq!(other.wait(), 2);
     // The confirmation alone is not enough while there is a quorum.
     let mut healthy = typed(words);
@@ -403,7 +403,7 @@ fn a_space_is_recovered_by_who_types_what_is_lost_and_only_where_it_must_be() {
     assert_eq!(healthy.wait(), 2);
     assert_eq!(node.get("/v1/spaces/members?space=bank")["generation"], 0);
     let local = world.run(["space", "recover", "local", "--understood", words]);
-    assert!(local.code == 2 && local.stderr.contains("this node's alone"), "{local:?}");
+    assert!(local.code == 2 && local.stderr.contains("local cannot be shared"), "{local:?}");
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn a_fetch_goes_on_after_a_signal_and_after_a_crash() {
     let giver = slow_giver(&taker);
     let mut get = begin(&taker, MIB);
     get.signal(Signal::INT);
-    get.until("goes on where it was");
+    get.until("run the same command again to resume");
     let mut get = begin(&taker, 4 * MIB);
     let record = taker.world.data.join(format!("files/open/{}.pieces", blake3::hash(&noise(SIZE))));
     wait_for("a record of pieces", || record.exists());
@@ -72,7 +72,7 @@ fn the_limit_of_the_disk_ends_a_fetch_and_its_part_is_kept() {
     let giver = slow_giver(&taker);
     let mut get = begin(&taker, MIB);
     taker.ok("serve --disk 2MiB");
-    assert!(get.until("synod file serve --disk").contains("what has come is kept"));
+    assert!(get.until("synod file serve --disk").contains("received so far is kept"));
     taker.write("other", &noise(2 * MIB));
     taker.fails("share other --open", 2, "the limit is 2");
     taker.ok("serve --disk 0");

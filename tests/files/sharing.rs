@@ -34,7 +34,7 @@ fn a_file_is_found_fetched_served_on_and_removed() {
     b.fails("get Report.pdf --out mine", 2, "--force");
     assert_eq!(b.read("mine"), b"mine");
     drop(std::os::unix::net::UnixListener::bind(b.path("socket")).unwrap());
-    b.fails("get Report.pdf --out socket --force", 2, "no ordinary file");
+    b.fails("get Report.pdf --out socket --force", 2, "not a regular file");
     fs::create_dir_all(b.path("spaces/bank")).unwrap();
     b.write("spaces/bank/genesis.json", b"{}");
     b.fails("get Report.pdf --out spaces/bank/genesis.json --force", 2, "folder of a space");
@@ -107,7 +107,7 @@ fn a_folder_comes_whole_and_no_link_is_followed() {
     b.connect(&a.address());
     let got = b.file("get tree");
     assert_eq!((got.code, got.stderr.matches("left out").count()), (0, 1 + odd.len()), "{got:?}");
-    assert!(got.stderr.contains("\"link\": it is no regular file"), "{got:?}");
+    assert!(got.stderr.contains("\"link\": it is not a regular file"), "{got:?}");
     assert!(files.iter().all(|(name, bytes)| b.read(&format!("tree/{name}")) == *bytes));
     let is_executable =
         |name| fs::metadata(b.path(name)).unwrap().permissions().mode() & 0o100 != 0;
@@ -333,10 +333,10 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
 
     a.ok("get oops --out made/here/");
     assert_eq!(a.read("made/here/oops"), b"new");
-    a.fails("get oops --out made", 2, "with a / at the end");
-    a.fails("get oops --out made --force", 2, "with a / at the end");
+    a.fails("get oops --out made", 2, "end --out with a /");
+    a.fails("get oops --out made --force", 2, "end --out with a /");
     a.ok("share made --open");
-    a.fails("get made --out ./", 2, "exists: write a folder over it by --force");
+    a.fails("get made --out ./", 2, "exists: write a folder over it with --force");
     a.fails("get made/ --out -", 2, "a folder cannot go to stdout");
     a.ok("rm made/");
 }

@@ -92,5 +92,5 @@ test('the hosts of pages take at most a quarter of the files', async (t) => {
   for (let n = 0; n < 5; n++) await gateway.page();
   const late = await gateway.open();
   late.send({ type: 'start' });
-  assert.match(JSON.stringify(await late.next()), /no files left/);
+  assert.match(JSON.stringify(await late.next()), /no file descriptors left/);
 });

@@ -157,7 +157,7 @@ fn damage_in_an_earlier_backup_is_not_blamed_on_the_node() {
     std::fs::write(&first, bytes).unwrap();
     node.broadcast("keep(1)");
     let ran = world.run(["backup", text(&folder)]);
-    assert!(ran.code == 1 && ran.stderr.contains("begin anew with --full"), "{ran:?}");
+    assert!(ran.code == 1 && ran.stderr.contains("start a new one with --full"), "{ran:?}");
     assert!(!ran.stderr.contains("own files"), "{ran:?}");
     world.run_ok(["backup", text(&folder), "--full"]);
     world.run_ok(["backup", "verify", text(&folder)]);
@@ -190,7 +190,7 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
         refused(&whole[..len]);
     }
     assert!(refused(&whole[..whole.len() / 2]).contains("cut off"));
-    assert!(refused(b"a letter to my aunt").contains("is no backup"));
+    assert!(refused(b"a letter to my aunt").contains("is not a backup"));
     assert!(refused(&[whole.clone(), vec![0]].concat()).contains("has no end"));
     let missing = restored_error(&world.path().join("none"));
     assert!(missing.contains("No such file"), "{missing}");
@@ -203,12 +203,12 @@ fn what_is_damaged_cut_or_foreign_is_refused_and_leaves_nothing() {
     let letter = world.path().join("letter");
     std::fs::write(&letter, "dear aunt").unwrap();
     let ran = world.run(["backup", text(&letter)]);
-    assert!(ran.code == 2 && ran.stderr.contains("is no backup"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("is not a backup"), "{ran:?}");
     assert_eq!(std::fs::read(&letter).unwrap(), b"dear aunt");
     let socket = world.path().join("socket");
     drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
     let ran = world.run(["backup", text(&socket)]);
-    assert!(ran.code == 2 && ran.stderr.contains("no ordinary file"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("not a regular file"), "{ran:?}");
     let ran = world.run(["backup", "-"]);
     assert!(ran.code == 2 && ran.stderr.contains("cannot go to stdout"), "{ran:?}");
     let ran = world.run(["space", "create", "new", "--from", text(&bad)]);

@@ -101,7 +101,11 @@ fn an_orderly_stop_finishes_the_calls_under_way_and_begins_no_other() {
         std::thread::scope(|scope| {
             if round == 0 {
                 scope.spawn(|| world.run_ok(["agent", "stop", "shop"]));
-                wait_for("the stop", || node.log("shop").concat().contains("the stop waits"));
+                wait_for("the stop", || {
+                    node.log("shop")
+                        .concat()
+                        .contains("before stopping, for calls to other systems")
+                });
             } else {
                 crate::world::kill(node.pid(), Signal::TERM);
                 wait_for("the stop", || node.get("/v1/ready")["ready"] == false);
@@ -134,7 +138,13 @@ fn a_move_finishes_the_attempts_of_its_agent() {
     alpha.node().wait_query("shop", "paid(begun)");
     std::thread::scope(|scope| {
         scope.spawn(|| alpha.world.run_ok(["agent", "move", "shop", "beta"]));
-        wait_for("the stop", || alpha.node().log("shop").concat().contains("the stop waits"));
+        wait_for("the stop", || {
+            alpha
+                .node()
+                .log("shop")
+                .concat()
+                .contains("before stopping, for calls to other systems")
+        });
         alpha.world.run_ok(["transact", "assertz(open)"]);
     });
     beta.node().wait_query("shop", "ended(slow, _)");

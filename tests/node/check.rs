@@ -99,7 +99,7 @@ fn a_wrong_declaration_is_told_in_a_sentence() {
                 ":- replicated(p(id:integer)\n + §unique(di)).",
                 "unique(di) is not valid: name one of the columns id",
             ),
-            (":- exported(p(+a:atom,\n §+b:text)).", "is not valid: text is no type"),
+            (":- exported(p(+a:atom,\n §+b:text)).", "is not valid: text is not a type"),
         ] {
             check(engine, &[("a.pl", &format!("{SYNOD}{text}\n"))], &[wanted]);
         }

@@ -20,7 +20,7 @@ const MISTAKES: [(&str, &str, &str); 14] = [
         "add `writes`",
     ),
     ("new_id(Id),", "new_id(Id),\n    §start_activity(mail(Id), true, []),", "no clause handles"),
-    (" title:string", " §title:text", "text is no type"),
+    (" title:string", " §title:text", "text is not a type"),
     ("remove(+id:integer)", "§remove", "give the arity"),
     ("take(_, Id, _, _)", "take(_, Id §_, _)", "yntax error"),
 ];

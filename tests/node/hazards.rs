@@ -67,7 +67,10 @@ fn a_tunnel_that_takes_mirror_is_opened_when_a_card_is_up() {
         hosts.start(0);
         let tunnel = hosts.tunnel(0);
         assert_eq!(tunnel["capture"], "none", "{tunnel}");
-        assert!(tunnel["remarks"][0].as_str().unwrap().contains("no network card"), "{tunnel}");
+        assert!(
+            tunnel["remarks"][0].as_str().unwrap().contains("no network interface"),
+            "{tunnel}"
+        );
         hosts.sites.change(0, "link set eth up");
         hosts.sites.change(0, "route add default via 10.78.0.1");
         wait_for("the tunnel to be opened", || hosts.tunnel(0)["capture"] == "mirror");
@@ -193,7 +196,7 @@ fn a_repair_is_logged_with_its_time() {
     let (is_added, said) = output_of(hosts.sites.inside(0, SYNOD), &add, data);
     assert!(is_added, "{said}");
     hosts.sites.filter(0, "flush ruleset");
-    node.until("somebody had flushed the rules");
+    node.until("another program flushed the rules");
     let line = node.seen.last().unwrap();
     let (time, _) = line.split_once("Z  WARN tunnel feed: ").unwrap_or_else(|| panic!("{line}"));
     assert!(time.starts_with("20") && time.contains('T'), "{line}");
@@ -236,7 +239,7 @@ fn who_was_silent_for_long_is_heard_at_once_and_as_the_same() {
         )
         .unwrap();
     assert_eq!(code, 400, "{refused}");
-    assert!(refused["message"].as_str().unwrap().contains("no less than 1s"), "{refused}");
+    assert!(refused["message"].as_str().unwrap().contains("between 1s and"), "{refused}");
 }
 
 #[test]

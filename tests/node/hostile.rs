@@ -60,10 +60,10 @@ fn names_and_terms_that_nobody_can_use_are_refused() {
     let text = world.program("m.pl", ":- module(m, []).\n");
     let empty = world.program("empty.pl", "\n");
     for (args, why) in [
-        (["module", "publish", "../../m", &text], "is no name for a module"),
+        (["module", "publish", "../../m", &text], "is not a valid module name"),
         (["module", "publish", "m", &empty], "has no text"),
         (["broadcast", "X", "--as", "me"], "not a variable"),
-        (["broadcast", "x", "--as", ""], "label has 1 to"),
+        (["broadcast", "x", "--as", ""], "label must have 1 to"),
         (["query", "true", "--limit", "0"], "--limit"),
     ] {
         let ran = world.run(args);

@@ -282,7 +282,7 @@ fn a_box_scans_and_relays_between_its_own_networks() {
     for (options, message) in [
         ("--lan eth0", "--space for the members of a space, or --peer"),
         ("--space home --lan eth9", "there is no interface eth9; this host has eth0 192.168.1.2"),
-        ("--space home --lan lo", "no interface of Ethernet"),
+        ("--space home --lan lo", "not an Ethernet or Wi-Fi interface"),
         ("--space away --lan eth0", "--space away"),
         (
             "--space home --lan eth0 --alias 10.0.0.0/28",

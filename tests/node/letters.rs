@@ -175,7 +175,10 @@ fn letters_are_dropped_and_unknown_ones_named() {
     assert_eq!(dropped, format!("{}  poison(2)  dropped\n", positions[1]));
     node.post("/v1/agents/a/stop", &Value::Null);
     let stopped = world.run(["agent", "letters", "a", "--retry", "--all"]);
-    assert!(stopped.code == 2 && stopped.stderr.contains("`synod run` it"), "{stopped:?}");
+    assert!(
+        stopped.code == 2 && stopped.stderr.contains("start it with `synod run`"),
+        "{stopped:?}"
+    );
     world.run_ok(["agent", "letters", "a", "--drop", "--all"]);
     assert!(node.letters("a").is_empty());
     assert_eq!(world.run_ok(["agent", "letters", "a", "--drop", "--all"]), "");

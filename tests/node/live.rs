@@ -77,7 +77,7 @@ fn answers_go_on_when_the_node_is_back() {
     let mut all = live(&world, "account(Name, _)");
     assert_eq!([all.line(), all.line()], ["Name = ada.", "Name = bob."]);
     node.down();
-    assert!(all.line().ends_with("goes on when it is back"));
+    assert!(all.line().ends_with("retrying until it is back"));
     let node = world.up(&[]);
     node.broadcast("close(bob)");
     assert_eq!(all.line(), "- Name = bob.");

@@ -52,7 +52,7 @@ fn a_fourth_learns_and_votes_when_one_is_removed() {
     group.places[dead].kill();
     ok(group.places[leader].try_broadcast("hello"));
     let text = error_text(change(&group.places[leader], "remove", "nobody"));
-    assert!(text.contains("nobody is no member's node or id"), "{text}");
+    assert!(text.contains("no member has the node name or id nobody"), "{text}");
 }
 
 #[test]

@@ -487,7 +487,7 @@ fn members_reach_what_is_behind_a_host_that_shares_it() {
     let way = hosts.sites.inside(2, "ip").args(["route", "get", "192.168.77.7"]).output().unwrap();
     assert!(String::from_utf8_lossy(&way.stdout).contains("dev end"), "{way:?}");
     wait_for("the route to be withdrawn", || !leads());
-    wait_for("the reason", || hosts.network(2)["remarks"].to_string().contains("another way"));
+    wait_for("the reason", || hosts.network(2)["remarks"].to_string().contains("has a route"));
     hosts.sites.change(2, "addr del 192.168.77.9/24 dev end");
     hosts.wait_ping(2, "192.168.77.7");
     hosts.node(2).post("/v1/networks/office/set", &json!({"accept": false}));

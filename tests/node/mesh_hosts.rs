@@ -142,9 +142,9 @@ fn a_member_chooses_its_device_its_port_and_its_paths() {
     let _taken = hosts.socket(0, "0.0.0.0:51820");
     for (flag, value, why) in [
         ("--dev", "eth", "has an interface of that name"),
-        ("--dev", "a b", "is no name for a device"),
-        ("--port", "51820", "UDP port 51820 cannot be had"),
-        ("--port", "9-7", "is no port"),
+        ("--dev", "a b", "is not a valid device name"),
+        ("--port", "51820", "cannot bind UDP port 51820"),
+        ("--port", "9-7", "is not a valid port"),
     ] {
         let ran = hosts.worlds[0].run(["net", "add", "office", flag, value]);
         assert!(ran.code != 0 && ran.stderr.contains(why), "{ran:?}");

@@ -272,7 +272,7 @@ fn a_tunnel_that_only_mirror_can_capture_is_refused_with_what_prevents_that() {
     let added = add.env("SYNOD_DATA", &hosts.worlds[0].data).output().unwrap();
     let said = String::from_utf8_lossy(&added.stderr);
     assert!(!added.status.success() && said.contains("300 pairs"), "{added:?}");
-    assert!(said.contains("mirror cannot be: a firewall of this host drops"), "{said}");
+    assert!(said.contains("mirror is unavailable: a firewall of this host drops"), "{said}");
 }
 
 #[test]
@@ -332,7 +332,9 @@ fn a_connection_by_another_network_than_that_of_the_applications_is_named() {
     let elsewhere = hosts.socket(0, "172.21.0.2:0");
     elsewhere.send_to(b"by the other card", TO).unwrap();
     assert!(receive(&member).1.ip().is_loopback());
-    wait_for("the remark", || remarks().contains("n1 is connected at 10.78.1.2, not by the card"));
+    wait_for("the remark", || {
+        remarks().contains("n1 is connected at 10.78.1.2, not on the interface")
+    });
     assert!(remarks().contains("reaches it at 172.21.0.3"), "{}", remarks());
     // The connection suits this application.
     sender.send_to(b"by the first", TO).unwrap();

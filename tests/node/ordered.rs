@@ -401,7 +401,7 @@ fn a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of() {
 
     hosts.node(1).post("/v1/spaces/bank/leave", &json!({}));
     let warned = || hosts.node(1).get("/v1/status")["warnings"].to_string();
-    let warning = "tunnel t: what it captures is carried and not ordered into bank";
+    let warning = "tunnel t: its datagrams are carried, but not ordered into the space bank";
     wait_for("a warning", || warned().contains(warning));
     assert!(hosts.worlds[1].run(["doctor"]).stdout.contains(warning));
     socket.send_to(b"two", TO).unwrap();

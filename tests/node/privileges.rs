@@ -418,10 +418,12 @@ fn a_node_that_lies_gets_no_rules_but_a_tunnels_and_no_file_elsewhere() {
     }
     let elsewhere = world.path().join("elsewhere");
     for name in ["../elsewhere", elsewhere.to_str().unwrap(), "", ".", "..", "a/../../elsewhere"] {
-        assert!(refused(&open(&|open| open.name = name.to_owned())).contains("no name"));
+        assert!(
+            refused(&open(&|open| open.name = name.to_owned())).contains("not a valid tunnel name")
+        );
     }
     for tag in ["x;flush", "x}", "x y"] {
-        assert!(refused(&open(&|open| open.tag = tag.to_owned())).contains("rules of ours"));
+        assert!(refused(&open(&|open| open.tag = tag.to_owned())).contains("not a valid tag"));
     }
     for bytes in [&[][..], &[3], &[3, 9], &[1, 0], &[0; 4096], &[3, 0, 0], &[3, 2, 0, 0, 0, 1]] {
         // An empty message would mean the end.

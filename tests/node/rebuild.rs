@@ -90,7 +90,7 @@ fn a_new_agent_may_begin_with_the_past() {
     let future = world.run(["run", "--detach", "--from", "2200-01-01", "--agent", "x", &path]);
     assert!(future.code == 2 && future.stderr.contains("is in the future"), "{future:?}");
     let ahead = world.run(["run", "--detach", "--from", "99999999", "--agent", "x", &path]);
-    assert!(ahead.code == 2 && ahead.stderr.contains("has not come"), "{ahead:?}");
+    assert!(ahead.code == 2 && ahead.stderr.contains("does not exist yet"), "{ahead:?}");
     node.down();
 }
 

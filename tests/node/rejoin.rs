@@ -199,7 +199,7 @@ fn a_damaged_voter_that_reaches_nobody_serves_what_else_it_has_and_joins_anew_on
         doctor.stdout,
     ];
     for message in &messages {
-        for expected in [&*name, "entry", "cannot be reached", "asked to let this node in anew"] {
+        for expected in [&*name, "entry", "cannot be reached", "asked to readmit this node"] {
             assert!(message.contains(expected), "{expected}: {message}");
         }
     }

@@ -96,7 +96,7 @@ fn another_agent_neither_hides_a_result_nor_stands_in_for_one_that_is_stopped() 
     assert_eq!(node.post("/v1/broadcast", &request)["reply"]["status"], "pending");
     node.run_agent(&world.program("shop.pl", SHOP), "shop", json!({}));
     assert_eq!(node.post("/v1/broadcast", &request)["reply"]["text"], "nth(1)");
-    hears(&world, &["--timeout", "100ms", "slow"], 2, "has not handled it in time");
+    hears(&world, &["--timeout", "100ms", "slow"], 2, "has not handled the event in time");
 }
 
 #[test]

@@ -306,7 +306,7 @@ fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
         assert_eq!(world.run_ok(["replay", "--until", &before]), format!("last({MANY}).\n"));
         for (args, why) in [
             (["replay", "--until", "2"], "the log goes back to index"),
-            (["replay", "--until", "99999"], "has not come"),
+            (["replay", "--until", "99999"], "does not exist yet"),
             (["replay", "--agent", &program], "needs the whole log"),
         ] {
             let ran = world.run(args);

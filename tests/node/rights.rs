@@ -138,7 +138,7 @@ fn an_agent_is_reached_from_its_own_space_only() {
             continue;
         }
         if place.name == "delta" {
-            let is_told = ran.stderr.contains("ask for a goal on a member of shop");
+            let is_told = ran.stderr.contains("run the goal on a member of shop");
             assert!(ran.code == 2 && is_told, "{ran:?}");
             continue;
         }

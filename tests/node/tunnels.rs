@@ -145,7 +145,7 @@ fn the_kernel_is_as_it_was_after_a_stop_and_after_a_kill() {
         assert_eq!(hosts.sites.kernel(0), left);
     }
     let (is_well, text) = inside(&["doctor", "--fix-network"]);
-    assert!(is_well && text.starts_with("ok   network: taken out"), "{text}");
+    assert!(is_well && text.starts_with("ok   network: removed"), "{text}");
     assert_eq!(hosts.sites.kernel(0), before);
     let (is_well, text) = inside(&["doctor", "--fix-network"]);
     assert!(is_well && text.contains("no node has left anything"), "{text}");

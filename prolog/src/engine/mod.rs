@@ -47,6 +47,8 @@ mod visitors;
 mod watchdog;
 mod watched;
 
+pub(crate) use run::unexpected;
+
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;

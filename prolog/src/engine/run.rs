@@ -345,8 +345,9 @@ pub(super) fn conflict(keys: Vec<String>) -> Ball {
 }
 
 /// Ends the engine after an unexpected frame.
-pub(super) fn unexpected(wanted: &str, frame: &ToEngine) -> ! {
-    super::exit::fail(super::exit::SETUP, &format!("expected {wanted}, got {frame:?}"))
+pub(crate) fn unexpected(wanted: &str, frame: &ToEngine) -> ! {
+    let why = format!("expected {wanted} from the node, but got the frame {}", frame.variant());
+    super::exit::fail(super::exit::SETUP, &why)
 }
 
 #[cfg(test)]

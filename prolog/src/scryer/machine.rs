@@ -4,7 +4,7 @@ use super::adapter::Adapter;
 use super::prepared;
 use crate::engine::host::Host;
 use crate::engine::{exit, output};
-use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig};
+use scryer_prolog::{LeafAnswer, MachineBuilder, OutputStreamConfig, StreamConfig, Term};
 use std::io::{Read, Write};
 
 /// The library that replaces predicates of the machine's own libraries. The machine prints a warning for each.
@@ -66,12 +66,27 @@ pub(super) fn run(host: impl FnOnce() -> Host + 'static) {
     let mut main = machine.run_query("synod_engine:main.");
     match main.next() {
         Some(Ok(LeafAnswer::True)) | None => {}
-        Some(Ok(other)) => exit::fail(exit::PANIC, &format!("the main loop ended: {other:?}")),
-        Some(Err(error)) => exit::fail(exit::PANIC, &format!("the main loop threw: {error:?}")),
+        Some(Ok(LeafAnswer::Exception(ball)) | Err(ball)) => {
+            exit::fail(exit::PANIC, &format!("the engine's main loop threw {}", outline(&ball, 4)))
+        }
+        Some(Ok(_)) => exit::fail(exit::PANIC, "the engine's main loop failed"),
     }
     // `halt` looks like success, too. Asking for another answer would resume the loop, and dropping the machine takes
     // time.
     exit::success();
+}
+
+/// Writes the names and integers of a term down to this depth, which is enough to tell one error from another.
+fn outline(term: &Term, depth: usize) -> String {
+    match term {
+        Term::Atom(name) => name.clone(),
+        Term::Integer(number) => number.to_string(),
+        Term::Compound(name, arguments) if depth > 0 => {
+            let arguments: Vec<_> = arguments.iter().map(|it| outline(it, depth - 1)).collect();
+            format!("{name}({})", arguments.join(","))
+        }
+        _ => "_".to_owned(),
+    }
 }
 
 fn random_key() -> std::io::Result<String> {

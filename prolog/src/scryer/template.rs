@@ -1,7 +1,7 @@
 //! The template's side of [`crate::template`]: copies of this process become engines.
 
 use crate::engine::host::Host;
-use crate::engine::{exit, high, sandbox};
+use crate::engine::{exit, high, sandbox, unexpected};
 use crate::frame::{Frame, ToEngine};
 use rustix::event::{PollFd, PollFlags, poll};
 use std::io::{self, Write};
@@ -96,6 +96,7 @@ fn become_engine(node: OwnedFd, output: &OwnedFd, stderr: &OwnedFd) -> io::Resul
     match ToEngine::read_from(&mut socket) {
         Ok(Some(ToEngine::Start { start })) => super::host(socket, *start),
         Ok(None) => exit::success(),
-        other => Err(io::Error::other(format!("expected a start, got {other:?}"))),
+        Ok(Some(other)) => unexpected("a start", &other),
+        Err(error) => Err(io::Error::other(error)),
     }
 }

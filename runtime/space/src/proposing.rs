@@ -98,11 +98,34 @@ impl Space {
 
 /// The error for the control API of a command that was refused.
 pub fn refusal_error(why: &Refusal) -> ErrorBody {
-    error(Code::Refused, why.to_string()).because(match why {
+    error(Code::Refused, explanation(why)).because(match why {
         Refusal::NoSession => Some(Reason::NoSession),
         Refusal::OutOfWindow => Some(Reason::OutOfWindow),
         _ => None,
     })
+}
+
+/// What a client is told of a refusal. The refusal's own text is part of exported logs, so it stays the same in every version.
+fn explanation(why: &Refusal) -> String {
+    match why {
+        Refusal::Conflict(_) => "facts that the transaction read have changed: run it again",
+        Refusal::TooOld => "the transaction read its facts too long ago: run it again",
+        Refusal::StaleEpoch => "the agent has restarted or moved to another node meanwhile",
+        Refusal::StaleCursor => "the agent's position in the log has changed meanwhile",
+        Refusal::NoLetter => "the dead letter was dropped or handled meanwhile",
+        Refusal::NoTicket => {
+            "the ticket is unknown, expired, revoked or used: make another with `synod space ticket`"
+        }
+        Refusal::Removed => "this member was removed from the space: join with a new ticket",
+        Refusal::StaleModule => "another version of the module was published meanwhile: try again",
+        Refusal::Full(what) => return format!("the space is full: it has reached its limit of {what}"),
+        Refusal::Malformed => "the write was aborted, or is not valid in this space",
+        // Released clients recognise the first two by their text.
+        Refusal::NoSession | Refusal::OutOfWindow | Refusal::NameTaken | Refusal::Unchecked(_) => {
+            return why.to_string();
+        }
+    }
+    .to_owned()
 }
 
 /// The error for the control API of a command that did not enter the log.

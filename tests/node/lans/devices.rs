@@ -114,11 +114,11 @@ fn the_owner_limits_ports_and_excludes_devices_while_the_tunnel_runs() {
     }
 
     for (verb, message) in [
-        ("exclude t toaster", "no known device"),
+        ("exclude t toaster", "not a known device"),
         ("exclude t 10.0.0.1", "in no subnet"),
         (&format!("exclude t {of_a}"), "device of another site"),
         ("allow t all --port 80/sctp", "write 631, 80/tcp"),
-        ("forget t 192.168.1.77", "no known device"),
+        ("forget t 192.168.1.77", "not a known device"),
         ("devices u", "no tunnel u"),
     ] {
         let (has_succeeded, text) = places.try_synod("b2", &format!("tunnel {verb}"));

@@ -104,7 +104,7 @@ fn the_commands_of_the_page_join_two_sites_and_a_laptop() {
     places.sh("l", "ip route add default via 203.0.113.1");
     up(&mut places, "l");
     for (line, why) in [
-        ("create Home", "small letters"),
+        ("create Home", "lowercase letters"),
         ("create local", "but not local"),
         ("create x --lan eth0", "--alias"),
         ("create x --lan eth9 --alias 203.0.113.64/28", "no interface eth9"),

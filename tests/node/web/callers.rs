@@ -80,7 +80,7 @@ fn writes_name_their_calls_and_only_administrators_see_inputs() {
         );
     }
     assert_eq!(door.ask(&read, "GET /v1/log?inputs=true", &Value::Null).0, 403);
-    assert!(export().stderr.contains("takes a token of the role admin"));
+    assert!(export().stderr.contains("needs a token with the role admin"));
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn a_replica_without_a_permission_leaves_the_agent_alone_and_work_waits() {
         let plan = b.world.run_ok(["deploy", "--dry-run", &shop(&b.world, &provider, "% next")]);
         assert_eq!(plan.matches("has --allow-http 127.0.0.1").count(), 2, "{plan}");
         let moved = a.world.run(["agent", "move", "shop", "n1"]);
-        assert!(moved.code == 2 && moved.stderr.contains("does not stand by"), "{moved:?}");
+        assert!(moved.code == 2 && moved.stderr.contains("has no standby on"), "{moved:?}");
         provider.hold(true);
         b.world.run_ok(["broadcast", "pay(1)"]);
         wait_for("a call", || provider.keys("/1") == 1);

@@ -79,7 +79,7 @@ fn what_is_refused_names_its_field_and_writes_nothing() {
             ("bump", r#"{"by":"1"}"#, 400, "by: expected integer"),
             ("bump", r#"{"by":1,"n":1}"#, 400, "n is an output"),
             ("bump", r#"{"by":1,"by":2}"#, 400, "by is given twice"),
-            ("bump", "[1]", 400, "no object"),
+            ("bump", "[1]", 400, "not a JSON object"),
             (
                 "put",
                 r#"{"s":"","a":"","n":1,"b":true,"j":1,"ls":["a",2]}"#,
@@ -183,7 +183,7 @@ fn copies_of_a_request_commit_once_and_get_one_answer() {
 fn a_wrong_signature_keeps_a_program_from_loading() {
     let door = Door::open();
     for (declared, text) in [
-        ("p(+a:text)", "text is no type"),
+        ("p(+a:text)", "text is not a type"),
         ("p(a:atom)", "+name:Type"),
         ("p/1, [to(users)]", "only typed"),
         ("[p(+a:atom), p(-a:atom)]", "one signature"),

@@ -108,7 +108,7 @@ fn an_engine_that_outgrows_the_budget_is_ended() {
         json!({"max_time_ms": 600_000, "max_memory": 4_u64 << 30}),
     );
     let ran = door.world.run(["query", "grow([])"]);
-    assert!(ran.stderr.contains("may have 300 MiB (--goal-memory of the node)"), "{ran:?}");
+    assert!(ran.stderr.contains("may use only 300 MiB (--goal-memory of the node)"), "{ran:?}");
     assert_eq!(door.node.query("app", "true"), ["true"]);
     assert!(door.goals()["evicted"].as_u64() >= Some(1));
     assert!(door.world.run_ok(["status"]).contains(" of 300"));

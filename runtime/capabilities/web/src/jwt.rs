@@ -62,7 +62,9 @@ impl Issuer {
 
     pub(crate) async fn verify(&self, token: &str) -> Result<User, ErrorBody> {
         let refused = |why: &str| {
-            error(Code::Unauthorized, format!("the JWT is refused, since {why}: sign in again"))
+            let advice =
+                "sign in again; if new tokens are refused too, check the node's JWT settings";
+            error(Code::Unauthorized, format!("the JWT is refused, since {why}: {advice}"))
         };
         let token = Unverified::read(token).map_err(|why| refused(&why))?;
         for is_second in [false, true] {

@@ -128,6 +128,13 @@ macro_rules! wire_enum {
         }
 
         impl $name {
+            /// Returns the variant's name, for messages. Its fields may hold users' data, which a log must not show.
+            pub fn variant(&self) -> &'static str {
+                match self {
+                    $(Self::$variant { .. } => stringify!($variant),)*
+                }
+            }
+
             /// Returns the bytes of its own texts and terms.
             pub fn size(&self) -> usize {
                 match self {

@@ -106,7 +106,7 @@ pub fn parts(request: Term) -> Result<(Box<str>, Vec<Term>), Ball> {
     match request {
         Term::Compound(name, arguments) => Ok((name, arguments)),
         Term::Atom(name) => Ok((name, Vec::new())),
-        other => Err(errors::system(format!("no request: {other:?}"))),
+        other => Err(errors::system(format!("not a request: {other}"))),
     }
 }
 

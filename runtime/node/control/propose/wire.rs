@@ -6,7 +6,7 @@ use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::MAX_NAME_BYTES;
 use synod_core::command::Op;
 use synod_core::transaction::Draft;
-use synod_space::Ended;
+use synod_space::{Ended, refusal_error};
 use synod_term::cbor::{Error, ErrorKind, Head, Reader, Writer};
 
 const COMMITTED: u64 = 0;
@@ -191,7 +191,7 @@ pub(super) fn write_outcome(w: &mut Writer, seq: u64, outcome: &Ended) {
             w.array(3).uint(seq).uint(COMMITTED).uint(*index);
         }
         Ended::Applied(Outcome::Refused(_, why)) => {
-            write_refused(w, seq, code_of(why), &why.to_string());
+            write_refused(w, seq, code_of(why), &refusal_error(why).message);
         }
         Ended::NotProposed(why) => {
             w.array(3).uint(seq).uint(NOT_PROPOSED).text(&why.to_string());
@@ -321,7 +321,8 @@ mod tests {
         write_ended(&mut w, "bad_request", "no");
         let mut wanted = Writer::new();
         wanted.array(2).uint(0).uint(5).array(3).uint(1).uint(0).uint(500);
-        wanted.array(4).uint(2).uint(1).text("too_old").text("it read too long ago");
+        wanted.array(4).uint(2).uint(1).text("too_old");
+        wanted.text("the transaction read its facts too long ago: run it again");
         wanted.array(3).uint(3).uint(2).text("full");
         wanted.array(3).uint(0).text("bad_request").text("no");
         assert_eq!(w.into_vec(), wanted.into_vec());

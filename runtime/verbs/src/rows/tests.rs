@@ -223,7 +223,7 @@ fn a_template_can_say_the_types() {
     let empty = read(b"Name,Amount\n,3\n", Some("p(Name:string, Amount)"));
     assert_eq!(empty.unwrap(), ["p(\"\",3)"]);
     for (wrong, expected) in [
-        ("p(Name:text)", "text is no type: use string, atom, integer, number"),
+        ("p(Name:text)", "text is not a type: use string, atom, integer, number"),
         ("p(a)", "one variable per column"),
         ("Name", "one variable per column"),
         ("p(", "syntax error"),

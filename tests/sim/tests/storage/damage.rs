@@ -243,7 +243,7 @@ fn damage_names_the_entry_that_is_lost() {
     let damage = Damage { file: file(3), offset: ends[1] as u64, index: first + 2, what };
     assert_eq!(refused, OpenError::Damaged(damage));
     let message = format!(
-        "space/log/{} is damaged at byte {}, where entry {} is due: the checksum does not fit",
+        "space/log/{} is damaged at byte {}, where entry {} is expected: the checksum does not match",
         segment_name(3),
         ends[1],
         first + 2

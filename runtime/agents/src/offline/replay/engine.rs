@@ -288,7 +288,7 @@ impl Engine {
             Answer::Frame(answer) => self.process.send(&answer),
             Answer::NotNeeded => Ok(()),
             Answer::Unhandled(other) => {
-                Err(EngineFailure::Frame(format!("unexpected frame {other:?}")))
+                Err(EngineFailure::Frame(format!("unexpected frame {}", other.variant())))
             }
         }
     }

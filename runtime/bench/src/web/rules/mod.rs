@@ -220,10 +220,8 @@ impl Follower {
             return Err(wrong(&format!("then {change}")));
         }
         let (added, removed) = (digest(&change["added"]), digest(&change["removed"]));
-        self.shown = (
-            (shown.0 + added.0).wrapping_sub(removed.0),
-            (shown.1 + added.1).wrapping_sub(removed.1),
-        );
+        self.shown =
+            ((count + added.0).wrapping_sub(removed.0), (sum + added.1).wrapping_sub(removed.1));
         Ok(())
     }
 }
