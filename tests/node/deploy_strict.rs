@@ -67,6 +67,34 @@ fn typical_mistakes_are_stopped_with_their_line_on_swi() {
 }
 
 #[test]
+fn a_rebuild_is_as_strict_as_a_deployment() {
+    let world = World::on_loopback();
+    let _node = world.up(&[]);
+    let run = |args: &[&str]| run_in(&world, "todo", args);
+    assert_eq!(run_in(&world, "", &["new", "todo", "--web"]).code, 0);
+    let starter = std::fs::read_to_string(world.path().join("todo/todo.pl")).unwrap();
+    assert_eq!(run(&["deploy"]).code, 0);
+    world.program(
+        "todo/todo.pl",
+        &starter.replacen("caller(user(User)),\n    item(User,", "item(_,", 1),
+    );
+    for flags in [&[][..], &["--swap"], &["--swap", "--force"]] {
+        let ran = run(&[&["rebuild", "todo", "todo.pl"], flags].concat());
+        assert!(ran.code == 2 && ran.stderr.contains("FAILED  users_see_only"), "{ran:?}");
+    }
+    assert_eq!(run(&["rebuild", "todo", "todo.pl", "--swap", "--no-strict"]).code, 0);
+    assert_eq!(run(&["rebuild", "drop", "todo"]).code, 0);
+
+    world.program("todo/open.pl", ":- use_module(library(synod)).\n");
+    let ran = run(&["rebuild", "todo", "open.pl", "--swap"]);
+    assert!(ran.code == 2 && ran.stderr.contains("can now call all of its predicates"), "{ran:?}");
+    assert_eq!(run(&["rebuild", "drop", "todo"]).code, 0);
+    world.program("todo/todo.pl", &starter);
+    let ran = run(&["rebuild", "todo", "todo.pl", "--swap"]);
+    assert!(ran.code == 0 && ran.stderr.contains("tests passed"), "{ran:?}");
+}
+
+#[test]
 fn what_only_the_node_knows_is_refused_before_anything_is_stored() {
     let world = World::on_loopback();
     let run = |args: &[&str]| run_in(&world, "", args);

@@ -67,7 +67,7 @@ pub(super) struct Deploy {
 enum Other {
     /// List the versions of a deployed agent
     History(Named),
-    /// Deploy an earlier version again; the facts do not change
+    /// Deploy an earlier version again; what the later versions have written stays
     Rollback {
         #[command(flatten)]
         of: Named,
@@ -139,9 +139,10 @@ impl Deploy {
                         }
                         asked => asked,
                     };
-                    let (name, file, request) = (name.clone(), file.clone(), request.clone());
+                    let refused = format!("{name} is not deployed");
+                    let (file, files) = (file.clone(), request.files.clone());
                     let passes = move || {
-                        strict::check_and_test(&name, (&file, &self.with), &request, engine)
+                        strict::check_and_test(&refused, (&file, &self.with), &files, engine)
                     };
                     tokio::task::spawn_blocking(passes).await.map_err(Failure::of)??;
                 }

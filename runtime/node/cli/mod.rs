@@ -20,6 +20,7 @@ mod logging;
 mod manual;
 mod monitor;
 mod project;
+mod rebuild;
 mod replay;
 mod resending;
 mod run;
@@ -58,6 +59,7 @@ enum Verb {
     Up(Box<up::Up>),
     Deploy(deploy::Deploy),
     Replay(replay::Replay),
+    Rebuild(rebuild::Rebuild),
     Check(check::Check),
     Test(test::Test),
     Doctor(doctor::Doctor),
@@ -143,6 +145,7 @@ pub(crate) fn main() -> ExitCode {
         Verb::Deploy(deploy) => block_on(deploy.run(&global)),
         Verb::Up(up) => up.run(&global),
         Verb::Replay(replay) => block_on(replay.run(&global)),
+        Verb::Rebuild(rebuild) => block_on(rebuild.run(&global)),
         Verb::Check(check) => check.run(&global),
         Verb::Test(test) => test.run(&global),
         Verb::Doctor(doctor) => block_on(doctor.run(&global)),

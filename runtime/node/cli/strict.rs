@@ -1,4 +1,4 @@
-//! `synod deploy --strict`: what a version has to pass before it is stored.
+//! `--strict` of `synod deploy` and `synod rebuild`: what a version has to pass before it is stored.
 //!
 //! The check and the tests run here, where the tests are. The rest is judged from a dry run, so it works with any node.
 
@@ -7,6 +7,7 @@ use super::project::Project;
 use super::test::tests_beside;
 use clap::Args;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use synod::api::{DeployRequest, Deployed, Deployment, EngineKind, Problem, Status};
@@ -19,7 +20,7 @@ pub(super) struct StrictArgs {
     /// First run `synod check` and the tests, and refuse warnings and orphaned facts [default: `strict` in synod.toml]
     #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch())]
     strict: bool,
-    /// Deploy without that, even if the project is strict
+    /// Skip that, even if the project is strict
     #[arg(long, env = "SYNOD_NO_STRICT", hide_env = true, value_parser = units::switch())]
     no_strict: bool,
 }
@@ -35,8 +36,8 @@ impl StrictArgs {
     }
 }
 
-fn refusal(name: &str, why: &str) -> String {
-    format!("{name} is not deployed, because {why}: correct that, or add --no-strict")
+fn refusal(refused: &str, why: &str) -> String {
+    format!("{refused}, because {why}: correct that, or add --no-strict")
 }
 
 /// Returns the engine that an agent keeps unless a deployment names another.
@@ -55,14 +56,14 @@ pub(super) async fn engine_of_agent(
     agents.iter().find(|it| it.name == name)?.engine
 }
 
-/// Fails unless the files of a request pass the check and their tests. Blocks.
+/// Fails unless these files of a program pass the check and their tests. The error begins with `refused`. Blocks.
 pub(super) fn check_and_test(
-    name: &str,
+    refused: &str,
     (program, further): (&Path, &[PathBuf]),
-    request: &DeployRequest,
+    texts: &BTreeMap<String, String>,
     engine: Option<EngineKind>,
 ) -> Result<(), Failure> {
-    let refuse = |why: &str| Err(Failure::error(refusal(name, why)));
+    let refuse = |why: &str| Err(Failure::error(refusal(refused, why)));
     let (checked, problems) = run::<Problem>("check", program, engine)?;
     if !checked.status.success() {
         problems.iter().for_each(|it| say(format_args!("{}", line_of(it))));
@@ -92,10 +93,10 @@ pub(super) fn check_and_test(
         let count = results.iter().filter(|it| it["passed"] == true).count();
         passed = format!("{count} test{} passed", if count == 1 { "" } else { "s" });
     }
-    // The request was made before the check, and an editor may have saved since.
-    if sources::files(program, further)? != request.files {
+    // The files were read before the check, and an editor may have saved since.
+    if sources::files(program, further)? != *texts {
         return Err(Failure::error(format!(
-            "{name} is not deployed, because its files changed while they were tested: deploy again"
+            "{refused}, because its files changed while they were tested: try again"
         )));
     }
     say(format_args!("synod: the check has found no problems, and {passed}"));
@@ -138,6 +139,7 @@ pub(super) fn judge(name: &str, request: &DeployRequest, tried: &mut Deployed) {
     let reasons: Vec<_> =
         reasons.into_iter().filter_map(|(holds, why)| holds.then_some(why)).collect();
     if !reasons.is_empty() {
-        plan.refusal.get_or_insert(refusal(name, &reasons.join(", and ")));
+        plan.refusal
+            .get_or_insert(refusal(&format!("{name} is not deployed"), &reasons.join(", and ")));
     }
 }

@@ -91,11 +91,6 @@ pub const EXAMPLES: Examples = &[
     ("agent logs", &["synod agent logs bank -f", "synod agent logs bank -n 20"]),
     ("agent letters", &["synod agent letters bank", "synod agent letters bank --retry --all"]),
     ("agent trace", &["synod agent trace bank 12.0", "synod agent trace bank 12.0 --as-of now"]),
-    ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),
-    ("rebuild diff", &["synod rebuild diff bank"]),
-    ("rebuild accept", &["synod rebuild accept bank"]),
-    ("rebuild back", &["synod rebuild back bank"]),
-    ("rebuild drop", &["synod rebuild drop bank"]),
     ("space create", &["synod space create bank"]),
     ("space ticket", &["synod space ticket bank", "synod space ticket bank --uses 2 --valid 1h"]),
     (

@@ -31,7 +31,6 @@ mod pending;
 mod publish;
 mod query;
 mod quorum;
-mod rebuild;
 mod recover;
 mod repl;
 mod rows;
@@ -79,7 +78,6 @@ enum Verb {
     Peer(peer::Peer),
     #[command(subcommand)]
     Agent(agent::Agent),
-    Rebuild(rebuild::Rebuild),
     #[command(subcommand)]
     Space(spaces::Space),
     #[command(subcommand)]
@@ -126,7 +124,6 @@ impl Verb {
             Self::Subscribe(subscribe) => subscribe.run(global).await,
             Self::Peer(peer) => peer.run(global).await,
             Self::Agent(agent) => agent.run(global).await,
-            Self::Rebuild(rebuild) => rebuild.run(global).await,
             Self::Space(space) => space.run(global).await,
             Self::Log(log) => log.run(global).await,
             Self::Diff(diff) => diff.run(global).await,

@@ -9,7 +9,7 @@ use crate::ask::outside;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::program::definition::Definition;
-use crate::program::warning;
+use crate::program::{NO_EXPORTS, warning};
 use crate::{Agents, stopping};
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::kb::Indicator;
@@ -31,6 +31,8 @@ pub(super) async fn of_exchange(
     texts.extend(of_dropped_letters(rebuild));
     texts.extend(of_calls(rebuild));
     texts.extend(of_permissions(rebuild));
+    let opens = rebuild.status.exports().is_empty() && !agent.status.exports().is_empty();
+    texts.extend(opens.then(|| NO_EXPORTS.to_owned()));
     let (name, unsent) = (&agent.definition.name, unsent::unsent(agents, agent, rebuild).await?);
     texts.extend(unsent.iter().map(|events| unsent::warning_of(name, events)));
     texts.extend(names(added(&agents.letters, agent, rebuild).await?.iter()).map(|named| {

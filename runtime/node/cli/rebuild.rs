@@ -1,13 +1,16 @@
 //! `synod rebuild`.
 
+use super::strict::{self, StrictArgs};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
+use synod_agents::{NO_EXPORTS, sources};
 use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{
     CallError, Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units,
 };
+use synod_verbs::lines::print_warnings;
 use tokio::time::sleep;
 
 /// How often the progress is shown.
@@ -50,6 +53,8 @@ pub(crate) struct Rebuild {
     /// With --swap, swap even if that is unsafe, and print warnings instead
     #[arg(long, env = "SYNOD_SWAP_FORCE", hide_env = true, requires = "swap", value_parser = units::switch())]
     force: bool,
+    #[command(flatten)]
+    strict: StrictArgs,
 }
 
 /// What becomes of a rebuild.
@@ -107,14 +112,23 @@ impl Rebuild {
             Err(e) => Err(Failure::error(format!("{}: {e}", file.display()))),
         };
         let with = self.with.iter().map(absolute).collect::<Result<_, _>>()?;
+        let is_strict = self.strict.apply_to(&file)?;
+        if is_strict {
+            let files = sources::files(&file, &self.with)?;
+            let engine = strict::engine_of_agent(&client, &name, None).await;
+            let (refused, file) = (format!("{name} is not rebuilt"), file.clone());
+            let passes =
+                move || strict::check_and_test(&refused, (&file, &self.with), &files, engine);
+            tokio::task::spawn_blocking(passes).await.map_err(Failure::of)??;
+        }
         let request = RebuildRequest { program: absolute(&file)?, from: self.from, with };
         let begun: AgentInfo = client.post(&path(&name), &request).await?;
-        super::lines::print_warnings(&begun.warnings);
+        print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
             info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
             if !self.force {
-                check_swap(&info)?;
+                check_swap(&info, is_strict)?;
             }
             // Only the node can compare activities, once both programs have stopped at the same event.
             let accept = format!("{}/accept?strict={}", path(&name), !self.force);
@@ -151,19 +165,24 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
 }
 
 /// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts.
-fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
+fn check_swap(info: &RebuildInfo, is_strict: bool) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
     let differs = info.predicates.iter().any(FactsDifference::differs);
-    let why = if !info.refused_calls.is_empty() {
+    let opens = info.rebuild.iter().flat_map(|it| &it.warnings).any(|it| it.text == NO_EXPORTS);
+    let why = if is_strict && opens {
+        NO_EXPORTS.to_owned()
+    } else if !info.refused_calls.is_empty() {
         format!(
             "calls to {} were refused (a rebuild can make only read-only calls; wrap others in \
              once_outside/2)",
             info.refused_calls.join(", ")
         )
     } else if !emptied.is_empty() {
-        format!("the new program has no facts of {}", emptied.join(", "))
+        // Skipped calls are the likely cause, if there are any.
+        let lost = format!("the new program has no facts of {}", emptied.join(", "));
+        [&[lost], &info.skipped[..]].concat().join("; and ")
     } else if !info.revived.is_empty() {
         format!(
             "the rebuild has facts about subjects that were forgotten: {}",
@@ -218,7 +237,7 @@ async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdic
     if out.is_json() {
         out.json(&agent)?;
     } else {
-        super::lines::print_warnings(&agent.warnings);
+        print_warnings(&agent.warnings);
         let name = &agent.name;
         let program = agent.version.map_or(agent.program.clone(), |it| format!("version {it}"));
         let how = if agent.warnings.is_empty() { "with its facts" } else { "but see the warnings" };
@@ -257,7 +276,7 @@ fn show(info: &RebuildInfo, told: &[Problem], out: &mut Out) -> Result<Verdict, 
         ))?;
         info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
         let new = rebuild.warnings.iter().filter(|warning| !told.contains(warning));
-        super::lines::print_warnings(&new.cloned().collect::<Vec<_>>());
+        print_warnings(&new.cloned().collect::<Vec<_>>());
     }
     Ok(Verdict::Yes)
 }
