@@ -181,6 +181,26 @@ fn writes_from_before_a_migration_are_converted_or_named() {
 }
 
 #[test]
+fn facts_that_a_migration_may_have_changed_are_not_swapped_in_unseen() {
+    let program = ":- use_module(library(synod)).
+        :- replicated([price/1, fee/1]).
+        on(event(_, _, late)) :- price(P), assertz(fee(P)).\n";
+    let world = World::new();
+    let node = world.up(&[]);
+    world.run_ok(["deploy", &world.program("shop.pl", program)]);
+    world.run_ok(["transact", "assertz(price(10))"]);
+    world.run_ok(["broadcast", "--wait", "late"]);
+    let dearer =
+        ":- migration(dearer, price/1, price/1).\ndearer(price(P), price(Q)) :- Q is 2 * P.";
+    let file = world.program("shop.pl", &format!("{program}{dearer}"));
+    world.run_ok(["deploy", &file]);
+    let swap = world.run(["rebuild", "shop", &file, "--swap"]);
+    assert_ends(&swap, 2, "as if these migrations had always been applied: dearer");
+    assert_eq!(node.query("shop", "fee(F)"), ["F = 10"]);
+    node.down();
+}
+
+#[test]
 fn other_facts_are_not_swapped_in_unseen_beside_a_secret_call_or_with_new_ids() {
     let secret = SHOP.replace("+item:atom", "+item:secret(atom)");
     for (old, change, why) in [

@@ -273,6 +273,45 @@ fn a_rebuild_gives_no_result_to_other_work() {
     assert_eq!(node.wait_query("a", "done(w, X)"), ["X = 12"]);
 }
 
+#[test]
+fn a_rebuild_names_the_past_waits_that_get_another_deadline() {
+    let program = |short: &str, long: &str| {
+        format!(
+            "{HEAD}:- workflow(w/1).
+            w(K) :- await_activity(true, [], _), ( K == late -> T = {short} ; T = {long} ),
+                ( await_signal(go, [timeout(T)]) -> assertz(done(K, go)) ; assertz(done(K, none)) )."
+        )
+    };
+    for engine in ["scryer", "swi"] {
+        if engine == "swi" && !has_swi("a_rebuild_names_the_past_waits") {
+            continue;
+        }
+        let world = World::new();
+        let node = world.up(&[]);
+        deploy(&world, engine, &program("0.1", "3600"));
+        transact(&node, "start_workflow(late, w(late)), start_workflow(early, w(early))");
+        node.wait_query("a", "done(late, none)");
+        wait_for("the wait", || world.run_ok(["pending"]).contains("timeout"));
+        transact(&node, "signal_workflow(early, go)");
+        node.wait_query("a", "done(early, go)");
+        let swap = |short, long| {
+            let file = world.program("b.pl", &program(short, long));
+            let ran = world.run(["rebuild", "a", &file, "--swap"]);
+            world.run_ok(["rebuild", "drop", "a"]);
+            ran
+        };
+        // The first would not have timed out, and the second would have.
+        for ran in [swap("3600", "3600"), swap("0.1", "0.001")] {
+            assert!(
+                ran.code == 2 && ran.stderr.contains("1 of the workflows' past waits"),
+                "{ran:?}"
+            );
+        }
+        let ran = swap("0.1", "3600");
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+}
+
 /// Idempotency keys follow from these, and a restored workflow may get its signals in another order.
 #[test]
 fn the_keys_of_activities_do_not_depend_on_when_signals_come() {

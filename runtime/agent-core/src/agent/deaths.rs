@@ -177,7 +177,7 @@ impl<C: Clone> Agent<C> {
             Some(letter) => self.ask(Question::Letters(None), Pending::Letter(item.into(), letter)),
             None if item.step.is_some() => {
                 self.note(failure_line(&item, Some(&format!("the engine {why}"))));
-                self.take_steps(self.after_steps(&[item], |_, _| true, &[]));
+                self.take_steps(self.after_steps(&[item], |_, _| true, &[], &[]));
             }
             None => {
                 self.log(Level::Error, "on(engine) is skipped, because three engines died on it")
@@ -247,7 +247,7 @@ impl<C: Clone> Agent<C> {
             return self.keep_suspect(item);
         }
         self.tenure.cursor = item.cursor(true).map_or(self.tenure.cursor, |to| self.moved_to(to));
-        self.take_steps(self.after_steps(&[item], |_, _| false, &[]));
+        self.take_steps(self.after_steps(&[item], |_, _| false, &[], &[]));
         // The delay before the next engine does not grow over a series of such events.
         self.deaths.in_a_row = 0;
         self.phase = Phase::Down(self.now + back_off(&mut self.deaths.in_a_row));

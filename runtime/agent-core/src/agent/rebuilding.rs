@@ -3,7 +3,7 @@
 use super::Agent;
 use crate::action::{Action, Note};
 use crate::held::held_note;
-use crate::history::{Progress, Reason, Tally, event_of, predicates_in};
+use crate::history::{Deadlines, Progress, Reason, Tally, event_of, predicates_in};
 use crate::input::View;
 use crate::triggers::Item;
 use bytes::Bytes;
@@ -52,11 +52,12 @@ impl<C: Clone> Agent<C> {
         (of.holds_agenda && view.has_second_level()).then_some(of.agent.as_str())
     }
 
-    /// Returns how far a rebuild has come after some items, which have had these effects, and what it has not repeated by then.
+    /// Returns how far a rebuild has come after some items, which have had these writes and effects, and what it has not repeated by then.
     pub(super) fn after_steps(
         &self,
         items: &[Item],
         has_failed: impl Fn(usize, &Item) -> bool,
+        ops: &[Op],
         effects: &[Effect],
     ) -> Option<(Progress, Tally)> {
         let (first, last) = (items.first()?.step.as_ref()?, items.last()?.step.as_ref()?);
@@ -69,6 +70,12 @@ impl<C: Clone> Agent<C> {
                 it => vec![(Reason::Failed, predicates_in(it))],
             };
             reasons.into_iter().for_each(|(why, names)| tally.add(why, names, step.at.index));
+        }
+        let mut originals: Vec<&Deadlines> =
+            items.iter().filter_map(|it| Some(&*it.step.as_ref()?.deadlines)).collect();
+        originals.dedup_by(|one, other| std::ptr::eq(*one, *other));
+        for _ in ops.iter().filter(|op| Deadlines::is_moved_by(&originals, op)) {
+            tally.add(Reason::Retimed, [], first.at.index);
         }
         // A rebuild answers the calls to its agent itself, from the facts of that time.
         let own = self.settings.options.rebuild.as_ref().map(|of| format!("calls to {}", of.agent));

@@ -114,7 +114,8 @@ impl<C: Clone> Agent<C> {
             !item.is_for_handler()
                 && run.failed.iter().any(|it| it.item as usize == run.items.start + n)
         };
-        self.after_steps(self.items_of(run), has_failed, &run.effects)
+        let ops = run.draft.as_ref().map_or(&[][..], |(_, draft)| &draft.ops);
+        self.after_steps(self.items_of(run), has_failed, ops, &run.effects)
     }
 
     /// Returns the position of the letter that a run has handled successfully.

@@ -1,5 +1,6 @@
 //! The steps by which a rebuild repeats the history of its agent.
 
+use super::deadlines::Deadlines;
 use super::progress::Progress;
 use super::reader::{Commit, History};
 use super::run::{Run, notes_in, predicates_in, timed, written_by};
@@ -45,6 +46,8 @@ pub struct Step {
     pub reasons: Vec<(Reason, BTreeSet<String>)>,
     /// The migrations by which the driver has to convert its writes first.
     pub due: Vec<Migration>,
+    /// Those that the original commit has set.
+    pub deadlines: Arc<Deadlines>,
 }
 
 impl Step {
@@ -102,13 +105,15 @@ impl Course {
         }
         let runs = [&mut commit.runs, &mut commit.passed].map(std::mem::take).into_iter().flatten();
         let runs = runs.filter_map(|run| self.select(&commit, Run { n: run.n + 1, ..run }));
+        let deadlines = Arc::new(Deadlines::of(commit.change.as_deref()));
         let step = |mut run: Run| {
             let (at, reasons) = (Position { index: commit.index, n: run.n }, run.reasons());
             let progress = Progress { next: Position { n: at.n + 1, ..at }, ..before };
             let broadcast = run.broadcast_in(commit.change.as_deref());
             let event = event_of(&run.trigger).filter(|_| is_in_order);
             let cursor = event.map_or(earliest, |it| Position { n: it.n + 1, ..it });
-            let mut step = Step { at, broadcast, progress, cursor, reasons, due: Vec::new() };
+            let (due, deadlines) = (Vec::new(), Arc::clone(&deadlines));
+            let mut step = Step { at, broadcast, progress, cursor, reasons, due, deadlines };
             match self.due_for(&written_by(&run.trigger)) {
                 Some(due) => step.due = due,
                 None => step.give_up(&mut run.trigger),

@@ -5,6 +5,7 @@
 //! Replays compare the runs of each [`Commit`]; a rebuild takes them as the [`Step`]s of its [`Course`].
 
 mod course;
+mod deadlines;
 mod goals;
 mod parts;
 mod progress;
@@ -18,6 +19,7 @@ mod waiting;
 
 pub(crate) use course::event_of;
 pub use course::{Course, Scope, Step};
+pub use deadlines::Deadlines;
 pub use goals::is_repeated_call;
 pub use progress::Progress;
 pub use reader::{Commit, History};

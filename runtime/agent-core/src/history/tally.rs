@@ -15,6 +15,8 @@ pub enum Reason {
     Reshaped,
     /// A recorded call does not succeed.
     Failed,
+    /// A wait of a workflow has another deadline than it had.
+    Retimed,
     /// The program had not asked for a record.
     Unrecorded,
     /// The record did not fit into the command.
@@ -39,10 +41,11 @@ pub enum Reason {
 
 impl Reason {
     /// Each with the word under which it is stored.
-    const ALL: [(Self, &str); 13] = [
+    const ALL: [(Self, &str); 14] = [
         (Self::Unfit, "unfit"),
         (Self::Reshaped, "reshaped"),
         (Self::Failed, "failed"),
+        (Self::Retimed, "retimed"),
         (Self::Unrecorded, "unrecorded"),
         (Self::TooLarge, "too_large"),
         (Self::Entangled, "entangled"),
@@ -78,6 +81,10 @@ impl Reason {
                  dropped the writes"
             ),
             Self::Failed => format!("{runs} of {names} failed, threw or refused in this program"),
+            Self::Retimed => format!(
+                "this program gives {count} of the workflows' past waits another deadline, which \
+                 applies only to those that have not ended yet"
+            ),
             Self::Unrecorded => {
                 format!("{runs} of {names} {kept} the program lacked `:- agent(record(all)).`")
             }

@@ -5,8 +5,10 @@ use super::{events, history};
 use crate::context::AgentHandle;
 use crate::letters::Letters;
 use crate::load::beginning::{self, BEGINNING};
+use crate::stopping;
 use std::time::Duration;
 use synod_api::{ErrorBody, FactsDifference};
+use synod_core::migration::{Migration, all_applied};
 use tokio::time::timeout;
 
 /// How long the agent may take to come as far as its rebuild.
@@ -37,12 +39,29 @@ pub(super) async fn doubts(
             .map(|index| format!("the rebuild starts at index {index}, later than the agent did")),
         (first > 1).then(|| format!("retention has removed the events before index {first}")),
         listed("the new program has no clause for", unhandled(agent, rebuild)),
+        of_migrations(agent, predicates).await?,
         has_letters.then(|| "the rebuild has dead letters that the agent does not have".to_owned()),
         of_dropped(agent, rebuild, predicates, events::first_index(rebuild)).await?,
     ];
     let of_handlers = of_handlers(agent, rebuild).await;
     let withheld = rebuild.status.doubts().unrepeated.withheld();
     Ok(of_history.into_iter().flatten().chain(of_handlers).chain(withheld).collect())
+}
+
+/// Returns the reason that rules have converted facts. A rebuild converts the writes that it carries over at once, so earlier
+/// runs read the later values, and it never converts what those runs write. A derived migration changes no value.
+async fn of_migrations(
+    agent: &AgentHandle,
+    predicates: &[FactsDifference],
+) -> Result<Option<String>, ErrorBody> {
+    let applied = agent.space.read_state(|state| all_applied(state.kb())).await;
+    let is_relevant = |it: &Migration| {
+        let mut own = it.predicates().map(ToString::to_string);
+        it.derived.is_none() && own.any(|name| predicates.iter().any(|of| of.predicate == name))
+    };
+    let names = applied.ok_or_else(stopping)?.into_iter().filter(is_relevant).map(|it| it.name);
+    let what = "past runs read and write facts as if these migrations had always been applied:";
+    Ok(listed(what, names.take(MAX_NAMED)))
 }
 
 /// Returns the reason that it has handled what was given up, among the events from an index on.

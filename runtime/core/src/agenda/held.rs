@@ -43,7 +43,7 @@ pub fn is_held(owner: &str) -> bool {
 }
 
 /// Whether an owner's entries are schedules, or become schedules as they are.
-pub(crate) fn has_schedules(owner: &str) -> bool {
+pub fn has_schedules(owner: &str) -> bool {
     owner == SCHEDULES || owner.starts_with(HELD_SCHEDULES)
 }
 

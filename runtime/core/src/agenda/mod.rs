@@ -16,8 +16,7 @@ mod notes;
 mod origins;
 mod workflows;
 
-pub(crate) use held::has_schedules;
-pub use held::{Held, Trade, is_held};
+pub use held::{Held, Trade, has_schedules, is_held};
 pub use index::{Agenda, Queue, Summary};
 pub use notes::{
     Ended, Entry, ONCE, cancelled, cancelled_in, ended, ended_in, handled, is_bookkeeping,
