@@ -41,7 +41,7 @@ signal_workflow(Key, Term) :- workflows(signal(Key, Term)).
 %
 % Stops a workflow, runs its compensations, and ends it with `error(cancelled)`, if the transaction commits. Running
 % activities finish first, so that their `compensate/1` counts. The call does nothing if there is no such workflow, or if
-% it is compensating or has ended.
+% it is compensating or has ended. One that is parked after an activity stays parked until it is resumed.
 cancel_workflow(Key) :- workflows(command(Key, cancel)).
 
 %% workflow_status(+Key, ?Status) is semidet.
