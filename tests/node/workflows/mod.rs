@@ -279,6 +279,7 @@ fn a_rebuild_names_the_past_waits_that_get_another_deadline() {
         format!(
             "{HEAD}:- workflow(w/1).
             w(K) :- await_activity(true, [], _), ( K == late -> T = {short} ; T = {long} ),
+                assertz(done(K, waits)),
                 ( await_signal(go, [timeout(T)]) -> assertz(done(K, go)) ; assertz(done(K, none)) )."
         )
     };
@@ -290,8 +291,7 @@ fn a_rebuild_names_the_past_waits_that_get_another_deadline() {
         let node = world.up(&[]);
         deploy(&world, engine, &program("0.1", "3600"));
         transact(&node, "start_workflow(late, w(late)), start_workflow(early, w(early))");
-        node.wait_query("a", "done(late, none)");
-        wait_for("the wait", || world.run_ok(["pending"]).contains("timeout"));
+        node.wait_query("a", "done(late, none), done(early, waits)");
         transact(&node, "signal_workflow(early, go)");
         node.wait_query("a", "done(early, go)");
         let swap = |short, long| {
