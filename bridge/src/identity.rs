@@ -245,7 +245,7 @@ mod tests {
         assert!(json(&|json| json.id = other.id().to_string()).contains("but its key is that of"));
         assert!(json(&|json| json.public = others.public.clone()).contains("does not belong"));
         assert!(json(&|json| json.private = "%".into()).contains("not valid base64"));
-        assert!(json(&|json| json.private = BASE64.encode(&[8, 0, 18, 0])).contains("kind RSA"));
+        assert!(json(&|json| json.private = BASE64.encode(&[8, 0, 18, 0])).contains("type RSA"));
         assert!(json(&|json| json.private = BASE64.encode(&[8, 2, 18, 0])).contains("secp256k1"));
         assert!(json(&|json| json.private = BASE64.encode(b"?")).contains("no key in libp2p"));
         assert!(Identity::from_json("{}").unwrap_err().contains("invalid identity"));

@@ -77,7 +77,7 @@ impl<T: DeserializeOwned> Events<T> {
 }
 
 fn broke_off(why: impl std::fmt::Display) -> CallError {
-    CallError::NoReply(format!("the answer of the node was cut short ({why})"))
+    CallError::NoReply(format!("the node's answer was cut short ({why})"))
 }
 
 /// A part of a stream.

@@ -47,7 +47,7 @@ impl Topics {
     /// Publishes a client's term.
     pub fn publish(&self, topic: &str, from: &str, term: &[u8]) -> Result<(), ErrorBody> {
         if from.is_empty() || from.len() > MAX_NAME_BYTES {
-            let text = format!("the sender's name must have 1 to {MAX_NAME_BYTES} bytes");
+            let text = format!("the sender's name (from) must have 1 to {MAX_NAME_BYTES} bytes");
             return Err(error(Code::Name, text));
         }
         check_topic(topic)?;
