@@ -207,7 +207,12 @@ fn an_agent_and_a_stock_swi_prolog_ask_and_answer_each_other() {
         assert_eq!(thrown, ["E = existence_error(udp_scope,'239.0.0.9:1')"]);
         node.query("a", r"tell('a\x2603\b\nc')");
         swipl.until("exact");
-        assert!(node.log("a").iter().any(|line| line.contains("what 127.0.0.1:")), "what it threw");
+        assert!(
+            node.log("a")
+                .iter()
+                .any(|line| line.contains("cannot answer the UDP request from 127.0.0.1:")),
+            "what it threw"
+        );
         node.down();
     });
 }

@@ -90,7 +90,7 @@ fn a_file_that_has_grown_adds_only_its_new_facts() {
     assert_eq!(import(&world, &[&world.program("n.pl", &text(1))]), (0, 1));
     assert_eq!(import(&world, &[&world.program("n.pl", &text(601))]), (1, 600));
     let changed = world.program("n.pl", &text(700).replace("(300)", "(a)"));
-    refused(&world, &["import", &changed], &["its 601 facts", "twice", "--again"]);
+    refused(&world, &["import", &changed], &["its 601 facts", "duplicated", "--again"]);
     assert!(facts(&world, "n/1") == text(601));
     assert_eq!(import(&world, &[&changed, "--again"]), (700, 0));
 }

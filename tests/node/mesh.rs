@@ -279,6 +279,8 @@ fn members_have_names() {
         answer.starts_with(b"\x12\x34") && answer.ends_with(&ip.octets())
     });
     hosts.wait_ping(0, ip_of(&addresses[1]));
+    // Packets flow before the node lists a member, which it does once the member's routes are set.
+    wait_for("the member", || hosts.network(0)["peers"][0]["node"] == "n1");
     let reached = hosts.node(0).post("/v1/networks/reach", &json!({"to": "N1.office.synod"}));
     assert_eq!(reached["node"], "n1", "{reached}");
     let unknown = hosts.worlds[0].run(["net", "ping", "n1.lab.synod"]);

@@ -272,7 +272,10 @@ fn a_tunnel_that_only_mirror_can_capture_is_refused_with_what_prevents_that() {
     let added = add.env("SYNOD_DATA", &hosts.worlds[0].data).output().unwrap();
     let said = String::from_utf8_lossy(&added.stderr);
     assert!(!added.status.success() && said.contains("300 pairs"), "{added:?}");
-    assert!(said.contains("mirror is unavailable: a firewall of this host drops"), "{said}");
+    assert!(
+        said.contains("`mirror`, which is unavailable: a firewall of this host drops"),
+        "{said}"
+    );
 }
 
 #[test]
