@@ -309,7 +309,7 @@ fn without_a_quorum_it_is_said_and_counted_and_goes_on_with_one() {
     };
     wait_for("all to be given up", || given_up() == 10);
     let warned = || hosts.node(0).get("/v1/status")["warnings"].to_string();
-    let warning = "not ordered into bank: no quorum of the space's voters can be reached";
+    let warning = "not ordered into the space bank: no quorum of the space's voters can be reached";
     wait_for("a warning", || warned().contains(warning));
     assert_eq!(hosts.tunnel(0)["captured"]["datagrams"], 20, "they are carried nevertheless");
     for n in [1, 2] {
