@@ -31,7 +31,7 @@ stop() {
 post() { curl -sf -m 30 --unix-socket "$scratch/$1/control.sock" -H 'Accept: application/json' "http://synod/v1/$2" -d "$3"; }
 has_voters() { [ "$(on a space members | grep -c ' voter ')" = "$1" ]; }
 
-# open_bank BINARY NODE...
+# open_bank BINARY NODE...: the variable `program` may name another bank.
 open_bank() {
     nodes=("${@:2}")
     local node
@@ -39,7 +39,7 @@ open_bank() {
     on a space create bank
     for node in "${nodes[@]:1}"; do on "$node" space join "$(on a space ticket 2>/dev/null)" 2>/dev/null; done
     await has_voters "${#nodes[@]}"
-    for node in "${nodes[@]}"; do on "$node" run --detach examples/bank.pl; done
+    for node in "${nodes[@]}"; do on "$node" run --detach "${program:-examples/bank.pl}" --allow-http 127.0.0.1; done
     for event in 'open(alice)' 'open(bob)' 'deposit(alice, 1000000)'; do on a broadcast "$event"; done
     for node in "${nodes[@]}"; do await on "$node" query 'account(alice, 1000000)'; done
     for node in "${nodes[@]}"; do
