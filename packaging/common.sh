@@ -5,6 +5,11 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # shellcheck disable=SC2034 # The scripts use it.
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 umask 022
+# The oldest glibc with which the packaged program runs.
+glibc=2.28
+# Counts that are mapped into memory cannot include the targets of calls, so neither build may expect those.
+# shellcheck disable=SC2034 # The scripts use it.
+profile_flags=-Cllvm-args=-disable-vp
 
 say() { echo "packaging/${0##*/}: $*" >&2; }
 
@@ -39,6 +44,19 @@ copy_sources() {
     mkdir -p "$2"
     (cd "$1" && sources "${@:3}" | tar --create --null --files-from - --mode u+w,go=rX) |
         tar --extract --no-same-owner --directory "$2"
+}
+
+# build_wheel FOLDER ARGUMENT...: builds the program with these arguments of maturin, and leaves it and its wheel in FOLDER.
+# A profile fits only a build with the same tools and settings, since the names of functions have a hash of them.
+build_wheel() {
+    local tools=$target/dist-tools
+    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
+    "$tools/bin/pip" install --quiet maturin==1.17.3 ziglang==0.15.2 build==1.6.1 setuptools==84.2.1
+    PATH=$tools/bin:$PATH
+    (cd "$root/packaging" && CARGO_TARGET_DIR=$target RUSTC_WRAPPER=$root/packaging/rustc-profiled \
+        maturin build --release --locked --zig --compatibility "manylinux_${glibc/./_}" --out "$1" "${@:2}")
+    python3 -m zipfile --extract "$1"/*.whl "$1/wheel"
+    install "$1"/wheel/*.data/scripts/synod "$1/synod"
 }
 
 # glibc_of BINARY: the oldest glibc with which it runs.
