@@ -96,6 +96,17 @@ impl std::ops::Deref for Node {
     }
 }
 
+impl Jobs {
+    /// Returns the spaces whose deployed agents may start. The agent for which the node was started comes first, since it has
+    /// its owner's options.
+    fn spaces_for_deployments(&self) -> Vec<Space> {
+        if self.awaits_agent.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+        self.spaces.all().into_values().filter(|it| it.check_confirmed().is_ok()).collect()
+    }
+}
+
 impl Node {
     /// Locks the data folder, opens its spaces, and starts the agents that are kept there.
     pub async fn start(config: NodeConfig) -> Result<Self, StartError> {
@@ -135,6 +146,9 @@ impl Node {
             |name| open.get(name).cloned(),
             |name| spaces.closed.has(name),
         );
+        for space in node.spaces_for_deployments() {
+            placement::queue_deployed(agents, &space).await;
+        }
         lock(&node.tasks).spawn(follow_deployments(Arc::downgrade(&node.0)));
         Ok(node)
     }
@@ -249,13 +263,11 @@ impl Node {
     }
 }
 
-/// Starts the agents that are deployed or placed here. The one for which the node was started comes first, since it has its owner's options.
+/// Starts the agents that are deployed or placed here.
 async fn follow_deployments(node: Weak<Jobs>) {
     while let Some(node) = node.upgrade() {
-        if !node.awaits_agent.load(Ordering::Relaxed) {
-            for space in node.spaces.all().values().filter(|it| it.check_confirmed().is_ok()) {
-                placement::look(&node.agents, space).await;
-            }
+        for space in node.spaces_for_deployments() {
+            placement::look(&node.agents, &space).await;
         }
         drop(node);
         tokio::time::sleep(DEPLOYMENT_INTERVAL).await;

@@ -38,7 +38,7 @@ fn the_readme_runs_as_one_script() {
         }
     }
     let folder = Path::new(SYNOD).parent().unwrap().display();
-    let mut shell = world.command_of("sh", ["-c", &script]);
+    let mut shell = world.command_of("sh", ["-ec", &script]);
     shell.env("PATH", format!("{folder}:{}", std::env::var("PATH").unwrap()));
     let ran = RunOutput::from(shell.current_dir(world.path()).output().unwrap());
     let printed: Vec<String> = ran.stdout.lines().map(without_places).collect();

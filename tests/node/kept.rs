@@ -57,6 +57,27 @@ fn many_agents_start_with_their_node_and_it_is_ready_when_they_run() {
 }
 
 #[test]
+fn deployed_agents_answer_from_the_first_request_after_a_restart() {
+    let world = World::new();
+    let node = world.up(&[]);
+    // Some have to wait for their turn, unless the machine has many processors.
+    let names: Vec<String> = (0..6).map(|n| format!("a{n}")).collect();
+    for name in &names {
+        world.run_ok(["deploy", &world.program(&format!("{name}.pl"), SLOW)]);
+    }
+    node.down();
+    let node = world.up(&[]);
+    let shown = node.get("/v1/agents");
+    assert_eq!(shown.as_array().unwrap().len(), names.len(), "{shown}");
+    node.post("/v1/agents/a4/stop", &Value::Null);
+    world.run_ok(["transact", "--agent", "a5", "true"]);
+    wait_for("the others to run", || why_not_ready(&node) == "null");
+    let states: Vec<_> = names.iter().map(|name| node.agent(name)["state"].clone()).collect();
+    assert_eq!(states, ["running", "running", "running", "running", "stopped", "running"]);
+    node.down();
+}
+
+#[test]
 fn who_is_stopped_while_it_starts_with_its_node_stays_stopped() {
     let world = World::new();
     let names = keep_slow_agents(&world);

@@ -1,6 +1,7 @@
 //! What the owner of this node has decided about an agent: whether it is kept, whose program it runs, and what that may do.
 
 use super::{AgentHandle, Context};
+use crate::agent::status::State;
 use crate::program::definition::Definition;
 use crate::program::deployment::Seen;
 use std::borrow::Cow;
@@ -35,6 +36,11 @@ impl Context {
     /// Whether an agent is here only because it is deployed.
     pub(crate) fn is_of_deployment(&self, definition: &Definition) -> bool {
         definition.program.starts_with(self.folders.deployed(&definition.name))
+    }
+
+    /// Whether such an agent waits for its turn to start.
+    pub(crate) fn is_queued_version(&self, agent: &AgentHandle) -> bool {
+        agent.status.state() == State::Queued && self.is_of_deployment(&agent.definition)
     }
 
     /// Whether another member has placed an agent here.

@@ -46,7 +46,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) const MAX_TOPICS: usize = 4096;
 
 /// How long an agent or its rebuild is waited for while it is being started, and how often it is looked at.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(60);
 const START_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What all agents of a node share.

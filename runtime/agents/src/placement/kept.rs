@@ -33,7 +33,7 @@ pub fn start_all(
         };
         let (name, of) = (&definition.name, &definition.space);
         match space_of(of) {
-            Some(space) => start_in_background(agents, space, definition),
+            Some(space) => start_in_background(agents, &space, definition),
             None if is_closed(of) => {
                 tracing::warn!(
                     "the agent {name} was not started, because its space {of} is closed"
@@ -49,7 +49,7 @@ pub fn start_all(
 /// Starts such agents of a space that was closed until now, unless they run.
 pub fn start_in(agents: &Agents, space: &Space) {
     for definition in readable(agents).filter(|definition| definition.space == space.name()) {
-        start_in_background(agents, space.clone(), definition);
+        start_in_background(agents, space, definition);
     }
 }
 
@@ -90,7 +90,7 @@ pub async fn keep_running(
         return Ok(name);
     }
     lock(&context.replica_agents).insert(name.clone(), (begun, run.from));
-    start_in_background(agents, space, definition);
+    start_in_background(agents, &space, definition);
     Ok(name)
 }
 
@@ -99,8 +99,7 @@ fn readable(agents: &Agents) -> impl Iterator<Item = Definition> {
     agents.context.folders.definitions().into_iter().filter_map(|(_, definition)| definition.ok())
 }
 
-/// Lists an agent, and starts it in its turn. An agent that runs already goes on.
-fn start_in_background(agents: &Agents, space: Space, definition: Definition) {
+fn start_in_background(agents: &Agents, space: &Space, definition: Definition) {
     // `agent move` of release 0.3.0 has saved this for a deployed agent. It would hide the options of the node.
     if agents.context.is_of_deployment(&definition)
         && definition.options == AgentOptions::default()
@@ -108,11 +107,16 @@ fn start_in_background(agents: &Agents, space: Space, definition: Definition) {
     {
         return;
     }
+    queue(agents, space, definition);
+}
+
+/// Lists an agent, and starts it in its turn. An agent that runs already goes on.
+pub(super) fn queue(agents: &Agents, space: &Space, definition: Definition) {
     let log = AgentLog::open(&agents.context.folders.of(&definition.name));
     let handle = AgentHandle::idle(&agents.context, definition.clone(), space.clone(), log);
     handle.status.set_starting();
     if agents.context.register(&handle).is_ok() {
-        watch(agents, &space, definition.name);
+        watch(agents, space, definition.name);
     }
 }
 

@@ -15,7 +15,7 @@ pub use kept::{disable_in, keep_running, spaces, start_all, start_in};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use synod_agent_core::placement::{Local, Owner, Phase, Retry, decide};
+use synod_agent_core::placement::{Local, Owner, Phase, Retry, Step, decide};
 use synod_api::hex::hex;
 use synod_api::lock;
 use synod_core::registry::Registry;
@@ -52,6 +52,25 @@ pub async fn look(agents: &Agents, space: &Space) {
     });
     names.extend(own.map(|it| it.definition.name.clone()));
     names.into_iter().for_each(|name| watch(agents, space, name));
+}
+
+/// Queues the deployed agents of a space that start with the node. So it answers for them from its first request, as for those
+/// that it keeps.
+pub async fn queue_deployed(agents: &Agents, space: &Space) {
+    let context = &agents.context;
+    for name in recorded_in(space).await.iter().filter(|it| context.agent(it).is_none()) {
+        let Ok(seen) = Seen::read(space, name).await else { return };
+        let (record, host) = (seen.record(&context.node), context.host(space, name, &seen));
+        let local = local(agents, space, name, None);
+        // If its files cannot be written, its start reports that.
+        if let Some(Step::Start(Some(version))) =
+            decide(&record, &host, &local, &Retry::default(), Time::ZERO).step
+            && local.owner == Owner::Space
+            && let Ok(definition) = steps::definition_for(context, space, name, version).await
+        {
+            kept::queue(agents, space, definition);
+        }
+    }
 }
 
 /// Starts and changes no more agents, before the node shuts down.
@@ -139,6 +158,9 @@ fn local(agents: &Agents, space: &Space, name: &str, known: Option<&AgentHandle>
         None => Phase::Absent,
         // This node has opened the space anew since.
         Some(State::Failed | State::Stopped) if here.is_none() => Phase::Absent,
+        _ if known.is_some_and(|it| it.space.is_closed() && context.is_queued_version(it)) => {
+            Phase::Absent
+        }
         Some(_) if here.is_none() => Phase::Busy,
         Some(State::Loading) => Phase::Busy,
         Some(State::Queued) => Phase::Queued,

@@ -1,6 +1,7 @@
 //! Carries out what was decided about an agent.
 
 use super::placed;
+use crate::agent::status::State;
 use crate::begun::Begun;
 use crate::context::Context;
 use crate::context::folders::read_definition;
@@ -110,7 +111,17 @@ async fn start(
     let saved = read_definition(&context.folders.of(name)).and_then(Result::ok);
     let known = context.agent(name);
     let is_kept = context.is_kept(name);
-    if known.as_ref().is_some_and(|it| it.status.is_alive()) || !is_kept && version.is_none() {
+    let here = known.as_ref().filter(|it| it.space.is(space));
+    if known.as_ref().is_some_and(|it| it.status.is_alive())
+        || !is_kept && here.is_some_and(|it| it.status.state() == State::Stopped)
+    {
+        return Ok(());
+    }
+    if !is_kept && version.is_none() {
+        // It was queued for a version, and this node does not take the one that has replaced it.
+        if here.is_some_and(|it| context.is_queued_version(it)) {
+            context.unregister(name);
+        }
         return Ok(());
     }
     let own = saved.filter(|it| it.space == space.name()).map(Arc::new);
@@ -119,13 +130,7 @@ async fn start(
         (Some(own), _) if is_kept => (agents.run_request(&own), StartReason::Kept(permit)),
         (Some(own), _) => (agents.run_request(&own), StartReason::Resumed),
         (None, Some(version)) => {
-            let provided = context.deployed.provide(&context.folders, space, name, version).await;
-            let definition = Definition {
-                name: name.to_owned(),
-                space: space.name().to_owned(),
-                program: provided.map_err(|e| e.body())?.1,
-                options: context.deployed.options_in(space),
-            };
+            let definition = definition_for(context, space, name, version).await?;
             (RunRequest { keep: false, ..agents.run_request(&definition) }, StartReason::Resumed)
         }
         (None, None) => return Ok(()),
@@ -144,6 +149,22 @@ async fn start(
         None => {}
     }
     Err(why)
+}
+
+/// Writes the files of a version, and defines an agent that is here only to run it.
+pub(super) async fn definition_for(
+    context: &Context,
+    space: &Space,
+    name: &str,
+    version: &Version,
+) -> Result<Definition, ErrorBody> {
+    let provided = context.deployed.provide(&context.folders, space, name, version).await;
+    Ok(Definition {
+        name: name.to_owned(),
+        space: space.name().to_owned(),
+        program: provided.map_err(|e| e.body())?.1,
+        options: context.deployed.options_in(space),
+    })
 }
 
 /// Ends an agent that was here only because it was deployed.

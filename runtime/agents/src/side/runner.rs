@@ -202,6 +202,7 @@ impl Runner {
 
     async fn prepare(&mut self) -> Result<Response, ErrorBody> {
         let Client { agent, goal, .. } = &*self.first;
+        switch::wait_for_turn(&self.context, agent).await;
         let successor = swapped::successor(&self.context, agent).await;
         let present = successor.as_ref().unwrap_or(agent);
         self.making.destroyed = agent.space.subjects().destroyed();

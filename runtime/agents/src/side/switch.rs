@@ -1,6 +1,7 @@
 //! Goals switch to a deployed program where the agent does, at its claim, on whichever node they are solved.
 
-use crate::context::{AgentHandle, Context};
+use crate::agent::status::State;
+use crate::context::{AgentHandle, Context, START_TIMEOUT};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
@@ -28,6 +29,22 @@ pub(super) fn is_fenced_off(agent: &AgentHandle, keys: &[u64]) -> bool {
     let is_so = keys == [Registry::Deployments.conflict()];
     agent.side_engines.is_deployed.fetch_or(is_so, Relaxed);
     is_so
+}
+
+/// Waits while a deployed agent is queued behind others that start. Its program is known only once it is loaded.
+pub(super) async fn wait_for_turn(context: &Context, agent: &AgentHandle) {
+    let is_queued = |it: &AgentHandle| {
+        it.status.state() == State::Queued && it.side_engines.is_deployed.load(Relaxed)
+    };
+    let since = Instant::now();
+    // Its start registers another handle.
+    while is_queued(agent)
+        && context.agent(&agent.definition.name).as_ref().is_some_and(is_queued)
+        && !context.is_stopping()
+        && since.elapsed() < START_TIMEOUT
+    {
+        sleep(INTERVAL).await;
+    }
 }
 
 /// Waits until this node has the program that a deployed agent was last claimed with.
