@@ -172,20 +172,24 @@ fn a_second_box_takes_over_and_nothing_is_heard_twice() {
     let Some(mut places) = Places::new(test, &["a2", "a3", "a10", "b2", "b3", "b10"], &[]) else {
         return;
     };
-    places.serve(&["a2", "a3", "b2", "b3"], "--preset swi");
+    let boxes = ["a2", "a3", "b2", "b3"];
+    places.serve(&boxes, "--preset swi");
+    // At first a box may relay for its standby, which would lose its path to the far site with it.
+    wait_for("direct paths", || boxes.iter().all(|host| paths::direct_peers(&places, host) == 3));
     let (sender, far) = (places.socket("a10", 5000, None), places.socket("b10", TO.port(), MEMBER));
     wait_heard(&sender, &[&far]);
     let server = places.on("b10", || TcpListener::bind("0.0.0.0:0").unwrap());
     far.send_to(b"hello", (places.alias("b2", 10), 5000)).unwrap();
     let (of_b, of_a) = (receive(&sender).1, places.alias("b3", 10));
-    assert_eq!(places.alias("a3", 10), of_b.ip());
+    let alias_of_b = places.alias("a2", 10);
+    assert_eq!([alias_of_b, places.alias("a3", 10)], [of_b.ip(); 2]);
     let mut next = 0_u32;
-    for (killed, other) in [("a2", "a3"), ("b2", "b3")] {
-        let role = |places: &Places, host| places.tunnel(host)["lans"][0]["role"].clone();
-        assert_eq!(
-            (role(&places, killed), role(&places, other)),
-            ("forwarder".into(), "standby".into())
-        );
+    for mut site in [["a2", "a3"], ["b2", "b3"]] {
+        // The box that started first has yielded to the other if it had to wait long for the far site.
+        let role = |host: &str| places.tunnel(host)["lans"][0]["role"].clone();
+        site.sort_by_cached_key(|host| role(host) != "forwarder");
+        assert_eq!(site.map(role), ["forwarder", "standby"]);
+        let killed = site[0];
         let mut node = Some(places.take(killed));
         let (mut last, mut gap, mut heard) = (Instant::now(), Duration::ZERO, Vec::new());
         far.set_read_timeout(Some(Duration::from_millis(10))).unwrap();
@@ -208,7 +212,7 @@ fn a_second_box_takes_over_and_nothing_is_heard_twice() {
         far.set_read_timeout(Some(TIMEOUT)).unwrap();
         far.send_to(b"answer", (of_a, 5000)).unwrap();
         assert_eq!(receive(&sender), (b"answer".to_vec(), of_b));
-        assert_eq!(connect(&places, "a10", places.alias("a3", 10), &server).ip(), of_a);
+        assert_eq!(connect(&places, "a10", alias_of_b, &server).ip(), of_a);
     }
 }
 

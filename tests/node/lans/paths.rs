@@ -11,6 +11,13 @@ fn path(places: &Places, host: &str) -> serde_json::Value {
     places.node(host).get("/v1/networks")[0]["peers"][0]["path"].clone()
 }
 
+/// The number of peers that a box reaches without a relay or a stream.
+pub(super) fn direct_peers(places: &Places, host: &str) -> usize {
+    let networks = places.node(host).get("/v1/networks");
+    let paths = networks[0]["peers"].as_array().unwrap().iter().map(|peer| peer["path"].as_str());
+    paths.flatten().filter(|path| *path != "stream").count()
+}
+
 #[test]
 fn a_box_with_a_new_address_finds_a_direct_path_that_outlasts_the_introducer() {
     let test =
