@@ -125,8 +125,7 @@ impl<'a> Clients<'a> {
             Request::Tip => self.call(n, "tip", &json!({ "id": id })),
             Request::Register => self.call(n, "register", &json!({ "id": id })),
         };
-        // After a `forget`, a repeated write is confirmed without its answer.
-        let is_acknowledged = status == 200 || status == 409 && body.contains("\"exists\"");
+        let is_acknowledged = is_committed(status, &body);
         Rule::ReadyServes.demand(is_acknowledged, || {
             format!("r{n} answers request {id} with {status} {body}")
         })?;
@@ -170,4 +169,9 @@ impl<'a> Clients<'a> {
         }
         Ok(())
     }
+}
+
+/// Whether an answer says that a call is committed. After a `forget`, a repeated call gets `exists` instead of its first answer.
+pub(super) fn is_committed(status: u16, body: &str) -> bool {
+    status == 200 || status == 409 && body.contains("\"exists\"")
 }

@@ -1,5 +1,6 @@
 //! `examples/trip.pl` beside the shop, on each engine. Trips are under way during each operation.
 
+use super::clients::is_committed;
 use super::history;
 use super::operations::Operation;
 use super::provider::Call;
@@ -73,8 +74,9 @@ fn call(round: &Round<'_>, agent: &str, export: &str, id: u64) -> Checked {
     eventually(|| {
         let (status, body) =
             round.clients.call_agent(0, agent, export, &json!({ "id": id, "by": "ada" }));
-        Rule::ReadyServes
-            .demand(status == 200, || format!("{agent} answers {export} with {status} {body}"))
+        Rule::ReadyServes.demand(is_committed(status, &body), || {
+            format!("{agent} answers {export} with {status} {body}")
+        })
     })
 }
 
