@@ -72,9 +72,10 @@ impl Programs {
             receiver.recv(&mut head).unwrap();
             assert!(head[0] != round || arrived.insert(head[1]), "{head:?} arrives twice");
         }
-        // The log misses none of those that the link has lost.
-        wait_for("the recording", || count(format!("seen({round}, {})", DATAGRAMS - 1)) > 0);
-        assert_eq!(count(format!("seen({round}, N)")), usize::from(DATAGRAMS));
+        // The log misses none of those that the link has lost. The LAN need not deliver the last one last.
+        let recorded = || count(format!("seen({round}, N)"));
+        wait_for("the recording of all datagrams", || recorded() >= usize::from(DATAGRAMS));
+        assert_eq!(recorded(), usize::from(DATAGRAMS));
 
         places.world("a10").program("round", &round.to_string());
         paxos.until(&format!("both have round {round}"));
