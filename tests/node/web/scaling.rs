@@ -4,6 +4,12 @@ use super::Door;
 use super::cluster::{replica, with_replicas};
 use crate::world::{World, json_lines, wait_for};
 
+const AGENT: &str = "
+:- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated(seen/1).
+";
+
 fn wait_voters(door: &Door, names: [&str; 3]) {
     wait_for(&format!("the votes of {names:?}"), || {
         let list = json_lines(&door.world.run_ok(["space", "members", "--json"])).remove(0);
@@ -56,5 +62,30 @@ fn removed_learners_that_return_together_all_join_again() {
             wait_for("the removal", || first.world.run(["space", "remove", name]).code == 0);
         }
         start([third, fourth]);
+    });
+}
+
+#[test]
+fn a_removed_replica_that_returns_while_its_agents_load_has_them_all() {
+    let test = "web::scaling::a_removed_replica_that_returns_while_its_agents_load_has_them_all";
+    with_replicas(test, &[], |[first, _second, _third]| {
+        // While the replica waits for the first to end it, the others get their turn, unless it has many processors.
+        let names: Vec<String> = (0..5).map(|n| format!("a{n}")).collect();
+        for (name, seconds) in names.iter().zip([5.0, 0.9, 0.9, 0.9, 0.9]) {
+            let text = format!("{AGENT}:- initialization(sleep({seconds})).");
+            first.world.run_ok(["deploy", &first.world.program(&format!("{name}.pl"), &text)]);
+        }
+        let extra = replica(World::new(), 3, &[]);
+        extra.wait_ready();
+        let volume = extra.stop();
+        wait_for("the removal", || first.world.run(["space", "remove", "n3"]).code == 0);
+        first.world.run_ok(["transact", "--agent", "a0", "assertz(seen(1))"]);
+
+        let extra = replica(volume, 3, &[]);
+        wait_for("the rejoin", || extra.world.data.join("left").exists());
+        extra.wait_ready();
+        for name in &names {
+            extra.node.wait_query(name, "seen(1)");
+        }
     });
 }

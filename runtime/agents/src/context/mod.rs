@@ -34,7 +34,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use synod_agent_core::partitions::Seats;
-use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error, lock};
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
 use synod_prolog::frame::{Effect, Trigger};
@@ -86,6 +86,8 @@ pub(crate) struct Context {
     pub(crate) net: OnceLock<Weak<Net>>,
     pub(crate) capabilities: OnceLock<Arc<dyn Capabilities>>,
     agents: Mutex<BTreeMap<String, AgentHandle>>,
+    /// The spaces whose agents are being ended, since they are about to be closed.
+    closing: Mutex<Vec<Space>>,
     is_stopping: watch::Sender<bool>,
 }
 
@@ -142,8 +144,20 @@ impl Context {
             net: OnceLock::new(),
             capabilities: OnceLock::new(),
             agents,
+            closing: Mutex::default(),
             is_stopping,
         }
+    }
+
+    /// Lets no more agents start in this opening of a space.
+    pub(crate) fn begin_closing(&self, space: &Space) {
+        lock(&self.closing).push(space.clone());
+    }
+
+    pub(crate) fn is_closing(&self, space: &Space) -> bool {
+        let mut closing = lock(&self.closing);
+        closing.retain(|it| !it.is_closed());
+        closing.iter().any(|it| it.is(space)) || space.is_closed()
     }
 
     pub(crate) fn is_stopping(&self) -> bool {

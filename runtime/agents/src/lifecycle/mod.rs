@@ -114,7 +114,9 @@ impl Agents {
             return Err(already_runs(&name, &known));
         }
         let is_kept = self.context.is_kept(&name);
-        if matches!(reason, StartReason::Kept(_)) && !is_kept {
+        // Asked after the registration, so that `end_agents_of` finds each agent that gets past this.
+        let is_closing = self.context.is_closing(&space);
+        if is_closing && !is_requested || matches!(reason, StartReason::Kept(_)) && !is_kept {
             handle.status.set_stopped("stopped");
             return Ok(info(&self.context, &handle).await);
         }
@@ -123,7 +125,12 @@ impl Agents {
             false => handle.status.add_missed(missed::load(&folder)),
         }
         let was_known = is_kept || before.is_some() || !is_requested;
-        match task::start(&self.context, &handle, receiver, (reason, run.keep, begins_at)).await {
+        let how = (reason, run.keep, begins_at);
+        let started = match is_closing {
+            true => Err(LoadError::space_closed()),
+            false => task::start(&self.context, &handle, receiver, how).await,
+        };
+        match started {
             Ok(mut warnings) => {
                 warnings.extend(beginning::warning_of_cut(&run, begins_at));
                 warnings.extend(
@@ -363,9 +370,10 @@ impl Agents {
         agents.map(|agent| self.run_request(&agent.definition)).collect()
     }
 
-    /// Ends the agents of a space without releasing them.
-    pub async fn end_agents_of(&self, space: &str) {
-        for agent in self.context.agents().iter().filter(|a| a.definition.space == space) {
+    /// Ends the agents of a space without releasing them, before it is closed. None starts until it is opened again.
+    pub async fn end_agents_of(&self, space: &Space) {
+        self.context.begin_closing(space);
+        for agent in self.context.agents().iter().filter(|a| a.definition.space == space.name()) {
             end_now(agent, Release::No).await;
         }
     }

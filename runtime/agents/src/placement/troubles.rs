@@ -27,7 +27,8 @@ pub async fn missing(agents: &Agents, spaces: &BTreeMap<String, Space>) -> Vec<S
         for name in recorded_in(space).await {
             let seen = Seen::read(space, &name).await.unwrap_or_default();
             let host = context.host(space, &name, &seen);
-            let why = match context.agent(&name) {
+            // One that ran before the node joined the space again is started anew.
+            let why = match context.agent(&name).filter(|it| !it.space.is_closed()) {
                 _ if !seen.deployment.current().is_some_and(|it| host.takes(it)) => None,
                 // The node's owner accepts only agents without permissions.
                 Some(it) if host.trust == Trust::Members && it.status.lacks().is_some() => None,

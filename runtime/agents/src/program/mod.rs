@@ -197,6 +197,10 @@ pub(crate) enum LoadError {
 }
 
 impl LoadError {
+    pub(crate) fn space_closed() -> Self {
+        Self::NotClaimed("the space is closed".to_owned())
+    }
+
     pub(crate) fn given_up() -> Self {
         Self::Died("was cancelled".to_owned())
     }

@@ -200,7 +200,7 @@ impl Start<'_> {
         let is_other = standing.program != Some(program.hash);
         let engine = engine_in(&standing.program.unwrap_or(program.hash));
         Err(LoadError::NotClaimed(match standing.holder(&self.context.node, program) {
-            _ if !standing.is_open => "the space is closed".to_owned(),
+            _ if !standing.is_open => return Err(LoadError::space_closed()),
             // It follows to the version that has come meanwhile.
             holder @ Holder::Node(_)
                 if self.handle.side_engines.is_deployed.load(Ordering::Relaxed)

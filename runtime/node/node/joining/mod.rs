@@ -309,7 +309,7 @@ impl Memberships {
         }
         let why = "this node was removed from it, and is joining again".to_owned();
         self.spaces.closed.insert(&name, Closed { id: None, why, is_rejoining: true });
-        self.agents.end_agents_of(&name).await;
+        self.agents.end_agents_of(&space).await;
         net.remove_space(space.id());
         put_aside(&self.spaces, &name, space).await
     }

@@ -215,7 +215,7 @@ impl Spaces {
 
     /// Ends the agents of a space, takes it off the network, and closes it. Its folder stays.
     pub(super) async fn retire(&self, space: Space, agents: &Agents, net: &Net) {
-        agents.end_agents_of(space.name()).await;
+        agents.end_agents_of(&space).await;
         net.remove_space(space.id());
         self.forget(space.name());
         drop(spawn_blocking(move || space.close()).await);
