@@ -174,7 +174,7 @@ fn a_second_box_takes_over_and_nothing_is_heard_twice() {
     };
     let boxes = ["a2", "a3", "b2", "b3"];
     places.serve(&boxes, "--preset swi");
-    // At first a box may relay for its standby, which would lose its path to the far site with it.
+    // At first a forwarder may relay for its standby. Killing the forwarder would then cut the standby off from the far site.
     wait_for("direct paths", || boxes.iter().all(|host| paths::direct_peers(&places, host) == 3));
     let (sender, far) = (places.socket("a10", 5000, None), places.socket("b10", TO.port(), MEMBER));
     wait_heard(&sender, &[&far]);

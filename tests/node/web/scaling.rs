@@ -69,7 +69,7 @@ fn removed_learners_that_return_together_all_join_again() {
 fn a_removed_replica_that_returns_while_its_agents_load_has_them_all() {
     let test = "web::scaling::a_removed_replica_that_returns_while_its_agents_load_has_them_all";
     with_replicas(test, &[], |[first, _second, _third]| {
-        // While the replica waits for the first to end it, the others get their turn, unless it has many processors.
+        // The rejoin waits for a0 to load. Meanwhile the other agents get their turn, unless many processors load all at once.
         let names: Vec<String> = (0..5).map(|n| format!("a{n}")).collect();
         for (name, seconds) in names.iter().zip([5.0, 0.9, 0.9, 0.9, 0.9]) {
             let text = format!("{AGENT}:- initialization(sleep({seconds})).");

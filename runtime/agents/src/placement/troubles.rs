@@ -27,7 +27,7 @@ pub async fn missing(agents: &Agents, spaces: &BTreeMap<String, Space>) -> Vec<S
         for name in recorded_in(space).await {
             let seen = Seen::read(space, &name).await.unwrap_or_default();
             let host = context.host(space, &name, &seen);
-            // One that ran before the node joined the space again is started anew.
+            // An agent of a closed copy of the space, from before a rejoin, is about to be started again.
             let why = match context.agent(&name).filter(|it| !it.space.is_closed()) {
                 _ if !seen.deployment.current().is_some_and(|it| host.takes(it)) => None,
                 // The node's owner accepts only agents without permissions.
