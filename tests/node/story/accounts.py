@@ -40,7 +40,10 @@ def main(folder: Path) -> None:
         lines = ["Who,Amount", *(f"{who},{amount}" for who, amount in part)]
         (folder / f"{name}.csv").write_text("\n".join(lines) + "\n", encoding="utf-8")
     mended = facts(movements[:HALF], fee=0)
-    rebuilt = facts(movements, fee=1) + trails(movements)
+    # The first withdrawals were dead letters. A rebuild handles them where they were retried:
+    # after the deposits of that half.
+    handled = sorted(movements[:HALF], key=lambda movement: movement[1] < 0) + movements[HALF:]
+    rebuilt = facts(movements, fee=1) + trails(handled)
     for name, expected in (("mended", mended), ("rebuilt", rebuilt)):
         (folder / name).write_text("\n".join(sorted(expected)) + "\n", encoding="utf-8")
     print(sum(1 for _, amount in movements[:HALF] if amount < 0))
