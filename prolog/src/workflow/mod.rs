@@ -1,6 +1,6 @@
 //! The clauses of a program as the interpreter of workflows (`lib/workflow`) needs them, for any machine.
 //!
-//! An engine sends all clauses to a [`Source`]. That finds the predicates that may wait, reports waits that cannot work, and
+//! An engine sends all clauses to a `Source`. That finds the predicates that may wait, reports waits that cannot work, and
 //! marks the others with their places.
 
 mod brief;
