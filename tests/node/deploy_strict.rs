@@ -83,11 +83,17 @@ fn a_rebuild_is_as_strict_as_a_deployment() {
         assert!(ran.code == 2 && ran.stderr.contains("FAILED  users_see_only"), "{ran:?}");
     }
     assert_eq!(run(&["rebuild", "todo", "todo.pl", "--swap", "--no-strict"]).code, 0);
-    assert_eq!(run(&["rebuild", "drop", "todo"]).code, 0);
 
     world.program("todo/open.pl", ":- use_module(library(synod)).\n");
-    let ran = run(&["rebuild", "todo", "open.pl", "--swap"]);
-    assert!(ran.code == 2 && ran.stderr.contains("can now call all of its predicates"), "{ran:?}");
+    for flags in [&[][..], &["--swap"], &["--swap", "--force"]] {
+        let ran = run(&[&["rebuild", "todo", "open.pl"], flags].concat());
+        assert!(ran.code == 2 && ran.stderr.contains("call all of its predicates"), "{ran:?}");
+        assert_ne!(run(&["rebuild", "accept", "todo"]).code, 0);
+    }
+    let ran = run(&["rebuild", "back", "todo"]);
+    assert_eq!(ran.code, 0, "the refusals have cost the way back: {ran:?}");
+    let ran = run(&["rebuild", "todo", "open.pl", "--no-strict"]);
+    assert!(ran.code == 0 && ran.stderr.contains("call all of its predicates"), "{ran:?}");
     assert_eq!(run(&["rebuild", "drop", "todo"]).code, 0);
     world.program("todo/todo.pl", &starter);
     let ran = run(&["rebuild", "todo", "todo.pl", "--swap"]);

@@ -19,6 +19,9 @@ pub struct RebuildRequest {
     /// For a deployed agent: absolute paths of further text files, which are deployed with the program.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with: Vec<String>,
+    /// Refuse a program that has lost all of the agent's `exported` declarations, and so opens all its predicates.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub strict: bool,
 }
 
 /// How a rebuild is to take its agent's place.

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_agents::{NO_EXPORTS, sources};
+use synod_agents::sources;
 use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{
     CallError, Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units,
@@ -112,8 +112,8 @@ impl Rebuild {
             Err(e) => Err(Failure::error(format!("{}: {e}", file.display()))),
         };
         let with = self.with.iter().map(absolute).collect::<Result<_, _>>()?;
-        let is_strict = self.strict.apply_to(&file)?;
-        if is_strict {
+        let strict = self.strict.apply_to(&file)?;
+        if strict {
             let files = sources::files(&file, &self.with)?;
             let engine = strict::engine_of_agent(&client, &name, None).await;
             let (refused, file) = (format!("{name} is not rebuilt"), file.clone());
@@ -121,14 +121,14 @@ impl Rebuild {
                 move || strict::check_and_test(&refused, (&file, &self.with), &files, engine);
             tokio::task::spawn_blocking(passes).await.map_err(Failure::of)??;
         }
-        let request = RebuildRequest { program: absolute(&file)?, from: self.from, with };
+        let request = RebuildRequest { program: absolute(&file)?, from: self.from, with, strict };
         let begun: AgentInfo = client.post(&path(&name), &request).await?;
         print_warnings(&begun.warnings);
         let info = caught_up(&client, &path(&name), &name).await?;
         if self.swap {
             info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
             if !self.force {
-                check_swap(&info, is_strict)?;
+                check_swap(&info)?;
             }
             // Only the node can compare activities, once both programs have stopped at the same event.
             let accept = format!("{}/accept?strict={}", path(&name), !self.force);
@@ -165,15 +165,12 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
 }
 
 /// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts.
-fn check_swap(info: &RebuildInfo, is_strict: bool) -> Result<(), Failure> {
+fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
     let name = &info.agent;
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
     let differs = info.predicates.iter().any(FactsDifference::differs);
-    let opens = info.rebuild.iter().flat_map(|it| &it.warnings).any(|it| it.text == NO_EXPORTS);
-    let why = if is_strict && opens {
-        NO_EXPORTS.to_owned()
-    } else if !info.refused_calls.is_empty() {
+    let why = if !info.refused_calls.is_empty() {
         format!(
             "calls to {} were refused (a rebuild can make only read-only calls; wrap others in \
              once_outside/2)",

@@ -94,7 +94,7 @@ pub fn begin<'a>(
             from: Some(from),
             elapsed_ms: None,
         };
-        try_program(&agents.context, &agent, &run).await?;
+        try_program(&agents.context, &agent, &run, request.strict).await?;
         forget_rebuild(&agents.context, &agent.space, name).await?;
         deployed::remove_copies(&agents.context, name, Some(Path::new(&run.program)));
         agents.run(agent.space.clone(), run).await
@@ -106,6 +106,7 @@ async fn try_program(
     context: &Arc<Context>,
     agent: &AgentHandle,
     run: &RunRequest,
+    is_strict: bool,
 ) -> Result<(), ErrorBody> {
     let space = &agent.space;
     let first = beginning::find(space, run.from.as_deref().unwrap_or(beginning::BEGINNING)).await?;
@@ -117,6 +118,14 @@ async fn try_program(
     let loaded = load_as(context, &handle, role, None).await;
     handle.log.close();
     let (_, loaded) = loaded.map_err(|e| e.body())?;
+    if is_strict && loaded.exports.is_empty() && !agent.status.exports().is_empty() {
+        let text = format!(
+            "{} is not rebuilt, because the new program has no exported/1, so members and token \
+             holders could call all of its predicates: correct that, or add --no-strict",
+            agent.definition.name
+        );
+        return Err(error(Code::Refused, text));
+    }
     sealing::check(agent, &definition, &loaded).await?;
     reading::check_new_rebuild(agent, &loaded, first).await
 }
