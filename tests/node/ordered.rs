@@ -291,6 +291,38 @@ fn nothing_is_ordered_twice_when_a_leader_is_killed_and_starts_again() {
 }
 
 #[test]
+fn nothing_is_missing_when_the_connection_to_the_leader_is_replaced() {
+    let test = "ordered::nothing_is_missing_when_the_connection_to_the_leader_is_replaced";
+    let Some(hosts) = Hosts::three(test, Sites::new) else { return };
+    hosts.add_ordered("redirect");
+    let leads = |n: &usize| hosts.node(*n).get("/v1/spaces/members?space=bank")["role"] == "leader";
+    let leader = (0..3).find(leads).unwrap();
+    let follower = (leader + 1) % 3;
+    let (socket, is_over) = (hosts.socket(follower, "0.0.0.0:0"), AtomicBool::new(false));
+    let ordered = || hosts.tunnel(follower)["order"]["datagrams"].as_u64().unwrap();
+    let sent = std::thread::scope(|scope| {
+        let over = SetOnDrop(&is_over);
+        let pause = Duration::from_millis(1);
+        let (socket, is_over) = (&socket, &is_over);
+        let sending = scope.spawn(move || send_beyond(socket, follower, is_over, pause));
+        for _ in 0..5 {
+            let before = ordered();
+            wait_for("further datagrams in the log", || ordered() > before + 100);
+            let disconnect = ["peer", "disconnect", &format!("n{leader}")];
+            wait_for("a connection to close", || hosts.worlds[follower].run(disconnect).code == 0);
+        }
+        drop(over);
+        sending.join().unwrap()
+    });
+    wait_for("an outcome for all", || {
+        let tunnel = hosts.tunnel(follower);
+        tunnel["captured"]["datagrams"] == sent && tunnel["order"]["waiting"] == 0
+    });
+    assert_eq!(ordered(), sent as u64, "{}", hosts.tunnel(follower));
+    assert_eq!(in_order(&hosts.agreed(sent), follower), sent);
+}
+
+#[test]
 fn without_a_quorum_it_is_said_and_counted_and_goes_on_with_one() {
     let test = "ordered::without_a_quorum_it_is_said_and_counted_and_goes_on_with_one";
     let Some(mut hosts) = Hosts::three(test, Sites::new) else { return };

@@ -25,8 +25,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_UNUSED_TIME: Duration = Duration::from_secs(5);
 /// How long a space may have no leader before there is a warning. An election takes less.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long closing a tunnel waits until all captured datagrams are events, and how often it checks.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long closing a tunnel waits until all captured datagrams are events, and how often it checks. That takes two
+/// commits: the one under way, and one for the datagrams behind it.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 const DRAIN_INTERVAL: Duration = Duration::from_millis(5);
 /// Sources that agents can answer, at least.
 const MAX_SOURCES: usize = 4096;
@@ -142,8 +143,7 @@ impl Ordering {
             tokio::select! {
                 () = self.woken.notified(), if !is_blocked => {}
                 ended = ends.recv() => {
-                    let more = std::iter::from_fn(|| ends.try_recv().ok());
-                    for (seq, ended) in ended.into_iter().chain(more) {
+                    if let Some((seq, ended)) = ended {
                         let end = self.end_of(ended);
                         self.publisher().ended(seq, end);
                     }
@@ -172,12 +172,9 @@ impl Ordering {
             // The name is that of another space by now.
             self.publisher().clear_session();
         }
-        let (session, is_idle) = {
-            let publisher = self.publisher();
-            (publisher.session(), publisher.is_idle())
-        };
+        let session = self.publisher().session();
         let is_old = proposer.session_of.is_some_and(|(_, used)| used.elapsed() >= MAX_UNUSED_TIME);
-        if let Some(session) = session.filter(|_| is_idle && is_old) {
+        if let Some(session) = session.filter(|_| is_old) {
             let is_open = space.read_state(move |state| state.session(session).is_some()).await;
             if is_open == Some(false) {
                 self.publisher().clear_session();
@@ -188,16 +185,13 @@ impl Ordering {
             self.publisher().opened(session);
         }
         proposer.session_of = Some((space.id(), Instant::now()));
-        loop {
-            // The lock is not held while encoding, since the capturing tasks need it.
-            let Some(batch) = self.publisher().give() else { return Ok(true) };
-            let command = batch.command(&proposer.tunnel, &proposer.node);
-            let reply = Reply::Stream(proposer.reply.clone(), batch.seq);
-            if let Err(why) = space.propose(command, reply) {
-                self.publisher().take_back(batch);
-                return if why == NotProposed::Busy { Ok(false) } else { Err(why.to_string()) };
-            }
-        }
+        // The lock is not held while encoding, since the capturing tasks need it.
+        let Some(batch) = self.publisher().give() else { return Ok(true) };
+        let command = batch.command(&proposer.tunnel, &proposer.node);
+        let reply = Reply::Stream(proposer.reply.clone(), batch.seq);
+        let Err(why) = space.propose(command, reply) else { return Ok(true) };
+        self.publisher().take_back(batch);
+        if why == NotProposed::Busy { Ok(false) } else { Err(why.to_string()) }
     }
 
     /// What became of a proposal, for the publisher.

@@ -12,6 +12,6 @@ mod tests;
 
 pub use event::{Datagram, Endpoint, SESSION_PREFIX, label};
 pub use publisher::{
-    Batch, Captured, Counts, End, MAX_BATCH, MAX_BATCH_BYTES, MAX_BATCHES, MAX_WAIT, MAX_WAITING,
+    Batch, Captured, Counts, End, MAX_BATCH, MAX_BATCH_BYTES, MAX_WAIT, MAX_WAITING,
     MAX_WAITING_BYTES, Publisher,
 };

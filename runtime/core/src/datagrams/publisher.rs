@@ -3,21 +3,23 @@
 //! The caller has to:
 //!
 //! 1. pass captured datagrams to [`Publisher::offer`], in order; those that do not fit are counted;
-//! 2. open a session, report it with [`Publisher::opened`], and propose the commands of [`Publisher::give`] one after
-//!    the other, without waiting for their outcomes;
-//! 3. return a command that was not accepted with [`Publisher::take_back`] before requesting another, and report the
-//!    outcome of each of the others with [`Publisher::ended`].
+//! 2. open a session, report it with [`Publisher::opened`], and propose the command of [`Publisher::give`];
+//! 3. return it with [`Publisher::take_back`] if it was not accepted, or else report its outcome with
+//!    [`Publisher::ended`].
 //!
 //! A datagram is in one command, which has one number of one session and may be proposed repeatedly, so it happens
 //! once. Each command acknowledges all earlier ones. So a command that reaches the log after a later one is refused,
 //! and the datagrams of a node keep their order.
+//!
+//! Therefore only one command is under way. On its way to the leader a command can be lost or overtaken, as when a
+//! direct connection replaces a relayed one, and a later command would close its number before it is sent again.
 
 use super::event::{Endpoint, event};
 use crate::apply::{Outcome, Refusal};
 use crate::command::{Command, Op, Origin, Transaction};
 use crate::time::Time;
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The maximum number of datagrams that are queued or proposed.
@@ -27,11 +29,9 @@ pub const MAX_WAITING_BYTES: usize = 64 << 20;
 /// The time after which a queued datagram is dropped.
 pub const MAX_WAIT: Duration = Duration::from_secs(10);
 /// The maximum number of datagrams in a command.
-pub const MAX_BATCH: usize = 512;
+pub const MAX_BATCH: usize = 4096;
 /// Their maximum size, in bytes, unless there is only one.
-pub const MAX_BATCH_BYTES: usize = 256 << 10;
-/// The maximum number of proposed commands without an outcome.
-pub const MAX_BATCHES: usize = 32;
+pub const MAX_BATCH_BYTES: usize = 512 << 10;
 
 /// A captured datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,7 +100,8 @@ pub struct Counts {
 #[derive(Debug, Default)]
 pub struct Publisher {
     waiting: VecDeque<Captured>,
-    proposed: BTreeMap<u64, Proposed>,
+    /// The last command, until it has an outcome.
+    proposed: Option<Proposed>,
     /// The number of queued and proposed datagrams.
     held: usize,
     held_bytes: usize,
@@ -141,7 +142,7 @@ impl Publisher {
 
     /// Whether datagrams can be proposed now, given a session.
     pub fn is_due(&self) -> bool {
-        !self.waiting.is_empty() && self.proposed.len() < MAX_BATCHES
+        !self.waiting.is_empty() && self.proposed.is_none()
     }
 
     /// The session, if there is one.
@@ -172,14 +173,13 @@ impl Publisher {
             datagrams.push(next);
         }
         self.last_seq += 1;
-        let proposed = Proposed { session, datagrams: datagrams.len(), bytes };
-        self.proposed.insert(self.last_seq, proposed);
+        self.proposed = Some(Proposed { session, datagrams: datagrams.len(), bytes });
         Some(Batch { session, seq: self.last_seq, datagrams })
     }
 
     /// Queues the datagrams of the last command again, because it is not in the log and never will be.
     pub fn take_back(&mut self, batch: Batch) {
-        if batch.seq == self.last_seq && self.proposed.remove(&batch.seq).is_some() {
+        if batch.seq == self.last_seq && self.proposed.take().is_some() {
             self.last_seq -= 1;
             batch.datagrams.into_iter().rev().for_each(|one| self.waiting.push_front(one));
         }
@@ -187,9 +187,8 @@ impl Publisher {
 
     /// Records the outcome of a command.
     pub fn ended(&mut self, seq: u64, end: End) {
-        let Some(Proposed { session, datagrams, bytes }) = self.proposed.remove(&seq) else {
-            return;
-        };
+        let proposed = self.proposed.take_if(|_| seq == self.last_seq);
+        let Some(Proposed { session, datagrams, bytes }) = proposed else { return };
         (self.held, self.held_bytes) = (self.held - datagrams, self.held_bytes - bytes);
         let Counts { ordered, ordered_bytes, full: _, late, unknown } = &mut self.counts;
         let datagrams = datagrams as u64;
@@ -203,11 +202,6 @@ impl Publisher {
         if end == End::SessionOver && self.session == Some(session) {
             self.session = None;
         }
-    }
-
-    /// Whether no command is without an outcome.
-    pub fn is_idle(&self) -> bool {
-        self.proposed.is_empty()
     }
 
     /// The number of datagrams that are queued or proposed.

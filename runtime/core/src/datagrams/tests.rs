@@ -1,6 +1,6 @@
 use super::*;
 use crate::apply::{Effect, State};
-use crate::command::Command;
+use crate::command::{Command, MAX_COMMAND_BYTES, MAX_NAME_BYTES};
 use crate::time::Time;
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -103,41 +103,58 @@ fn what_does_not_fit_is_counted_and_room_comes_back() {
 }
 
 #[test]
-fn many_commands_are_under_way_and_not_more_than_the_bound() {
+fn a_command_is_bounded_and_the_next_follows_its_outcome() {
     let mut publisher = Publisher::default();
-    let many = MAX_BATCH * MAX_BATCHES + 1;
-    assert!((0..many).all(|_| publisher.offer(captured(1, &[1]))));
+    let each = vec![0xff; MAX_BATCH_BYTES / MAX_BATCH];
+    assert!((0..=MAX_BATCH).all(|_| publisher.offer(captured(1, &each))));
     assert!(publisher.give().is_none(), "without a session");
     publisher.opened(3);
-    let given: Vec<Batch> = std::iter::from_fn(|| publisher.give()).collect();
-    assert_eq!(given.len(), MAX_BATCHES);
-    assert_eq!(given.last().map(|batch| (batch.session, batch.seq)), Some((3, MAX_BATCHES as u64)));
+    let (first, name) = (publisher.give().unwrap(), "n".repeat(MAX_NAME_BYTES));
+    assert!(first.command(&name, &name).len() <= MAX_COMMAND_BYTES);
+    publisher.ended(first.seq + 1, End::Ordered);
     assert!(!publisher.is_due());
-    publisher.ended(7, End::Ordered);
-    publisher.ended(7, End::Ordered);
-    assert_eq!(publisher.counts().ordered, MAX_BATCH as u64);
-    assert_eq!(publisher.give().unwrap().seq, MAX_BATCHES as u64 + 1);
-    assert!(!publisher.is_idle());
+    publisher.ended(first.seq, End::Ordered);
+    let second = publisher.give().unwrap();
+    publisher.ended(first.seq, End::Ordered);
+    assert_eq!((second.session, second.seq), (3, 2));
+    assert_eq!((publisher.counts().ordered, publisher.held()), (MAX_BATCH as u64, 1));
+}
+
+#[test]
+fn a_command_that_is_lost_on_the_way_and_sent_again_loses_no_datagram() {
+    let (mut state, mut publisher) = (State::new([0; 32]), Publisher::default());
+    publisher.opened(open(&mut state, 1));
+    publisher.offer(captured(1, b"a"));
+    let mut lost = publisher.give();
+    publisher.offer(captured(1, b"b"));
+    let mut log = Vec::new();
+    // Any later command arrives before the copy of the lost one.
+    while let Some(batch) = publisher.give().or_else(|| lost.take()) {
+        let (end, said) = applied(&mut state, &batch.command("prices", "n0"));
+        publisher.ended(batch.seq, end);
+        log.extend(said);
+    }
+    assert_eq!(log, [b"a", b"b"]);
 }
 
 #[test]
 fn a_command_of_large_datagrams_is_bounded_by_bytes() {
     let mut publisher = Publisher::default();
     let large = vec![0xff; 65_507];
-    assert!((0..8).all(|_| publisher.offer(captured(1, &large))));
+    assert!((0..16).all(|_| publisher.offer(captured(1, &large))));
     publisher.opened(1);
     let (mut state, mut said) = (State::new([0; 32]), 0);
     open(&mut state, 1);
     while let Some(batch) = publisher.give() {
         let command = batch.command("prices", "n0");
-        assert!(command.len() < 1 << 20, "{}", command.len());
+        assert!(command.len() < 3 * MAX_BATCH_BYTES, "{}", command.len());
         Command::decode(&command).unwrap().check_terms().unwrap();
         let (end, datagrams) = applied(&mut state, &command);
         assert!(end == End::Ordered && datagrams.iter().all(|bytes| *bytes == large));
         said += datagrams.len();
         publisher.ended(batch.seq, end);
     }
-    assert_eq!((said, publisher.counts().ordered_bytes), (8, 8 * 65_507));
+    assert_eq!((said, publisher.counts().ordered_bytes), (16, 16 * 65_507));
 }
 
 #[test]
@@ -150,7 +167,7 @@ fn what_waits_too_long_is_dropped_and_what_was_not_taken_waits_again() {
     let batch = publisher.give().unwrap();
     publisher.take_back(batch.clone());
     publisher.take_back(batch);
-    assert!(publisher.is_idle() && publisher.held() == 2);
+    assert!(publisher.is_due() && publisher.held() == 2);
     publisher.expire(Time::ZERO + MAX_WAIT);
     assert_eq!((publisher.counts().late, publisher.held()), (1, 1));
     let batch = publisher.give().unwrap();
@@ -175,6 +192,7 @@ fn a_session_that_is_over_ends_what_it_had_and_another_goes_on() {
     let next = publisher.give().unwrap();
     let (end, said) = applied(&mut state, &next.command("prices", "n0"));
     assert_eq!((end, said), (End::Ordered, vec![b"b".to_vec()]));
+    publisher.ended(next.seq, end);
     // An outcome in the old session does not affect the new one.
     publisher.offer(captured(1, b"c"));
     let (old, session) = (publisher.give().unwrap(), publisher.session());
@@ -307,7 +325,10 @@ proptest! {
                 numbered += 1;
                 publisher.offer(captured(1, &numbered.to_be_bytes()));
             }
-            given.extend(publisher.give().map(|batch| batch.command("prices", "n0")));
+            let batch = publisher.give().unwrap();
+            // It is given up, and may reach the log at any later time.
+            publisher.ended(batch.seq, End::Unknown);
+            given.push(batch.command("prices", "n0"));
             let (_, said) = applied(&mut state, &given[which.index(given.len())]);
             log.extend(said.iter().map(|n| u32::from_be_bytes(n[..].try_into().unwrap())));
         }
