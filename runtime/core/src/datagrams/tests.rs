@@ -326,7 +326,7 @@ proptest! {
                 publisher.offer(captured(1, &numbered.to_be_bytes()));
             }
             let batch = publisher.give().unwrap();
-            // It is given up, and may reach the log at any later time.
+            // The publisher gives the command up, but a copy may reach the log at any later time.
             publisher.ended(batch.seq, End::Unknown);
             given.push(batch.command("prices", "n0"));
             let (_, said) = applied(&mut state, &given[which.index(given.len())]);
