@@ -9,6 +9,8 @@ class Agency(BaseHTTPRequestHandler):
         is_sold_out = (action, what) == ("book", "car") and int(trip) % 13 == 0
         self.send_response(409 if is_sold_out else 200)
         self.send_header("Content-Type", "text/plain")
+        if is_sold_out:
+            self.send_header("Stripe-Should-Retry", "false")
         self.end_headers()
         self.wfile.write(b"sold out" if is_sold_out else f"{what}-{trip}".encode())
 

@@ -15,7 +15,8 @@ Open it and order from a third:
     Stock = 8.
 
 The provider answers `/charge` with 402 if it declines. `/void` makes it decline all later charges of
-an order, and answers 409 if that is paid already. docs/guides/services.md explains the rules, and
+an order, and answers 409 with the text `paid` if that is paid already: another 409 may only mean
+that an earlier attempt still runs. docs/guides/services.md explains the rules, and
 docs/operating/deploy.md how to run the shop on three nodes.
 */
 
@@ -52,7 +53,7 @@ on(activity(charge(_), error(_))).      % The money may have moved. The deadline
 on(event(_, schedule, overdue(Id))) :-
     ( order(Id, _, _, _, open) -> cancel_activity(charge(Id)), ask(void(Id), void, [order=Id]) ; true ).
 on(activity(void(Id), ok(_))) :- settle(Id, cancelled).
-on(activity(void(Id), error(response(409, _, _)))) :- settle(Id, paid).
+on(activity(void(Id), error(response(409, _, "paid")))) :- settle(Id, paid).
 on(activity(void(Id), error(_))) :- schedule_event(after(60), overdue(Id)).
 
 on(event(_, schedule, report)) :-

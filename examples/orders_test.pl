@@ -59,14 +59,14 @@ test(the_deadline_cancels) :-
 test(a_payment_whose_answers_are_lost_counts) :-
     ordered,
     elapse(30*86400),
-    result(void(1), error(response(409, [], ""))),
+    result(void(1), error(response(409, [], "paid"))),
     is_now(paid, 8).
 
 test(a_payment_that_races_with_the_deadline_counts_once) :-
     ordered,
     elapse(30*86400),
     trigger(activity(charge(1), ok(response(200, [], "")))),
-    result(void(1), error(response(409, [], ""))),
+    result(void(1), error(response(409, [], "paid"))),
     expect(total(paid, 1, 900)).
 
 test(an_order_stays_open_until_the_provider_decides) :-
@@ -74,6 +74,9 @@ test(an_order_stays_open_until_the_provider_decides) :-
     result(charge(1), error(response(401, [], ""))),
     elapse(30*86400),
     result(void(1), error(response(401, [], ""))),
+    is_now(open, 8),
+    elapse(60),
+    result(void(1), error(response(409, [], "key in use"))),
     is_now(open, 8),
     elapse(60),
     expect(pending(activity(void(1), _))).
@@ -91,6 +94,6 @@ test(the_books_balance_in_every_order) :-
         result(_, ok(response(200, [], ""))),
         result(_, error(response(401, [], ""))),
         result(charge(_), error(response(402, [], ""))),
-        result(void(_), error(response(409, [], ""))),
+        result(void(_), error(response(409, [], "paid"))),
         finally(books_balance)
     ]).

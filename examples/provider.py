@@ -20,7 +20,10 @@ class Provider(BaseHTTPRequestHandler):
         else:
             status = REFUSALS[self.path]
         self.send_response(status)
+        if status == 409:
+            self.send_header("Stripe-Should-Retry", "false")
         self.end_headers()
+        self.wfile.write(b"paid" if status == 409 else b"")
 
 
 with HTTPServer(("127.0.0.1", 8099), Provider) as server:

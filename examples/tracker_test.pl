@@ -5,9 +5,9 @@
 
 test(pages_follow_each_other) :-
     called_by(user(ada)),
-    forall(member(Title, ["One", "Two", "Three"]), report(Title, null, _)),
-    expect(findall(Id, issues(0, 2, Id, _, _), [1, 2])),
-    expect(findall(Id, issues(2, 2, Id, _, _), [3])).
+    report("One", null, One), report("Two", null, Two), report("Three", null, Three),
+    expect(findall(Id, issues(0, 2, Id, _, _), [One, Two])),
+    expect(findall(Id, issues(Two, 2, Id, _, _), [Three])).
 
 test(a_search_needs_all_words_in_any_case) :-
     called_by(user(ada)),

@@ -17,8 +17,7 @@ The senders' URLs end in /v1/webhooks/webhooks/stripe and /v1/webhooks/webhooks/
 stripe('payment_intent.succeeded', data(Intent)) :-
     json_get(Intent, id, Id),
     json_get(Intent, amount, Cents),
-    assertz(payment(Id, Cents)).
+    ( payment(Id, _) -> true ; assertz(payment(Id, Cents)) ).    % Stripe may send two events about one payment.
 
 pushed(repository(Name), Commit) :-
-    caller_claim(event, "push"),
-    assertz(push(Name, Commit)).
+    ( caller_claim(event, "push") -> assertz(push(Name, Commit)) ; true ).    % If the clause failed, the sender would get 500.

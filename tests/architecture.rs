@@ -3,20 +3,15 @@
 //!
 //! The rules read text, not types. The core's clippy.toml covers the rest. Forbidden text is split in two here, so that
 //! this file follows the rules, too.
-#![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-#[path = "architecture/modules.rs"]
 mod modules;
-#[path = "architecture/prolog.rs"]
 mod prolog;
-#[path = "architecture/source.rs"]
 mod source;
-mod support;
 
+use crate::{root, support};
 use source::{dependencies, hash_names, iterates_over, rust, std_modules, text_files, words};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
 
 /// The packages, their folders, and the packages of this workspace that each may depend on. Tests may also use the
 /// simulator.
@@ -24,8 +19,8 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod",
         "",
-        "agents api backup bench bridge capability cli core erasure files gateway groups \
-         introducer mesh net pengines prolog space store term tunnels udp-shim verbs web",
+        "agents api backup bench bridge capability cli control core erasure files gateway groups \
+         introducer mesh net node pengines prolog space store term tunnels udp-shim verbs web",
     ),
     ("synod-agent-core", "runtime/agent-core", "api calendar core engine-api term"),
     (
@@ -48,6 +43,11 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-calendar", "runtime/calendar", "term"),
     ("synod-capability", "runtime/capability", "api bridge cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api http store"),
+    (
+        "synod-control",
+        "runtime/control",
+        "agents api bridge capability cli core net node space store term",
+    ),
     ("synod-core", "runtime/core", "term"),
     ("synod-engine-api", "runtime/engine-api", "core json solver term"),
     (
@@ -68,9 +68,14 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-mesh",
         "runtime/capabilities/mesh",
-        "agents api bridge capability cli core net space store term udp-shim",
+        "api bridge capability cli core net space store term udp-shim",
     ),
     ("synod-net", "runtime/net", "api bridge core space store term"),
+    (
+        "synod-node",
+        "runtime/node",
+        "agents api bridge capability cli core net prolog space store term udp-shim",
+    ),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
     ("synod-prolog", "prolog", "calendar core engine-api http json solver term"),
     ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
@@ -142,7 +147,8 @@ fn every_dependency_is_used() {
     let (files, mut unused) = (rust(), Vec::new());
     for (name, folder, _) in PACKAGES {
         let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
-        let folders = if folder.is_empty() { vec!["runtime/node", "tests"] } else { vec![*folder] };
+        let folders =
+            if folder.is_empty() { vec!["runtime/synod", "tests"] } else { vec![*folder] };
         let own = files.iter().filter(|file| folders.iter().any(|it| file.path.starts_with(it)));
         let code: String = own.map(|file| file.code.as_str()).collect();
         for (_, dependency) in dependencies(&manifest) {
@@ -325,10 +331,6 @@ fn every_example_states_its_commands_at_its_top() {
     }
     assert_none("examples that do not say how they are started", &undocumented);
     assert!(printing > 0, "what an example prints is read from it");
-}
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 fn assert_none(what: &str, violations: &[String]) {

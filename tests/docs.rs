@@ -2,23 +2,14 @@
 //! generated, each guarantee has its test, the page of formats contains the grammar, links lead somewhere, and the
 //! tutorial runs.
 //!
-//! `SYNOD_WRITE_DOCS=1 cargo nextest run --workspace --test docs` writes the generated parts.
-#![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+//! `SYNOD_WRITE_DOCS=1 tests/run --test repository` writes the generated parts.
 
-#[path = "sim/tests/storage/cddl.rs"]
-mod cddl;
-mod support;
-
+use crate::{cddl, root, support};
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 use synod_term::cbor::Reader;
 
 const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
-}
 
 fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
@@ -29,10 +20,7 @@ fn check(path: &str, made: &str) {
     if std::env::var_os("SYNOD_WRITE_DOCS").is_some() {
         fs::write(root().join(path), made).unwrap();
     }
-    assert!(
-        read(path) == made,
-        "{path} is stale: SYNOD_WRITE_DOCS=1 cargo nextest run --workspace --test docs"
-    );
+    assert!(read(path) == made, "{path} is stale: SYNOD_WRITE_DOCS=1 tests/run --test repository");
 }
 
 #[test]
@@ -169,7 +157,6 @@ fn every_link_leads_to_a_page_and_a_heading() {
     );
 }
 
-#[cfg(feature = "tunnels")]
 #[test]
 fn the_tutorial_runs_as_it_is_written() {
     /// What the script exits with when it lacks privileges.

@@ -14,7 +14,7 @@ use synod_prolog::frame;
 #[path = "../../runtime/agents/src/peers/messages.rs"]
 #[allow(dead_code)]
 mod messages;
-#[path = "../../runtime/node/control/propose/wire.rs"]
+#[path = "../../runtime/control/src/propose/wire.rs"]
 #[allow(dead_code)]
 mod propose;
 

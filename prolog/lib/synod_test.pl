@@ -67,13 +67,14 @@ undeclared(Fact, Name/Arity) :-
 
 %% called_by(+Who) is det.
 %
-% Makes `caller/1` return Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`.
+% Makes `caller/1` return Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`. As on a node, handlers and
+% workflows have no caller. Before this, an export with `writes` is called by `local`.
 called_by(Who) :-
     called_by(Who, []).
 
 %% called_by(+Who, +Claims) is det.
 %
-% As `called_by/1`, with a list of `Name=Json` for `caller_claim/2`.
+% As `called_by/1`, with a list of `Name=Json` for `caller_claim/2`. As on a node, their texts become strings.
 called_by(Who, Claims) :-
     host_do(test_caller(Who-object(Claims))),
     fresh_tables.
@@ -212,6 +213,20 @@ trigger(Trigger) :-
 % handle(+Trigger, +Failures, -Ending): Ending is `done` or `declined`. Failures is `located`, or `expected` to save the search
 % for their place.
 handle(Trigger, Failures, Ending) :-
+    host(test_caller, Caller),
+    (   Caller == [] -> handle_alone(Trigger, Failures, Ending)
+    ;   host_do(test_caller([])),
+        returning_to(Caller, synod_test:handle_alone(Trigger, Failures, Ending))
+    ).
+
+% Solves Goal once. Caller calls afterwards, however it ends.
+returning_to(Caller, Goal) :-
+    ( catch(Goal, Ball, true) -> Ending = true ; Ending = false ),
+    host_do(test_return(Caller)),
+    fresh_tables,
+    ( var(Ball) -> Ending == true ; throw(Ball) ).
+
+handle_alone(Trigger, Failures, Ending) :-
     host_do(test_check),
     fresh_tables,
     (   nonvar(Trigger), synod:is_workflow_trigger(Trigger) -> step_workflow(Trigger, Failures), Ending = done
@@ -266,11 +281,20 @@ is_client :-
 
 % A client is told of a refusal even if the export has caught the exception.
 as_client(Goal) :-
+    as_client(Goal, Goal).
+
+% Call is how the test has written Goal.
+as_client(Call, Goal) :-
     run_workflows,
-    client_transaction(Goal),
+    client_transaction(Call, Goal),
     run_workflows.
 
-client_transaction(Goal) :-
+client_transaction(Call, Goal) :-
+    host(test_caller, Caller),
+    ( host(test_call, true) -> catch(synod:tell_host(test_call(Call)), error(_, _), true) ; true ),
+    returning_to(Caller, synod_test:unrefused_transaction(Goal)).
+
+unrefused_transaction(Goal) :-
     fresh_tables,
     (   synod:transaction(Goal) -> host_do(test_unrefused), fresh_tables
     ;   host_do(test_unrefused), fail

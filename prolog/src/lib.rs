@@ -24,6 +24,7 @@ mod swi;
 mod template;
 pub mod workflow;
 
+pub use engine::sandbox::paths::landlock_warning;
 pub use entry::main;
 pub use installation::NoSwi;
 pub use library::warns_of_order;
@@ -33,5 +34,6 @@ pub use scryer::{SWI_HINT, prepared};
 pub use source::{decoded as decoded_source, text_of as source_text};
 pub use spawn::{Spawned, spawn};
 use synod_engine_api::terms;
+pub use synod_engine_api::terms::errors::stored_secret;
 pub use synod_engine_api::{Death, activity, frame, invariant, reading, trigger_term};
 pub use template::Template;

@@ -1,6 +1,6 @@
 //! Which modules of a crate use which, as far as paths that begin with `crate` or `super` tell.
 
-use crate::source::File;
+use super::source::File;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A module by the folder of its crate and its path there: `["bridge/src", "node", "dialing"]`.

@@ -1,7 +1,8 @@
 //! The rules for the Prolog modules in `prolog/lib`.
 
-use crate::source::{File, text_files, words};
-use crate::{assert_none, modules, root, support};
+use super::source::{File, text_files, words};
+use super::{assert_none, modules};
+use crate::{root, support};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 

@@ -3,8 +3,8 @@
 
 mod refusals;
 
-use crate::SHOP;
-use crate::http::Raw;
+use super::SHOP;
+use super::http::Raw;
 use crate::support::{installed, skip};
 use crate::world::{POLL_INTERVAL, Process, TIMEOUT, World};
 use refusals::{ELSEWHERE, REFUSALS, TICKET};
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use synod::api::Code;
+use synod_api::Code;
 use synod_term::cbor::Reader;
 
 const PAGE: &str = include_str!("../../docs/reference/api.md");
@@ -38,22 +38,10 @@ fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
     text.split(&fence).skip(1).map(|rest| rest.split("\n```").next().unwrap()).collect()
 }
 
-/// Those that this build has.
 fn routes() -> Vec<(&'static str, &'static str)> {
     let parts = PAGE.split("\n### `").skip(1).map(|part| part.split_once("`\n").unwrap());
-    let is_built = |route: &str| {
-        // These take hosts of their own: `tests/node/mesh.rs` has them.
-        !route.contains("/networks")
-            && (cfg!(feature = "tunnels") || !route.contains("/tunnels"))
-            && (cfg!(feature = "groups") || !route.contains("/groups"))
-            && (cfg!(feature = "introducer") || !route.ends_with("/registered"))
-            && (cfg!(feature = "files") || !route.contains("/files"))
-            && (cfg!(feature = "web") || !route.contains("/web"))
-            && (cfg!(feature = "erasure") || !route.ends_with("/forget"))
-            && (cfg!(feature = "backup")
-                || !route.ends_with("/backup") && !route.ends_with("/restore"))
-    };
-    parts.filter(|(route, _)| is_built(route)).collect()
+    // These take hosts of their own: `tests/node/mesh.rs` has them.
+    parts.filter(|(route, _)| !route.contains("/networks")).collect()
 }
 
 /// Returns the examples, with the program in this folder.

@@ -1,6 +1,6 @@
 //! Tests of who changed which fact, and when: `synod log show --fact` and `synod diff`.
 
-use crate::SHOP;
+use super::SHOP;
 use crate::world::{World, json_lines};
 use serde_json::Value;
 

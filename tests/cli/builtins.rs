@@ -99,7 +99,7 @@ fn odd_arguments_give_an_error_or_the_right_answer() {
 #[test]
 fn no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog() {
     const TEST: &str =
-        "builtins::no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog";
+        "cli::builtins::no_argument_ends_an_engine_or_gives_another_outcome_than_in_swi_prolog";
     if !installed("python3") {
         return skip(TEST, "`python3` is not installed");
     }

@@ -51,6 +51,8 @@ fn the_predicates_of_library_swi_answer_as_in_swi_prolog() {
         world.program(name, &text(name));
     }
     let mut swipl = Command::new("swipl");
+    // It reads files in the encoding of the locale.
+    swipl.env("LC_ALL", "C.UTF-8");
     swipl.args(["-g", "halt", "driver.pl"]).current_dir(world.path()).stdin(Stdio::null());
     let wanted = String::from_utf8_lossy(&swipl.output().unwrap().stdout).into_owned();
     let ours =

@@ -1,6 +1,6 @@
 //! What the command line asks at a terminal before it goes on.
 
-use crate::pty::Terminal;
+use super::pty::Terminal;
 use crate::world::World;
 
 const PROGRAM: &str = "

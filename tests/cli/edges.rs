@@ -1,7 +1,7 @@
 //! Tests of the limits on terms, names and answers in `docs/reference/limits.md`: at their values, and just beyond.
 
-use crate::builtins::outcome;
-use crate::http::request;
+use super::builtins::outcome;
+use super::http::request;
 use crate::world::{Node, World};
 use serde_json::{Value, json};
 
@@ -103,6 +103,7 @@ on(event(_, _, go)) :- rate(R), self(Me), assertz(got(Me, R)).\n",
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn answers_come_up_to_their_limits() {
     let world = World::new();
     let node = world.up_with("terms", TERMS);

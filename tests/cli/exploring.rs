@@ -1,6 +1,6 @@
 //! Tests of workflows in `synod test`, and of `explore/2`.
 
-use crate::testing::engines;
+use super::testing::engines;
 use crate::world::World;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -171,5 +171,16 @@ fn a_program_keeps_its_own_predicates_with_the_names_of_the_search() {
         synod_test:explore([assertz(result(a, b, c))], [finally(result(a, b, c))]).\n";
     for engine in engines("a_program_keeps_its_own_predicates") {
         tested(engine, program, tests, "").fails_only(&[]);
+    }
+}
+
+#[test]
+fn the_seats_of_the_readme_lose_no_payment() {
+    let blocks = include_str!("../../README.md").split("```prolog\n");
+    let program = blocks.filter_map(|it| it.split("```").next()).find(|it| it.contains("hold/1"));
+    let tests = ":- replicated(told/0).
+        test(pays) :- book(1, ada), explore([( pay(1), assertz(told) )], [finally(( told -> paid(1) ; \\+ seat(1, _) ))]).";
+    for engine in engines("the_seats_of_the_readme_lose_no_payment") {
+        tested(engine, program.unwrap(), tests, "").fails_only(&[]);
     }
 }

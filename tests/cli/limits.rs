@@ -1,11 +1,11 @@
 //! Tests of the control socket's limits: clients that send too much, too slowly, or all at once.
 
-use crate::SHOP;
-use crate::http::{Raw, request};
+use super::SHOP;
+use super::http::{Raw, request};
 use crate::world::{World, wait_for};
 use serde_json::Value;
 use std::time::Instant;
-use synod::control::limits::{
+use synod_control::limits::{
     HEAD_TIMEOUT, MAX_BODY_BYTES, MAX_CONNECTIONS, MAX_LISTENING, MAX_REQUESTS,
 };
 

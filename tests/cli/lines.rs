@@ -1,6 +1,6 @@
 //! Tests of events as tables: `synod log export --events` and `synod broadcast --lines`.
 
-use crate::SHOP;
+use super::SHOP;
 use crate::world::{Process, RunOutput, World, json_lines, wait_for};
 use std::io::{PipeWriter, Write};
 use std::path::Path;

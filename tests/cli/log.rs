@@ -1,13 +1,13 @@
 //! Tests of `synod log` and `synod replay`, with a node and without one.
 
-use crate::SHOP;
-use crate::http::Raw;
+use super::SHOP;
+use super::http::Raw;
 use crate::world::{Process, World, json_lines, wait_for};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 use std::time::Instant;
-use synod::control::limits::DRAIN_TIMEOUT;
+use synod_control::limits::DRAIN_TIMEOUT;
 
 /// Runs a shop with three arrivals and a sale, and stops the node. Returns the last index.
 fn shop(world: &World) -> u64 {
@@ -51,7 +51,7 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
     }
     for (n, line) in lines.iter().enumerate() {
         let mut words = line.split(' ');
-        assert!(synod::rfc3339::parse(words.next().unwrap()).is_some(), "{line}");
+        assert!(synod_api::rfc3339::parse(words.next().unwrap()).is_some(), "{line}");
         assert_eq!(words.next(), Some((n + 1).to_string().as_str()));
     }
     let all = json_lines(&world.run_ok(["log", "show", "--json"]));

@@ -1,10 +1,10 @@
 //! Tests of `/v1/propose`, which has many proposals in progress on one connection.
 
-use crate::SHOP;
-use crate::http::Raw;
+use super::SHOP;
+use super::http::Raw;
 use crate::world::World;
 use std::collections::BTreeMap;
-use synod::control::propose::{MAX_DRAFT_BYTES, MAX_IN_FLIGHT};
+use synod_control::propose::{MAX_DRAFT_BYTES, MAX_IN_FLIGHT};
 use synod_core::command::Op;
 use synod_core::kb::End;
 use synod_core::transaction::Draft;

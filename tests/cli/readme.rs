@@ -3,8 +3,8 @@
 use crate::world::{RunOutput, SYNOD, World};
 use std::path::Path;
 
-/// Commands that build Synod, and the first steps, which the tutorial's test takes.
-const ELSEWHERE: [&str; 3] = ["cargo install", "tests/run", "synod dev"];
+/// Commands that build Synod, the chain, which has its own test, and the first steps, which the tutorial's test takes.
+const ELSEWHERE: [&str; 4] = ["cargo install", "examples/chain/run", "tests/run", "synod dev"];
 
 /// Leaves out the positions and times in a proof, which differ between runs.
 fn without_places(line: &str) -> String {

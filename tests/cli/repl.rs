@@ -1,7 +1,7 @@
 //! Tests of `synod repl`, on a terminal and without one.
 
-use crate::SHOP;
-use crate::pty::Terminal;
+use super::SHOP;
+use super::pty::Terminal;
 use crate::world::{Node, RunOutput, World, is_running, wait_for};
 use serde_json::Value;
 use std::io::{Read, Write};

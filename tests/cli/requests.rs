@@ -1,7 +1,7 @@
 //! Tests of malformed requests, whose errors must name what is wrong.
 
-use crate::SHOP;
-use crate::http::{Raw, request};
+use super::SHOP;
+use super::http::{Raw, request};
 use crate::world::{World, children, cpu_ticks, wait_for};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};

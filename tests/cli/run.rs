@@ -1,6 +1,6 @@
 //! Tests of `synod run`, `up` and `down`.
 
-use crate::SHOP;
+use super::SHOP;
 use crate::support::{installed, skip};
 use crate::world::{Process, RunOutput, SYNOD, TIMEOUT, World, ask, is_running, wait_for};
 use rustix::process::{Pid, Signal, kill_process_group};

@@ -161,8 +161,8 @@ fn the_examples_are_in_the_program() {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
-        // The cluster is the bank on three nodes, alerts are no program, and the others are pages.
-        let is_other = matches!(&*name, "browser" | "cluster" | "gateway" | "monitoring");
+        // The chain and the cluster are scripts for three nodes, alerts are no program, and the others are pages.
+        let is_other = matches!(&*name, "browser" | "chain" | "cluster" | "gateway" | "monitoring");
         let is_written = world.path().join(path.file_name().unwrap()).exists();
         assert!(names.contains(&&*name) || is_written || is_other, "{name} is missing in {listed}");
     }

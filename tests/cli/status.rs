@@ -1,6 +1,6 @@
 //! Tests of `synod status` and `GET /metrics`.
 
-use crate::SHOP;
+use super::SHOP;
 use crate::world::{Process, World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};

@@ -92,3 +92,29 @@ test(own) :- deliver, expect(start), expect(start), synod_test:start, expect(\+ 
         world.run_ok(["test", &world.program("post.pl", program), "--engine", engine]);
     }
 }
+
+#[test]
+fn only_a_call_has_a_caller_and_its_secret_input_is_not_stored() {
+    let world = World::on_loopback();
+    let program = world.program(
+        "shop.pl",
+        r#":- use_module(library(synod)).
+        :- replicated(saw/2).
+        :- exported([order/0, enter(+key:secret(string))], [writes]).
+        :- workflow(ship/0).
+        look(Via) :- ( caller(Who) -> true ; Who = nobody ), assertz(saw(Via, Who)).
+        order :- look(call), broadcast(ordered), start_workflow(1, ship).
+        enter(Key) :- broadcast(entered(Key)).
+        on(event(_, _, ordered)) :- look(handler).
+        ship :- look(workflow).
+        sees(Who) :- expect((saw(call, Who), saw(handler, nobody), saw(workflow, nobody))).
+        test(user) :- called_by(user(ada)), order, deliver, sees(user(ada)), expect(caller(user(ada))).
+        test(local) :- order, deliver, sees(local).
+        test(explored) :- explore([[called_by(user(ada)), order]], [finally(sees(user(ada)))]).
+        test(claim) :- called_by(user(ada), [role=guest]), expect(caller_claim(role, "guest")).
+        test(secret) :- catch((enter("hushhush"), fail), error(permission_error(store, secret_input, _), _), true)."#,
+    );
+    for engine in engines("only_a_call_has_a_caller") {
+        assert!(world.run_ok(["test", &program, "--engine", engine]).contains("5 passed"));
+    }
+}

@@ -1,7 +1,7 @@
 //! Tests of what the verbs print, and of their exit statuses.
 
-use crate::SHOP;
-use crate::pty::Terminal;
+use super::SHOP;
+use super::pty::Terminal;
 use crate::world::{Process, RunOutput, World, children, json_lines, wait_for};
 use serde_json::Value;
 use std::io::{BufRead, BufReader};

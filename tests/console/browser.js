@@ -15,11 +15,11 @@ const QUIET = ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-b
 export function launch() {
   // An import would not look where NODE_PATH says.
   const { chromium } = /** @type {typeof import('playwright-core')} */ (createRequire(import.meta.url)('playwright-core'));
-  return chromium.launch({ executablePath: found('chromium'), args: QUIET });
+  return chromium.launch({ executablePath: found(['chromium-headless-shell', 'chromium']), args: QUIET });
 }
 
-/** @param {string} program */
-function found(program) {
+/** @param {string[]} programs by preference; the headless shell opens a page sooner than the whole browser */
+function found(programs) {
   const isThere = (/** @type {string} */ path) => {
     try {
       accessSync(path, constants.X_OK);
@@ -28,8 +28,9 @@ function found(program) {
       return false;
     }
   };
-  const path = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, program)).find(isThere);
-  if (!path) throw new Error(`${program} is not installed`);
+  const folders = (process.env.PATH ?? '').split(delimiter);
+  const path = programs.flatMap((program) => folders.map((folder) => join(folder, program))).find(isThere);
+  if (!path) throw new Error(`${programs.join(' or ')} is not installed`);
   return path;
 }
 

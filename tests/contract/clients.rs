@@ -1,7 +1,7 @@
 //! Clients that broadcast events in bursts and record the outcomes.
 
-use crate::nodes::{Cluster, Session};
-use crate::program::Plan;
+use super::program::Plan;
+use crate::nodes::cluster::{Cluster, Session};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

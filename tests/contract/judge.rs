@@ -1,7 +1,7 @@
 //! Checks of what agents have done against what their users are promised. It does no I/O.
 
-use crate::clients::Acknowledged;
-use crate::program::{End, Handler, Plan, Program, Step};
+use super::clients::Acknowledged;
+use super::program::{End, Handler, Plan, Program, Step};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

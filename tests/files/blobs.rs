@@ -1,7 +1,7 @@
 //! Blobs in programs, and how long they stay.
 
+use super::{MIB, Peer, noise};
 use crate::world::wait_for;
-use crate::{MIB, Peer, noise};
 use serde_json::{Value, json};
 use std::fs;
 

@@ -1,8 +1,8 @@
 //! Fetches that are broken off: by a crash, a signal, a limit, or a full disk.
 
-use crate::support::cannot_run;
-use crate::world::{Process, RunOutput, World, wait_for};
-use crate::{MIB, Peer, noise};
+use super::{MIB, Peer, noise};
+use crate::support::with_mounts;
+use crate::world::{Process, World, wait_for};
 use rustix::process::Signal;
 use std::fs;
 use std::process::Command;
@@ -81,40 +81,25 @@ fn the_limit_of_the_disk_ends_a_fetch_and_its_part_is_kept() {
 
 #[test]
 fn a_full_disk_ends_a_fetch_and_leaves_room_for_the_log() {
-    const TEST: &str = "breaks::a_full_disk_ends_a_fetch_and_leaves_room_for_the_log";
-    const INSIDE: &str = "SYNOD_TEST_MOUNTS";
-    let unshare = || {
-        let mut unshare = Command::new("unshare");
-        unshare.args(["--mount", "--map-root-user", "--kill-child", "--"]);
-        unshare
-    };
-    if std::env::var_os(INSIDE).is_none() {
-        let trial = unshare().args(["mount", "-t", "tmpfs", "none", "/mnt"]).output();
-        if !trial.is_ok_and(|trial| trial.status.success()) {
-            return cannot_run(TEST, "this user may mount nothing");
-        }
-        let mut inside = unshare();
-        inside.arg(std::env::current_exe().unwrap()).env(INSIDE, "1");
-        let ran: RunOutput = inside.args(["--exact", TEST, "--nocapture"]).output().unwrap().into();
-        return assert!(ran.code == 0 && ran.stdout.contains("1 passed"), "{ran:#?}");
-    }
-    let world = World::on_loopback();
-    fs::create_dir(&world.data).unwrap();
-    let mut mount = Command::new("mount");
-    mount.args(["-t", "tmpfs", "-o", "size=80m,mode=700", "none"]).arg(&world.data);
-    assert!(mount.status().unwrap().success());
-    let taker = Peer::start(world, &["--min-free", "16MiB"]);
-    let giver = slow_giver(&taker);
-    let mut get = begin(&taker, MIB);
-    // The store leaves --min-free and 32 MiB.
-    let (stat, filler) =
-        (rustix::fs::statvfs(&taker.world.data).unwrap(), taker.world.data.join("filler"));
-    fs::write(&filler, vec![0; (stat.f_bavail * stat.f_frsize) as usize - 49 * MIB]).unwrap();
-    get.until("the disk is full");
-    assert_eq!(get.wait(), 2);
-    taker.node.broadcast("still(written)");
-    fs::remove_file(filler).unwrap();
-    finish(&giver, &taker);
+    with_mounts("files::breaks::a_full_disk_ends_a_fetch_and_leaves_room_for_the_log", || {
+        let world = World::on_loopback();
+        fs::create_dir(&world.data).unwrap();
+        let mut mount = Command::new("mount");
+        mount.args(["-t", "tmpfs", "-o", "size=80m,mode=700", "none"]).arg(&world.data);
+        assert!(mount.status().unwrap().success());
+        let taker = Peer::start(world, &["--min-free", "16MiB"]);
+        let giver = slow_giver(&taker);
+        let mut get = begin(&taker, MIB);
+        // The store leaves --min-free and 32 MiB.
+        let (stat, filler) =
+            (rustix::fs::statvfs(&taker.world.data).unwrap(), taker.world.data.join("filler"));
+        fs::write(&filler, vec![0; (stat.f_bavail * stat.f_frsize) as usize - 49 * MIB]).unwrap();
+        get.until("the disk is full");
+        assert_eq!(get.wait(), 2);
+        taker.node.broadcast("still(written)");
+        fs::remove_file(filler).unwrap();
+        finish(&giver, &taker);
+    });
 }
 
 #[test]

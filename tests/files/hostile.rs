@@ -1,7 +1,7 @@
 //! Peers that lie, stall, or ask for too much.
 
-use crate::mock::{Manner, Mock, offer};
-use crate::{MIB, Peer, noise};
+use super::mock::{Manner, Mock, offer};
+use super::{MIB, Peer, noise};
 use synod_files::manifest::{self, Member};
 use synod_files::wire::{Answer, Request};
 use synod_files::{Audience, Hash, Kind, Offer};

@@ -1,6 +1,6 @@
 //! A peer that is no node: it offers what a test tells it to, and sends it as badly as it is told.
 
-use crate::Peer;
+use super::Peer;
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{Bridge, Config, Event, Identity, Stream};

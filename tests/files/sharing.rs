@@ -1,8 +1,8 @@
 //! Sharing, finding and fetching between nodes that behave.
 
-use crate::mock::Mock;
+use super::mock::Mock;
+use super::{MIB, Peer, noise};
 use crate::world::{RunOutput, wait_for};
-use crate::{MIB, Peer, noise};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};

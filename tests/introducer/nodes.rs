@@ -1,7 +1,7 @@
 //! Nodes and their introducer.
 
+use super::{address_of, json_of, split};
 use crate::world::{Node, World, wait_for};
-use crate::{address_of, json_of, split};
 use serde_json::{Value, json};
 
 fn registrations(introducer: &Node) -> Value {

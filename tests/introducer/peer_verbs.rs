@@ -1,8 +1,8 @@
 //! `synod peer listen`, `servers`, `own` and `log`.
 
+use super::{address_of, json_of, split};
 use crate::support::in_namespace;
 use crate::world::{Process, World, wait_for};
-use crate::{address_of, json_of, split};
 use serde_json::json;
 use std::net::{TcpListener, TcpStream};
 
@@ -57,7 +57,7 @@ fn a_listener_is_added_kept_and_ended() {
 fn a_node_joins_the_network_for_a_listener_that_it_has_kept() {
     // Without --listen, a node listens on all interfaces.
     in_namespace(
-        "peer_verbs::a_node_joins_the_network_for_a_listener_that_it_has_kept",
+        "introducer::peer_verbs::a_node_joins_the_network_for_a_listener_that_it_has_kept",
         "",
         || {
             let world = World::new();
@@ -77,35 +77,39 @@ fn a_node_joins_the_network_for_a_listener_that_it_has_kept() {
 #[test]
 fn an_address_may_be_a_host_with_a_port_or_a_url() {
     // `ws` listens on all interfaces.
-    in_namespace("peer_verbs::an_address_may_be_a_host_with_a_port_or_a_url", "", || {
-        let world = World::on_loopback();
-        let _node = world.up(&[]);
-        let id = world.run_ok(["peer", "id"]);
-        let added = world.run_ok(["peer", "listen", "ws"]);
-        assert!(added.trim().ends_with("/ws"), "{added}");
-        let (tcp, ws) = (socket_of(&address_of(&world)).1, socket_of(added.trim()).1);
-        let url = format!("ws://127.0.0.1:{ws}");
-        let named = format!("ws://localhost:{ws}/p2p/{}", id.trim());
-        for address in [&format!("localhost:{tcp}"), &url, &named] {
-            let other = World::on_loopback();
-            let _other = other.up(&[]);
-            assert_eq!(other.run_ok(["peer", "connect", address]), id);
-            other.run_ok(["peer", "add", "ws://127.0.0.1:1"]);
-            other.run_ok(["peer", "rm", "ws://127.0.0.1:1"]);
-        }
-        let (by_flag, by_file) = (World::on_loopback(), World::on_loopback());
-        by_file.up(&[]).down();
-        let seeds = json!({"peers": [url], "signallers": []});
-        std::fs::write(by_file.data.join("peers.json"), seeds.to_string()).unwrap();
-        let _others = (by_flag.up(&["--peer", &url]), by_file.up(&[]));
-        for other in [&by_flag, &by_file] {
-            wait_for("the connection", || {
-                other.run_ok(["peer", "connections"]).contains(id.trim())
-            });
-        }
-        world.run_ok(["peer", "listen", "--stop", "ws"]);
-        assert_eq!(json_of(&world, &["peer", "servers"]).len(), 1);
-    });
+    in_namespace(
+        "introducer::peer_verbs::an_address_may_be_a_host_with_a_port_or_a_url",
+        "",
+        || {
+            let world = World::on_loopback();
+            let _node = world.up(&[]);
+            let id = world.run_ok(["peer", "id"]);
+            let added = world.run_ok(["peer", "listen", "ws"]);
+            assert!(added.trim().ends_with("/ws"), "{added}");
+            let (tcp, ws) = (socket_of(&address_of(&world)).1, socket_of(added.trim()).1);
+            let url = format!("ws://127.0.0.1:{ws}");
+            let named = format!("ws://localhost:{ws}/p2p/{}", id.trim());
+            for address in [&format!("localhost:{tcp}"), &url, &named] {
+                let other = World::on_loopback();
+                let _other = other.up(&[]);
+                assert_eq!(other.run_ok(["peer", "connect", address]), id);
+                other.run_ok(["peer", "add", "ws://127.0.0.1:1"]);
+                other.run_ok(["peer", "rm", "ws://127.0.0.1:1"]);
+            }
+            let (by_flag, by_file) = (World::on_loopback(), World::on_loopback());
+            by_file.up(&[]).down();
+            let seeds = json!({"peers": [url], "signallers": []});
+            std::fs::write(by_file.data.join("peers.json"), seeds.to_string()).unwrap();
+            let _others = (by_flag.up(&["--peer", &url]), by_file.up(&[]));
+            for other in [&by_flag, &by_file] {
+                wait_for("the connection", || {
+                    other.run_ok(["peer", "connections"]).contains(id.trim())
+                });
+            }
+            world.run_ok(["peer", "listen", "--stop", "ws"]);
+            assert_eq!(json_of(&world, &["peer", "servers"]).len(), 1);
+        },
+    );
 }
 
 #[test]

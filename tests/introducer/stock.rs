@@ -1,7 +1,7 @@
 //! The introducer with the rendezvous client of rust-libp2p, whose peers are guests.
 
+use super::{address_of, json_of, split};
 use crate::world::{Node, TIMEOUT, World, wait_for};
-use crate::{address_of, json_of, split};
 use libp2p::core::{Transport, upgrade};
 use libp2p::futures::future::join_all;
 use libp2p::futures::{AsyncReadExt, AsyncWriteExt, StreamExt};

@@ -1,7 +1,8 @@
 //! Backups of running nodes, and the nodes and spaces that are made from them.
 
-use crate::disk::{on_disk_of, with_mounts};
+use crate::disk::on_disk_of;
 use crate::group::{Group, Place, SPACE};
+use crate::support::with_mounts;
 use crate::world::{Node, RunOutput, SYNOD, SetOnDrop, World, json_lines, wait_for};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -374,7 +375,7 @@ fn a_disk_that_has_become_read_only_is_backed_up() {
         wait_for("its fact", || kept(&world).contains(&1));
         node.down();
         let mut remount = std::process::Command::new("mount");
-        remount.args(["-o", "remount,ro"]).arg(&world.data);
+        remount.args(["-o", "remount,bind,ro"]).arg(&world.data);
         wait_for("the node's files to be closed", || remount.output().unwrap().status.success());
         let backup = world.path().join("a.synod");
         world.run_ok(["backup", text(&backup)]);

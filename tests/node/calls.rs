@@ -51,6 +51,7 @@ fn program() -> String {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn a_goal_answers_elsewhere_as_it_does_at_home() {
     let group = Group::of_three();
     let [alpha, beta] = [0, 1].map(|n| &group.places[n]);

@@ -7,7 +7,8 @@ mod linear;
 mod watch;
 mod work;
 
-use crate::nodes::{Cluster, Nemesis};
+use crate::nodes::cluster::Cluster;
+use crate::nodes::nemesis::Nemesis;
 use crate::support;
 use crate::world::{SetOnDrop, wait_for};
 use serde_json::{Value, json};
@@ -21,9 +22,8 @@ const MAX_FAULT_TIME: Duration = Duration::from_millis(2_500);
 
 const TEST: &str = "chaos::nodes_keep_their_word_whatever_befalls_them";
 
-/// Makes a space of all nodes, which all run the program.
+/// Has all nodes run the program.
 fn begin(cluster: &Cluster) {
-    cluster.share();
     for (n, member) in cluster.members.iter().enumerate() {
         let path = member.world.program("work.pl", work::PROGRAM);
         let options = json!({"max_time_ms": 60_000});
@@ -71,10 +71,7 @@ fn check_times(cluster: &Cluster) -> Vec<String> {
 #[test]
 fn nodes_keep_their_word_whatever_befalls_them() {
     let count: usize = support::setting("CHAOS_NODES", 3);
-    let cluster = match Cluster::new("chaos", count) {
-        Ok(cluster) => cluster,
-        Err(why) => return support::cannot_run(TEST, &why),
-    };
+    let Some(cluster) = Cluster::new(TEST, "chaos", count) else { return };
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     let seed: u64 = support::setting("CHAOS_SEED", now.as_secs());
     let time = Duration::from_secs(support::setting("CHAOS_SECONDS", 30));

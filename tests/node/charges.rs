@@ -6,6 +6,7 @@ use crate::support::has_swi;
 use crate::world::{Node, World, json_lines, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const SHOP: &str = r#"
@@ -151,7 +152,6 @@ fn a_move_finishes_the_attempts_of_its_agent() {
     assert_eq!((group.holder("shop"), beta.node().query("shop", "paid(_)").len()), (1, 1));
 }
 
-#[cfg(feature = "backup")]
 #[test]
 fn what_follows_from_pending_work_keeps_its_keys_after_a_restore() {
     let (world, restored, provider) = (World::new(), World::new(), Provider::new(accept));
@@ -173,25 +173,50 @@ fn what_follows_from_pending_work_keeps_its_keys_after_a_restore() {
 }
 
 #[test]
+fn a_declared_schedule_has_other_keys_in_another_space() {
+    let provider = Provider::new(accept);
+    let declared = r#":- use_module(library(synod)).
+        :- schedule(cron("* * * * * *"), restock).
+        on(event(_, schedule, restock)) :- call_out(restock, [])."#;
+    let worlds = [(); 2].map(|()| World::new());
+    let nodes = worlds.each_ref().map(|it| it.up(&[]));
+    worlds.iter().for_each(|it| drop(open_shop(it, &provider, declared, &[])));
+    for node in &nodes {
+        node.wait_query("shop", "ended(restock, _), findall(x, ended(_, _), [_, _, _|_])");
+    }
+    let keys: Vec<_> = provider.calls("/restock").into_iter().map(|it| it.key).collect();
+    assert_eq!(BTreeSet::from_iter(&keys).len(), keys.len(), "{keys:?}");
+}
+
+#[test]
 fn statuses_are_retried_as_the_provider_or_the_program_says() {
     let provider = Provider::new(|calls| {
         let path = &calls.last().unwrap().path;
+        let count = calls.iter().filter(|it| it.path == *path).count();
         match &**path {
-            _ if calls.iter().filter(|it| it.path == *path).count() > 1 => "200 OK",
+            "/running" if matches!(count, 2 | 3) => "409 Conflict",
+            _ if count > 1 => "200 OK",
             "/in_use" => "409 Conflict\r\nRetry-After: 0",
             "/conflict" | "/listed" => "409 Conflict",
+            "/limited" => "403 Forbidden\r\nRetry-After: 0",
+            "/again" => "400 Bad Request\r\nStripe-Should-Retry: true",
+            "/final" => "500 Error\r\nStripe-Should-Retry: false",
+            "/running" => "504 Timeout",
             _ => "503 Unavailable",
         }
     });
     let world = World::new();
     let node = world.up(&[]);
     open_shop(&world, &provider, "", &[]);
-    for key in ["in_use", "conflict", "listed", "unlisted"] {
+    for key in ["in_use", "conflict", "listed", "unlisted", "limited", "again", "final", "running"]
+    {
         let listed = if key.ends_with("listed") { ", retry_on([409])" } else { "" };
         node.broadcast(&format!("do({key}, [backoff(0.01, 1){listed}])"));
     }
     let all = "ended(in_use, A), ended(conflict, B), ended(listed, C), ended(unlisted, D)";
     assert_eq!(node.wait_query("shop", all), ["A = 200, B = 409, C = 200, D = 503"]);
+    let all = "ended(limited, A), ended(again, B), ended(final, C), ended(running, D)";
+    assert_eq!(node.wait_query("shop", all), ["A = 200, B = 200, C = 500, D = 200"]);
 
     world.run_ok([
         "transact",
@@ -261,6 +286,16 @@ fn the_writes_of_a_goal_commit_with_its_result() {
         world.run_ok(["transact", &format!("start_activity(asks, {work}, [retries(0)])")]);
         node.wait_query("shop", "ended(asks, _)");
         assert_eq!(node.query("shop", "paid(count(4))").len(), 1, "{engine}");
+
+        // As in 0.3.0, a goal can read after a write, unless it has to be one transaction.
+        for (key, options) in [("old", ""), ("whole", "commit(result), retries(0)")] {
+            let work = format!(
+                "(assertz(paid({key})), remote(shop, true, []), linearizable(paid({key})))"
+            );
+            world.run_ok(["transact", &format!("start_activity({key}, {work}, [{options}])")]);
+        }
+        node.wait_query("shop", "ended(old, _), ended(whole, error(permission_error(_, _, _), _))");
+        assert_eq!(node.query("shop", "findall(x, paid(old), [_]), \\+ paid(whole)").len(), 1);
 
         let replayed = world.run(["replay", "--agent", &program, "--engine", engine]);
         assert_eq!(crate::world::differing_runs(&replayed.stdout), 0, "{replayed:?}");

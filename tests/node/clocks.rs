@@ -1,15 +1,14 @@
 //! What a clock that was wrong leaves in a log.
 
 use crate::group::Place;
-use crate::nodes::Cluster;
 use crate::nodes::clock::Clocks;
-use crate::support::skip;
+use crate::nodes::cluster::Cluster;
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 
 #[test]
 fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
-    let Some(clocks) = Clocks::new() else { return skip("clocks", "libfaketime is not installed") };
+    let Some(clocks) = Clocks::new("clocks") else { return };
     let world = World::new();
     clocks.set(world.path(), 365 * 86_400);
     let mut command = world.command(["up"]);
@@ -33,7 +32,7 @@ fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
 
 #[test]
 fn tickets_work_in_a_log_whose_time_is_ahead_and_an_operator_sets_it_back() {
-    let Some(clocks) = Clocks::new() else { return skip("clocks", "libfaketime is not installed") };
+    let Some(clocks) = Clocks::new("clocks") else { return };
     let [first, mut second] = ["alpha", "beta"].map(Place::new);
     let world = &first.world;
     clocks.set(world.path(), 365 * 86_400);
@@ -72,7 +71,7 @@ fn tickets_work_in_a_log_whose_time_is_ahead_and_an_operator_sets_it_back() {
 
 #[test]
 fn a_clock_that_jumps_ahead_leaves_no_time_in_the_log() {
-    let Some(clocks) = Clocks::new() else { return skip("clocks", "libfaketime is not installed") };
+    let Some(clocks) = Clocks::new("clocks") else { return };
     let world = World::new();
     clocks.set(world.path(), 0);
     let mut command = world.command(["up"]);
@@ -90,11 +89,7 @@ fn a_clock_that_jumps_ahead_leaves_no_time_in_the_log() {
 #[test]
 fn a_leader_whose_clock_is_ahead_takes_the_time_of_the_one_other_voter_that_is_there() {
     // The clock of its last node is a day ahead.
-    let cluster = match Cluster::new("clocks", 3) {
-        Ok(cluster) => cluster,
-        Err(why) => return skip("clocks", &why),
-    };
-    cluster.share();
+    let Some(cluster) = Cluster::new("clocks", "clocks", 3) else { return };
     cluster.kill(1);
     cluster.ask_ok(0, "/v1/spaces/members/transfer", &json!({"member": "n2"}));
     cluster.ask_ok(2, "/v1/broadcast", &json!({"term": "late"}));

@@ -18,14 +18,15 @@ fn a_page_runs_an_agent_that_handles_each_event_once() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn stock_libp2p_peers_gossip_with_agents_and_find_each_other() {
     let test = "console::stock_libp2p_peers_gossip_with_agents_and_find_each_other";
     let packages = ["playwright-core", "swipl-wasm/package.json", "esbuild", "ws", "yaml"];
     run(test, "tests/libp2p/main.js", &packages);
 }
 
-#[cfg(feature = "gateway")]
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn pages_speak_libp2p_through_the_gateway() {
     let test = "console::pages_speak_libp2p_through_the_gateway";
     run(test, "tests/gateway/main.js", &["playwright-core", "esbuild", "ws"]);
@@ -42,8 +43,10 @@ fn an_application_on_a_cluster_is_one_service() {
     run(test, "tests/service/main.js", &packages);
 }
 
-/// WebRTC needs an interface besides `lo`, and a default route.
+/// WebRTC needs an interface besides `lo`, and a default route. It gets no address of IPv6, which would become valid a
+/// second later: Chromium aborts its requests when an address changes.
 const NETWORK: &str = "ip link add lan type veth peer name end; ip address add 10.9.0.1/24 dev lan
+    ip link set lan addrgenmode none; ip link set end addrgenmode none
     ip link set end up; ip link set lan up; ip route add default dev lan";
 
 /// Whether Node, Chromium and these packages are installed. Skips the test if not.
@@ -53,8 +56,10 @@ pub(crate) fn has_browser(test: &str, packages: &[&str]) -> bool {
         find.args(["-e", &format!("require('{package}')")]).stderr(Stdio::null());
         !find.status().unwrap().success()
     };
-    if let Some(program) = ["node", "chromium"].into_iter().find(|program| !installed(program)) {
-        skip(test, &format!("{program} is not installed"));
+    if !installed("node") {
+        skip(test, "node is not installed");
+    } else if !["chromium-headless-shell", "chromium"].into_iter().any(installed) {
+        skip(test, "neither chromium-headless-shell nor chromium is installed");
     } else if let Some(package) = packages.iter().find(lacks) {
         let name = package.split('/').next().unwrap_or_default();
         skip(test, &format!("NODE_PATH leads to no {name}, which tests/run installs"));

@@ -23,12 +23,10 @@ fn the_default_stays_until_another_is_chosen() {
     assert!(ran.stderr.contains("the default space stays bank"), "{ran:?}");
     node.down();
     assert!(world.run_ok(["log", "show"]).contains("in_bank"));
-    if cfg!(feature = "backup") {
-        let (file, restored) = (world.path().join("all.synod"), World::on_loopback());
-        world.run_ok(["backup", file.to_str().unwrap()]);
-        restored.run_ok(["restore", file.to_str().unwrap()]);
-        assert!(restored.run_ok(["log", "show"]).contains("in_bank"));
-    }
+    let (file, restored) = (world.path().join("all.synod"), World::on_loopback());
+    world.run_ok(["backup", file.to_str().unwrap()]);
+    restored.run_ok(["restore", file.to_str().unwrap()]);
+    assert!(restored.run_ok(["log", "show"]).contains("in_bank"));
     let node = world.up(&[]);
     assert_default(&node, "bank");
     world.run_ok(["space", "leave", "bank"]);

@@ -223,6 +223,10 @@ fn a_dry_run_shows_the_plan_and_changes_nothing() {
         ]);
         let state =
             || (node.space("local")["index"].clone(), files_below(&world.data.join("agents")));
+        // The holder notes the switch after the verb has returned.
+        wait_for("that note", || {
+            world.run_ok(["log", "show"]).matches("'$synod_deployed'").count() == 2
+        });
         let before = state();
         let new = |rule: &str| {
             shop(&format!(

@@ -1,12 +1,12 @@
 //! Tests of the data folder: on a full disk, damaged, in use, without permissions, and of another version.
 
-use crate::support::{cannot_run, installed, skip};
+use crate::support::{copy_program, installed, skip, with_mounts};
 use crate::world::{Node, Process, RunOutput, World, ask, wait_for};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,33 +15,6 @@ pub(crate) const FACTS: &str = r#"
 :- replicated(p/1).
 on(event(_, _, p(X))) :- assertz(p(X)).
 "#;
-
-/// The environment variable that is set inside a test's mount namespace.
-const INSIDE: &str = "SYNOD_TEST_MOUNTS";
-
-/// Runs `body` in a new mount namespace, or skips the test. The test binary runs itself again there.
-pub(crate) fn with_mounts(test: &str, body: impl FnOnce()) {
-    if std::env::var_os(INSIDE).is_some() {
-        return body();
-    }
-    if !installed("unshare") {
-        return skip(test, "`unshare` is not installed");
-    }
-    let unshare = || {
-        let mut unshare = Command::new("unshare");
-        unshare.args(["--mount", "--map-root-user", "--kill-child", "--"]).stdin(Stdio::null());
-        unshare
-    };
-    let trial = unshare().args(["mount", "-t", "tmpfs", "none", "/mnt"]).output().unwrap();
-    if !trial.status.success() {
-        return cannot_run(test, "this user may mount nothing");
-    }
-    let mut inside = unshare();
-    inside.arg(std::env::current_exe().unwrap()).env(INSIDE, "1");
-    let ran: RunOutput =
-        inside.args(["--exact", test, "--nocapture", "--test-threads=1"]).output().unwrap().into();
-    assert!(ran.code == 0 && ran.stdout.contains("1 passed"), "{test}: {ran:#?}");
-}
 
 /// Returns a world whose data folder is on a disk of this size.
 pub(crate) fn on_disk_of(size: &str) -> World {
@@ -255,7 +228,7 @@ fn a_folder_without_rights_says_so() {
         }
         fs::set_permissions(world.path(), fs::Permissions::from_mode(0o755)).unwrap();
         let program = world.path().join("synod");
-        fs::copy(crate::world::SYNOD, &program).unwrap();
+        copy_program(crate::world::SYNOD, &program);
         command = Command::new("setpriv");
         command.args(["--reuid", "65534", "--regid", "65534", "--clear-groups"]).arg(program);
         command.arg("up").env("SYNOD_DATA", &world.data);

@@ -1,5 +1,6 @@
 //! A space whose commits are slow, so that transactions are pipelined and batches grow.
 
+use crate::nodes::spaces::share;
 use crate::support::cannot_run;
 use crate::world::{Node, World, ask, wait_for};
 use serde_json::json;
@@ -27,9 +28,7 @@ fn pipelined_transactions_see_all_that_was_acknowledged_and_count_once() {
         up.arg("--data").arg(&worlds[n].data);
         Node::start(up, &worlds[n].data)
     });
-    nodes[0].post("/v1/spaces", &json!({"name": "far"}));
-    let ticket = &nodes[0].post("/v1/spaces/tickets?space=far", &json!({}))["ticket"];
-    nodes[1..].iter().for_each(|it| drop(it.post("/v1/spaces/join", &json!({ "ticket": ticket }))));
+    share("far", &nodes);
     wait_for("three voters", || nodes[0].space("far")["voters"] == 3);
     for world in &worlds[..2] {
         world.run_ok(["run", "--detach", &world.program("a.pl", PROGRAM)]);

@@ -5,7 +5,7 @@ use crate::support::has_swi;
 use crate::world::{Node, World, wait_for};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
-use synod::api::EngineKind;
+use synod_api::EngineKind;
 
 const HEAD: &str = ":- use_module(library(synod)).\n";
 /// Half of 4 is 2 on SWI-Prolog, and 2.0 on Scryer.

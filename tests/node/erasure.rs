@@ -558,6 +558,8 @@ fn all_members_forget_and_a_node_that_is_away_does_when_it_is_back() {
             let facts = facts(place);
             facts.lines().count() == 1 && facts.contains("'Max'")
         });
+        // The facts go by one entry and the key by a later one, after which a thread writes the file of keys.
+        wait_for("it to destroy the key", || !log(place).contains("Erika"));
         let log = log(place);
         assert!(!log.contains("Erika") && log.contains("forgotten"), "{}: {log}", place.name);
         assert!(log.contains("registered(max,'Max',berlin)"), "{}: {log}", place.name);

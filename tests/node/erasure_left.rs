@@ -38,11 +38,9 @@ fn a_forgotten_subject_cannot_be_read_in_a_folder_that_was_put_aside() {
     wait_for("what another member forgets", || !is_readable("there"));
     assert!(is_readable("kept") && !fs::exists(half_written).unwrap());
 
-    if cfg!(feature = "backup") {
-        let file = alpha.world.path().join("a.synod");
-        alpha.world.run_ok(["backup", file.to_str().unwrap()]);
-        alpha.world.run_ok(["space", "create", "drill", "--from", file.to_str().unwrap()]);
-        let forgotten = alpha.node().post("/v1/forget", &json!({"subject": "kept"}));
-        assert_eq!(forgotten["other_spaces"], json!(["drill"]));
-    }
+    let file = alpha.world.path().join("a.synod");
+    alpha.world.run_ok(["backup", file.to_str().unwrap()]);
+    alpha.world.run_ok(["space", "create", "drill", "--from", file.to_str().unwrap()]);
+    let forgotten = alpha.node().post("/v1/forget", &json!({"subject": "kept"}));
+    assert_eq!(forgotten["other_spaces"], json!(["drill"]));
 }

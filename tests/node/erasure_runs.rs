@@ -1,9 +1,9 @@
 //! The record of a run is erased with the subjects of that run, and with no others.
 
 use crate::deploy_plans::on_engines;
-use synod::past::{At, Past, subjects_of};
 use synod_core::command::Command;
 use synod_core::runs::{Input, RunNote};
+use synod_store::past::{At, Past, subjects_of};
 
 const PROGRAM: &str = "
 :- agent(record(all)).

@@ -1,6 +1,7 @@
 //! Tests that run the commands at the tops of the examples.
 
 use crate::support::{has_swi, in_namespace, installed, skip, stated_commands};
+use crate::tunnel_lo::{WATCHED_ROUTE, assert_nothing_left_the_host};
 use crate::world::{Process, RunOutput, SYNOD, World, ask, json_lines, wait_for};
 use serde_json::Value;
 use std::path::Path;
@@ -120,6 +121,31 @@ fn prices_come_from_a_stock_program() {
     });
 }
 
+/// The script checks its own steps. Nothing may take the default route.
+#[test]
+fn the_chain_holds_as_the_readme_shows() {
+    in_namespace("examples::the_chain_holds_as_the_readme_shows", WATCHED_ROUTE, || {
+        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/chain/run"));
+        let ran = RunOutput::from(script.env("SYNOD", SYNOD).output().unwrap());
+        assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
+        assert_nothing_left_the_host();
+
+        let block = |fence: &str| {
+            let (_, rest) = include_str!("../../README.md").split_once(fence).unwrap();
+            rest.split_once("```").unwrap().0
+        };
+        assert!(include_str!("../../examples/chain/rates.pl").contains(block("```prolog\n")));
+        // Numbers differ between runs, and the README leaves out lines and parts of them.
+        let without_digits = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+        let (printed, shown) = (without_digits(&ran.stdout), without_digits(block("```text\n")));
+        let mut rest = printed.as_str();
+        for part in shown.split(['\n', '…']) {
+            let found = rest.split_once(part);
+            rest = found.unwrap_or_else(|| panic!("`{part}` is not in\n{}", ran.stdout)).1;
+        }
+    });
+}
+
 #[test]
 fn an_order_is_paid() {
     let test = "examples::an_order_is_paid";
@@ -190,4 +216,25 @@ fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
 #[test]
 fn the_tracker_gives_a_page() {
     run_stated(&World::new(), "examples/tracker.pl");
+}
+
+#[test]
+fn the_tests_of_the_examples_hold_on_a_node() {
+    if !has_swi("the_tests_of_the_examples_hold_on_a_node") {
+        return;
+    }
+    let world = World::new();
+    let (_node, key) = (world.up(&[]), world.program("key", "abcd"));
+    let secrets = ["stripe", "github"].map(|it| format!("--secret={it}_secret=@{key}"));
+    for name in ["devices", "orders", "permissions", "scheduler", "tracker", "webhooks"] {
+        let mut swipl = Command::new("swipl");
+        swipl.current_dir(env!("CARGO_MANIFEST_DIR")).env("SYNOD_DATA", &world.data);
+        swipl.args(["tests/node/tests_on_node.pl", SYNOD]);
+        swipl.args([".pl", "_test.pl"].map(|it| format!("examples/{name}{it}")));
+        swipl.args(&secrets).arg("--allow-http=127.0.0.1");
+        let ran = RunOutput::from(swipl.output().unwrap());
+        let mut outcomes = ran.stdout.lines().filter(|it| !it.starts_with("left_out ")).peekable();
+        let has_any = outcomes.peek().is_some();
+        assert!(ran.code == 0 && has_any && outcomes.all(|it| it.starts_with("ok ")), "{ran:?}");
+    }
 }

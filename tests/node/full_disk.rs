@@ -1,7 +1,8 @@
 //! Tests of a node whose disk is full, and of its clients and peers.
 
-use crate::disk::{FACTS, fill, node_on_disk_of, on_disk_of, with_mounts};
+use crate::disk::{FACTS, fill, node_on_disk_of, on_disk_of};
 use crate::group::{Place, SPACE, ticket};
+use crate::support::with_mounts;
 use crate::world::{World, wait_for};
 use serde_json::json;
 use std::fs;

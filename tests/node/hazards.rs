@@ -134,7 +134,7 @@ fn a_host_that_loses_an_address_gives_up_only_the_connections_from_it() {
     let (member, private) = (hosts.member(1), hosts.socket(0, "0.0.0.0:5000"));
     send_until_received(&private, &member, "before");
     let given_up =
-        || hosts.worlds[0].run_ok(["peer", "log", "--no-follow"]).contains("lost an address");
+        || hosts.places[0].world.run_ok(["peer", "log", "--no-follow"]).contains("lost an address");
     let has = |ip: &str| hosts.node(0).get("/v1/peers/id")["listening"].to_string().contains(ip);
     let age = || hosts.node(0).get("/v1/peers/connections")[0]["seconds"].as_f64().unwrap();
 
@@ -187,7 +187,7 @@ fn a_repair_is_logged_with_its_time() {
     let Some(mut hosts) = hosts(test, 1) else { return };
     // The log of that node is not read.
     drop(hosts.take(0));
-    let data = &hosts.worlds[0].data;
+    let data = &hosts.places[0].world.data;
     let mut up = hosts.sites.inside(0, SYNOD);
     up.args(["up", "--no-mdns"]).env("SYNOD_DATA", data);
     let mut node = Process::start(up, true);
@@ -249,7 +249,8 @@ fn a_firewall_that_shuts_the_loopback_is_told_of() {
     if !installed("iptables") {
         return crate::support::skip(test, "iptables is not installed");
     }
-    let doctor = || output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.worlds[0].data).1;
+    let doctor =
+        || output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.places[0].world.data).1;
     assert!(!doctor().contains("firewall"));
     let shut = ["-A", "INPUT", "-i", "lo", "-p", "udp", "-j", "DROP"];
     assert!(hosts.sites.inside(0, "iptables").args(shut).status().unwrap().success());

@@ -1,7 +1,8 @@
 //! Tests of an agent that several nodes run: one holds it, and a standby takes over.
 
-use crate::disk::{fill, on_disk_of, with_mounts};
+use crate::disk::{fill, on_disk_of};
 use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket, time_until};
+use crate::support::with_mounts;
 use crate::world::{SetOnDrop, World, wait_for};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,11 +1,9 @@
 //! Simulated hosts with a node each, connected by a tunnel.
 
-pub(crate) mod sites;
-
-use crate::support::{cannot_run, installed, skip};
-use crate::world::{Node, Process, SYNOD, TIMEOUT, World, wait_for};
+use crate::group::Place;
+use crate::nodes::sites::{Sites, or_skip};
+use crate::world::{Node, Process, TIMEOUT, wait_for};
 use serde_json::{Value, json};
-use sites::Sites;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::path::Path;
 use std::process::Command;
@@ -17,9 +15,7 @@ pub(crate) const LARGEST: usize = 65_507;
 
 /// Hosts with a node each.
 pub(crate) struct Hosts {
-    /// First, so that the nodes end while their folders and networks are there.
-    pub(crate) nodes: Vec<Option<Node>>,
-    pub(crate) worlds: Vec<World>,
+    pub(crate) places: Vec<Place>,
     pub(crate) sites: Sites,
 }
 
@@ -41,48 +37,41 @@ pub(crate) fn hosts_on(
     count: usize,
     make: impl FnOnce(usize) -> Result<Sites, String>,
 ) -> Option<Hosts> {
-    for program in ["ip", "nft"] {
-        if !installed(program) {
-            skip(test, &format!("`{program}` is not installed"));
-            return None;
-        }
-    }
-    let sites = match make(count) {
-        Ok(sites) => sites,
-        Err(why) => {
-            cannot_run(test, &why);
-            return None;
-        }
-    };
-    let worlds = (0..count).map(|_| World::new()).collect();
-    let mut hosts = Hosts { sites, worlds, nodes: (0..count).map(|_| None).collect() };
+    let mut hosts = Hosts::new(test, || make(count))?;
     (0..count).for_each(|n| hosts.start(n));
     Some(hosts)
 }
 
 impl Hosts {
+    /// Returns hosts whose nodes do not run yet, or skips the test.
+    pub(crate) fn new(test: &str, make: impl FnOnce() -> Result<Sites, String>) -> Option<Self> {
+        or_skip(test, make).map(|sites| Self { places: sites.places(), sites })
+    }
+
+    /// Starts a node that has all others as its peers.
     pub(crate) fn start(&mut self, n: usize) {
         self.start_on(n, &self.sites.address(n));
     }
 
     pub(crate) fn start_on(&mut self, n: usize, address: &str) {
-        let world = &self.worlds[n];
-        let mut command = self.sites.inside(n, SYNOD);
-        command.args(["up", "--node", &format!("n{n}"), "--listen", address]);
-        command.args(["--no-mdns"]).env("SYNOD_DATA", &world.data);
-        for peer in (0..self.worlds.len()).filter(|peer| *peer != n) {
-            command.args(["--peer", &self.sites.address(peer)]);
-        }
-        self.nodes[n] = Some(Node::start(command, &world.data));
+        let peers = (0..self.places.len()).filter(|peer| *peer != n);
+        let place = &mut self.places[n];
+        place.options = peers.map(|peer| format!("--peer={}", self.sites.address(peer))).collect();
+        place.listen(address);
+        place.start();
     }
 
     pub(crate) fn node(&self, n: usize) -> &Node {
-        self.nodes[n].as_ref().unwrap()
+        self.places[n].node()
+    }
+
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.places.iter().map(Place::node)
     }
 
     /// Takes a node out, to end it.
     pub(crate) fn take(&mut self, n: usize) -> Node {
-        self.nodes[n].take().unwrap()
+        self.places[n].take()
     }
 
     /// Adds the tunnel `t` on a host, with further members of the request.
@@ -103,7 +92,7 @@ impl Hosts {
 
     /// Adds the tunnel on all hosts, and waits until all are connected.
     pub(crate) fn add_everywhere(&self, more: &Value) {
-        let all = 0..self.worlds.len();
+        let all = 0..self.places.len();
         all.clone().for_each(|n| drop(self.add(n, more.clone())));
         all.for_each(|n| self.wait_open(n));
     }
@@ -112,7 +101,7 @@ impl Hosts {
         wait_for("the peers of the tunnel", || {
             let tunnel = self.tunnel(n);
             let peers = tunnel["peers"].as_array().unwrap();
-            peers.len() + 1 == self.worlds.len() && peers.iter().all(|peer| peer["open"] == true)
+            peers.len() + 1 == self.places.len() && peers.iter().all(|peer| peer["open"] == true)
         });
     }
 
@@ -131,7 +120,7 @@ impl Hosts {
 
     /// Starts SWI-Prolog with this program and goal.
     pub(crate) fn swipl(&self, n: usize, program: &str, goal: &str) -> Process {
-        let file = self.worlds[n].program("program.pl", program);
+        let file = self.places[n].world.program("program.pl", program);
         let mut command = self.sites.inside(n, "swipl");
         command.args(["-q", "-g", goal, "-t", "halt", &file]);
         Process::start(command, true)

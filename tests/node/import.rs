@@ -40,7 +40,7 @@ fn begin(world: &World, text: &str) -> UnixStream {
     for fact in &all[..300] {
         body.array(2).uint(1).bytes(fact);
     }
-    let mut socket = UnixStream::connect(synod::api::socket_path(&world.data).unwrap()).unwrap();
+    let mut socket = UnixStream::connect(synod_api::socket_path(&world.data).unwrap()).unwrap();
     let copies = || facts(world, text.lines().next().unwrap()).lines().count();
     let before = copies();
     let path = format!("/v1/import?id={}&count={}&again={}", &id[..32], all.len(), before > 0);
@@ -168,13 +168,46 @@ fn nothing_is_imported_from_a_wrong_file() {
     refused(&world, &["import", &world.program("wrong.pl", &wrong)], &why);
     let file = world.program("prices.csv", "");
     std::fs::write(&file, b"Ware;Preis\r\nK\xe4se \x80;1.234,50\r\n").unwrap();
-    let args = ["import", &file, "--encoding=windows-1252", "--term=price", "--decimal-comma"];
-    for (len, flag) in (2..).zip(["--encoding", "--term", "--decimal-comma"]) {
+    let args = ["import", &file, "--term=price", "--decimal-comma"];
+    for (len, flag) in (2..).zip(["--term", "--decimal-comma"]) {
         refused(&world, &args[..len], &[flag]);
     }
     assert_eq!(node.space("local")["facts"], 0);
     assert!(world.run(args).stderr.contains("no program of the space declares price/2"));
     assert_eq!(facts(&world, "price/2"), "price('Käse €',1234.5).\n");
+}
+
+#[test]
+fn ordinary_columns_need_no_options_and_the_advice_for_others_can_be_pasted() {
+    let world = World::new();
+    let read = |name: &str, bytes: &[u8], term: &str| {
+        let file = world.program(name, "");
+        std::fs::write(&file, bytes).unwrap();
+        world.run(["import", &file, "--term", term, "--dry-run"])
+    };
+    for (name, bytes, facts, remark) in [
+        (
+            "a.csv",
+            &b"id,mass\n1,39.1\n2,NA\n"[..],
+            "r(1,39.1). r(2,null). ",
+            "`NA` is read as null",
+        ),
+        ("a.csv", b"id,title\n1,Emma\n2,1984\n", "r(1,'Emma'). r(2,'1984'). ", "read as atoms"),
+        ("a.csv", b"id,zip\n1,10115\n2,01067\n", "r(1,'10115'). r(2,'01067'). ", "read as atoms"),
+        ("a.json", br#"[{"id":1,"zip":"10115"}]"#, "r(1,'10115'). ", "digits in quotes"),
+        ("a.csv", b"id,name\n1,M\xfcller\n", "r(1,'Müller'). ", "Latin-1"),
+    ] {
+        let ran = read(name, bytes, "r");
+        assert!(ran.stdout.replace('\n', " ") == facts && ran.stderr.contains(remark), "{ran:?}");
+    }
+    let doubtful = b"id,2023 cvap\n1,10\n2,20\n3,3O\n";
+    let advice = read("a.csv", doubtful, "r").stderr;
+    let term = advice.rsplit("--term '").next().unwrap().split('\'').next().unwrap();
+    assert_eq!(
+        read("a.csv", doubtful, term).stdout,
+        "r(1,'10').\nr(2,'20').\nr(3,'3O').\n",
+        "{advice}"
+    );
 }
 
 #[test]
@@ -229,7 +262,16 @@ fn facts_and_answers_come_back_from_csv_as_they_were() {
     }
 }
 
-#[cfg(feature = "web")]
+#[test]
+fn the_atom_of_the_empty_list_comes_back_from_csv() {
+    let world = World::new();
+    let _node = world.up_with("a", &format!("{LIBRARY}:- replicated(p(id:integer, name:atom)).\n"));
+    world.run_ok(["transact", "assertz(p(1, '[]'))"]);
+    let file = world.program("p.csv", &world.run_ok(["facts", "p", "--csv"]));
+    import(&world, &[&file, "--into=p", "--again"]);
+    assert_eq!(facts(&world, "p/2"), "p(1,[]).\n".repeat(2));
+}
+
 #[test]
 fn an_import_over_the_network_takes_an_admin_token() {
     let world = World::on_loopback();

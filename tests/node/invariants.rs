@@ -137,7 +137,6 @@ fn a_rebuild_brings_its_invariants_and_keeps_those_of_others() {
     world.run_ok(transact("audit", "assertz(got(2))"));
 }
 
-#[cfg(feature = "erasure")]
 #[test]
 fn sealed_facts_are_checked_and_forgotten() {
     let (world, program) = (World::new(), format!("{SHOP}{ORPHAN}"));

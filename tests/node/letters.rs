@@ -245,7 +245,8 @@ fn an_agent_whose_program_is_wrong_pauses_and_loses_nothing() {
     let agent = node.wait_agent("a", |agent| agent["state"] == "paused");
     let why = agent["why"].as_str().unwrap();
     assert!(why.contains("5 events in a row") && why.contains("synod agent reload a"), "{why}");
-    assert_eq!(agent["letters"], 5);
+    // One answer may have counted the letters before the last of them paused the agent.
+    assert_eq!(node.agent("a")["letters"], 5);
     let ready = world.run(["status", "--ready"]);
     assert_eq!(ready.code, 1, "{ready:?}");
     assert!(ready.stderr.contains("in a row") || ready.stdout.contains("in a row"), "{ready:?}");
@@ -273,7 +274,8 @@ fn a_mend_that_matches_no_letter_loses_none() {
         // What is for other agents does not end a row of failures.
         node.broadcast("other");
     }
-    assert_eq!(node.wait_agent("a", |agent| agent["state"] == "paused")["letters"], 3);
+    node.wait_agent("a", |agent| agent["state"] == "paused");
+    assert_eq!(node.agent("a")["letters"], 3);
     world.program("a.pl", &keeping("fail").replace("_, n(X)", "_, n(X, _)"));
     let reloaded = world.run(["agent", "reload", "a"]);
     assert!(reloaded.stderr.contains("no longer has a clause for n/1"), "{reloaded:?}");

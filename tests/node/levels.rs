@@ -26,9 +26,7 @@ fn folder_exports_and_backups_keep_their_versions_until_one_of_the_spaces_rises(
             // Each version follows the name of its format.
             let bytes = written(&["log", "export"], format!("export{folder}"));
             assert_eq!(bytes[5 + usize::from(bytes[4] - 0x60)], export);
-            if cfg!(feature = "backup") {
-                assert_eq!(written(&["backup"], format!("backup{folder}"))[25], backup);
-            }
+            assert_eq!(written(&["backup"], format!("backup{folder}"))[25], backup);
         };
         let node = world.up(&["--no-mdns"]);
         node.broadcast("tick");
@@ -69,9 +67,7 @@ fn a_log_of_a_higher_level_is_neither_opened_nor_read_nor_restored() {
         refuses(&world, words);
     }
     assert!(segments() == before, "the log was changed");
-    if cfg!(feature = "backup") {
-        let backup = world.path().join("backup").display().to_string();
-        world.run_ok(["backup", &backup]);
-        refuses(&World::new(), &["restore", &backup]);
-    }
+    let backup = world.path().join("backup").display().to_string();
+    world.run_ok(["backup", &backup]);
+    refuses(&World::new(), &["restore", &backup]);
 }

@@ -1,7 +1,7 @@
 //! Tests of membership: tickets, promotions, removals, and nodes that may not join.
 
+use crate::cli::pty::Terminal;
 use crate::group::{Group, MAX_FAILOVER_TIME, Place, SPACE, ticket};
-use crate::pty::Terminal;
 use crate::world::{World, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -268,12 +268,10 @@ fn a_removed_node_gives_that_as_the_reason_and_its_backups_are_not_whole() {
     let goal = json!({"goal": "true", "agent": "a", "min_index": 4711});
     let text = error_text(place.node().ask("POST", "/v1/query", &goal).unwrap());
     assert!(text.starts_with("behind") && text.contains("removed at index"), "{text}");
-    if cfg!(feature = "backup") {
-        let file = place.world.path().join("frozen.synod");
-        let ran = place.world.run(["backup", file.to_str().unwrap()]);
-        assert!(ran.code == 1 && ran.stderr.contains("removed at index"), "{ran:?}");
-        assert!(!file.exists() && file.with_extension("synod.incomplete").exists());
-    }
+    let file = place.world.path().join("frozen.synod");
+    let ran = place.world.run(["backup", file.to_str().unwrap()]);
+    assert!(ran.code == 1 && ran.stderr.contains("removed at index"), "{ran:?}");
+    assert!(!file.exists() && file.with_extension("synod.incomplete").exists());
 }
 
 #[test]

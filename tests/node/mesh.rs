@@ -1,6 +1,7 @@
 //! Tests of private networks between simulated hosts.
 
 use crate::hosts::{GROUP, Hosts, hosts, receive};
+use crate::nodes::spaces::share;
 use crate::support::{cannot_run, installed, skip};
 use crate::world::{Process, wait_for};
 use serde_json::{Value, json};
@@ -22,11 +23,7 @@ impl Hosts {
             return None;
         }
         let hosts = hosts(test, count)?;
-        hosts.node(0).post("/v1/spaces", &json!({"name": "home"}));
-        let made = hosts.node(0).post("/v1/spaces/tickets?space=home", &json!({}));
-        for n in 1..count {
-            hosts.node(n).post("/v1/spaces/join", &json!({ "ticket": made["ticket"] }));
-        }
+        share("home", hosts.nodes());
         Some(hosts)
     }
 
@@ -166,7 +163,7 @@ fn a_network_admits_nobody_once_its_space_is_left_nor_by_another_of_that_name() 
     let says = |text: &str| hosts.network(1)["remarks"].to_string().contains(text);
 
     let mut leave = hosts.sites.inside(1, crate::world::SYNOD);
-    leave.args(["space", "leave", "home"]).env("SYNOD_DATA", &hosts.worlds[1].data);
+    leave.args(["space", "leave", "home"]).env("SYNOD_DATA", &hosts.places[1].world.data);
     let said = String::from_utf8(leave.output().unwrap().stderr).unwrap();
     assert!(said.contains("`synod net rm office` removes it"), "{said}");
     wait_for("the network to miss its space", || says("has left the space home"));
@@ -238,15 +235,15 @@ fn a_host_without_udp_is_reached_by_the_connection_of_the_nodes() {
 #[test]
 fn nodes_do_not_announce_their_addresses_in_a_private_network() {
     let Some(hosts) = Hosts::at_home("addresses in a private network", 1) else { return };
-    hosts.worlds[0].run_ok(["peer", "listen", "/ip4/0.0.0.0/tcp/4002"]);
+    hosts.places[0].world.run_ok(["peer", "listen", "/ip4/0.0.0.0/tcp/4002"]);
     hosts.take_part(0, json!({"ip": "10.10.10.1/24"}));
     // Listeners learn of addresses in the order in which they appear.
     let add = ["addr", "add", "192.0.2.7/32", "dev", "eth"];
     assert!(hosts.sites.inside(0, "ip").args(add).status().unwrap().success());
-    let own = || hosts.worlds[0].run_ok(["peer", "own"]);
+    let own = || hosts.places[0].world.run_ok(["peer", "own"]);
     wait_for("the later address", || own().contains("192.0.2.7/tcp/4002"));
     assert!(!own().contains("10.10.10.1"), "{}", own());
-    hosts.worlds[0].run_ok(["peer", "listen", "/ip4/10.10.10.1/tcp/4003"]);
+    hosts.places[0].world.run_ok(["peer", "listen", "/ip4/10.10.10.1/tcp/4003"]);
     wait_for("one that is asked for", || own().contains("10.10.10.1/tcp/4003"));
 }
 
@@ -283,7 +280,7 @@ fn members_have_names() {
     wait_for("the member", || hosts.network(0)["peers"][0]["node"] == "n1");
     let reached = hosts.node(0).post("/v1/networks/reach", &json!({"to": "N1.office.synod"}));
     assert_eq!(reached["node"], "n1", "{reached}");
-    let unknown = hosts.worlds[0].run(["net", "ping", "n1.lab.synod"]);
+    let unknown = hosts.places[0].world.run(["net", "ping", "n1.lab.synod"]);
     assert_eq!((unknown.code, unknown.stderr.lines().count()), (1, 1), "{unknown:?}");
 }
 
@@ -364,7 +361,7 @@ fn an_address_or_a_range_that_cannot_be_had_is_refused_before_anything_is_set() 
     let guest = json!({"guest": "phone", "at": "10.78.0.1"});
     hosts.node(0).post("/v1/networks/office/export", &guest);
     let lists = |n: usize, words: &[&str]| {
-        let shown = hosts.worlds[n].run_ok(["net", "show", "office"]);
+        let shown = hosts.places[n].world.run_ok(["net", "show", "office"]);
         shown.lines().any(|line| line.split_whitespace().take(words.len()).eq(words.to_vec()))
     };
     assert!(lists(0, &["phone", "10.10.10.3", "(this", "one)", "none"]));
@@ -396,6 +393,17 @@ fn a_vpn_that_takes_the_place_of_the_default_route_takes_no_range() {
 }
 
 #[test]
+fn the_settings_of_a_guest_name_no_resolver() {
+    let Some(hosts) = Hosts::at_home("the settings of a guest", 2) else { return };
+    (0..2).for_each(|n| drop(hosts.take_part(n, json!({}))));
+    let exported = hosts.node(0).post("/v1/networks/office/export", &json!({"guest": "phone"}));
+    let settings = exported["settings"].as_str().unwrap();
+    assert!(!settings.contains("DNS ="), "the guest would find no name of the internet");
+    hosts.node(0).post("/v1/networks/office/export", &json!({"guest": "phone", "remove": true}));
+}
+
+#[test]
+#[ignore = "needs wireguard-go; tests/long/stock runs it"]
 fn a_stock_client_takes_part_by_a_member() {
     let test = "a guest in a private network";
     for program in ["wireguard-go", "wg"] {
@@ -408,11 +416,10 @@ fn a_stock_client_takes_part_by_a_member() {
     let exported = hosts.node(0).post("/v1/networks/office/export", &json!({"guest": "phone"}));
     let settings = exported["settings"].as_str().unwrap();
     let address = exported["address"].as_str().unwrap();
-    assert!(!settings.contains("DNS ="), "the guest would find no name of the internet");
     // What `wg` reads is what `wg-quick` does not read itself.
     let own = ["Address", "MTU"];
     let lines = settings.lines().filter(|line| !own.iter().any(|key| line.starts_with(key)));
-    let file = hosts.worlds[2].program("phone.conf", &lines.collect::<Vec<_>>().join("\n"));
+    let file = hosts.places[2].world.program("phone.conf", &lines.collect::<Vec<_>>().join("\n"));
     let mut client = hosts.sites.inside(2, "wireguard-go");
     client.args(["-f", "phone"]);
     let _client = Process::start(client, false);

@@ -66,10 +66,10 @@ fn bursts_and_broadcasts_arrive_and_what_does_not_is_counted() {
     let before = dropped("no_member");
     from.send_to(b"nobody", "10.10.10.9:7777").unwrap();
     wait_for("the drop to be counted", || dropped("no_member") == before + 1);
-    let shown = hosts.worlds[0].run_ok(["net", "show", "office"]);
+    let shown = hosts.places[0].world.run_ok(["net", "show", "office"]);
     assert!(shown.contains(&format!("{} no_member", before + 1)), "{shown}");
     let metric = r#"synod_network_dropped_packets_total{network="office",reason="no_member"}"#;
-    assert!(hosts.worlds[0].metrics().contains(&format!("{metric} {}", before + 1)));
+    assert!(hosts.places[0].world.metrics().contains(&format!("{metric} {}", before + 1)));
     // What the kernel drops in front of the node counts, too.
     hosts.sites.change(0, "link set syn-office txqueuelen 1");
     wait_for("the device to overflow", || {
@@ -118,7 +118,7 @@ fn a_host_without_ipv6_takes_part() {
 #[test]
 fn who_has_missed_keys_catches_up_without_a_leader() {
     let Some(mut hosts) = office("missed keys", 3) else { return };
-    hosts.worlds[0].run_ok(["space", "voters", "home", "1"]);
+    hosts.places[0].world.run_ok(["space", "voters", "home", "1"]);
     let number = |hosts: &Hosts, n: usize, now: bool| {
         hosts.node(n).post("/v1/networks/office/key", &json!({ "now": now }))["number"].as_u64()
     };
@@ -146,12 +146,12 @@ fn a_member_chooses_its_device_its_port_and_its_paths() {
         ("--port", "51820", "cannot bind UDP port 51820"),
         ("--port", "9-7", "is not a valid port"),
     ] {
-        let ran = hosts.worlds[0].run(["net", "add", "office", flag, value]);
+        let ran = hosts.places[0].world.run(["net", "add", "office", flag, value]);
         assert!(ran.code != 0 && ran.stderr.contains(why), "{ran:?}");
     }
     set(&hosts, 0, "net.ipv4.ip_forward=1");
     let add = |hosts: &Hosts, n: usize, flags: &str| {
-        hosts.worlds[n].run_ok(["net", "add", "office"].into_iter().chain(flags.split(' ')))
+        hosts.places[n].world.run_ok(["net", "add", "office"].into_iter().chain(flags.split(' ')))
     };
     add(&hosts, 0, "--ip 10.10.10.1/24 --dev my_vpn --port 51820-51829 --route 192.168.77.0/24");
     add(&hosts, 1, "--relay-only --dev vpn0 --accept");
@@ -162,7 +162,7 @@ fn a_member_chooses_its_device_its_port_and_its_paths() {
         hosts.sites.kernel(1).contains("192.168.77.0/24 dev vpn0")
             && hosts.sites.kernel(0).contains("iifname \"my_vpn\"")
     });
-    let guest = hosts.worlds[1].run(["net", "export", "office", "phone"]);
+    let guest = hosts.places[1].world.run(["net", "export", "office", "phone"]);
     assert!(guest.stderr.contains("a guest needs a direct path"), "{guest:?}");
 
     hosts.take(1).down();
@@ -172,6 +172,6 @@ fn a_member_chooses_its_device_its_port_and_its_paths() {
     let peer = |n: usize| hosts.network(n)["peers"][0].clone();
     wait_for("the stream", || [0, 1].iter().all(|n| peer(*n)["path"] == "stream"));
     assert_eq!(peer(0)["relay_only"], true);
-    hosts.worlds[1].run_ok(["net", "set", "office", "--relay-only", "no", "--port", "4500"]);
+    hosts.places[1].world.run_ok(["net", "set", "office", "--relay-only", "no", "--port", "4500"]);
     wait_for("a direct path", || peer(0)["path"] == format!("{}:4500", hosts.sites.ip(1)));
 }

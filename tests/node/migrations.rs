@@ -307,7 +307,6 @@ fn rebuilt_facts_need_no_migration_and_those_from_before_still_do() {
     assert_eq!(node.query("a", "account(ann, N)"), ["N = 300"]);
 }
 
-#[cfg(feature = "erasure")]
 #[test]
 fn sealed_facts_stay_sealed_and_are_forgotten_meanwhile() {
     let world = World::new();

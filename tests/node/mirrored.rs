@@ -115,7 +115,8 @@ fn answers_cross_where_firewalls_let_the_nodes_alone_through() {
         }
         assert!(is_silent(&asks) && is_silent(&member));
         wait_for("the way of answers", || hosts.tunnel(1)["peers"][0]["direct"] == false);
-        let (_, text) = output_of(hosts.sites.inside(1, SYNOD), &["doctor"], &hosts.worlds[1].data);
+        let (_, text) =
+            output_of(hosts.sites.inside(1, SYNOD), &["doctor"], &hosts.places[1].world.data);
         assert!(text.contains("UDP does not reach n0"), "{text}");
     }
 }
@@ -221,7 +222,8 @@ fn a_firewall_that_drops_what_peers_send_is_named_until_it_lets_that_in() {
     let what = format!("drops what comes to {TO} on eth from {}", hosts.sites.ip(1));
     let is_named = || hosts.tunnel(0)["remarks"].to_string().contains(&what);
     wait_for("the remark", is_named);
-    let (_, text) = output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.worlds[0].data);
+    let (_, text) =
+        output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.places[0].world.data);
     assert!(text.contains("warn tunnel t: captures by mirror") && text.contains(&what), "{text}");
     hosts.sites.filter(0, "flush chain inet filter input");
     wait_for("the remark to go", || !is_named());
@@ -269,7 +271,7 @@ fn a_tunnel_that_only_mirror_can_capture_is_refused_with_what_prevents_that() {
     hosts.sites.filter(0, rules);
     let mut add = hosts.sites.inside(0, SYNOD);
     add.args(["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20000-20299"]);
-    let added = add.env("SYNOD_DATA", &hosts.worlds[0].data).output().unwrap();
+    let added = add.env("SYNOD_DATA", &hosts.places[0].world.data).output().unwrap();
     let said = String::from_utf8_lossy(&added.stderr);
     assert!(!added.status.success() && said.contains("300 pairs"), "{added:?}");
     assert!(
@@ -330,7 +332,7 @@ fn a_connection_by_another_network_than_that_of_the_applications_is_named() {
     let Some((hosts, member, sender)) = two_hosts(test) else { return };
     hosts.sites.change(1, "addr add 172.21.0.3/24 dev same");
     let listen = ["peer", "listen", "/ip4/172.21.0.3/tcp/4002"];
-    assert!(output_of(hosts.sites.inside(1, SYNOD), &listen, &hosts.worlds[1].data).0);
+    assert!(output_of(hosts.sites.inside(1, SYNOD), &listen, &hosts.places[1].world.data).0);
     let remarks = || hosts.tunnel(0)["remarks"].to_string();
     let elsewhere = hosts.socket(0, "172.21.0.2:0");
     elsewhere.send_to(b"by the other card", TO).unwrap();
@@ -352,7 +354,7 @@ fn a_source_is_itself_whichever_address_of_its_card_the_nodes_are_connected_at()
     let Some((hosts, member, _)) = two_hosts(test) else { return };
     hosts.sites.change(0, "addr add 10.78.0.50/24 dev eth");
     let listen = ["peer", "listen", "/ip4/10.78.0.50/tcp/4002"];
-    assert!(output_of(hosts.sites.inside(0, SYNOD), &listen, &hosts.worlds[0].data).0);
+    assert!(output_of(hosts.sites.inside(0, SYNOD), &listen, &hosts.places[0].world.data).0);
     let sender = hosts.socket(0, "10.78.0.50:0");
     wait_for("the source's own address", || {
         sender.send_to(b"second", TO).unwrap();
@@ -367,7 +369,7 @@ fn adding_a_tunnel_says_what_its_capture_keeps_from_applications() {
     for (capture, what) in [("redirect", "other ports"), ("join", "IP_MULTICAST_LOOP")] {
         let mut add = hosts.sites.inside(0, SYNOD);
         add.args(["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005"]);
-        add.args(["--capture", capture]).env("SYNOD_DATA", &hosts.worlds[0].data);
+        add.args(["--capture", capture]).env("SYNOD_DATA", &hosts.places[0].world.data);
         let added = add.output().unwrap();
         assert!(String::from_utf8_lossy(&added.stderr).contains(what), "{added:?}");
         hosts.remove(0);

@@ -1,7 +1,7 @@
-//! The alerts in `examples/monitoring`: each real trouble raises its own, and nothing else does.
+//! Real troubles show in the metrics. Each raises its own alerts of `examples/monitoring`, and nothing else does.
 
 use crate::group::Group;
-use crate::support::{installed, skip};
+use crate::support::has_programs;
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +18,14 @@ on(event(_, _, good)).
 const MINUTES: (usize, usize) = (14, 21);
 const SYNC: &str = "synod_space_member_sync_seconds{";
 
+type Samples = BTreeMap<String, String>;
+/// What is done with the metrics before and after a trouble, and the alerts that it should raise.
+type Expect = fn(&World, &Samples, &Samples, &[&str]);
+
 /// Returns the samples of a node's metrics.
-fn metrics(world: &World) -> BTreeMap<String, String> {
-    let socket = world.data.join("control.sock");
-    let mut curl = Command::new("curl");
-    curl.args(["-s", "--unix-socket"]).arg(socket).arg("http://synod/metrics");
-    let text = String::from_utf8(curl.output().unwrap().stdout).unwrap();
+fn metrics(world: &World) -> Samples {
+    let answer = world.metrics();
+    let (_, text) = answer.split_once("\r\n\r\n").unwrap();
     let samples = text.lines().filter(|line| !line.starts_with('#'));
     // A busy machine has a slow disk, which is not the trouble that a test has caused.
     let steady = |(name, value): (&str, &str)| {
@@ -33,12 +35,7 @@ fn metrics(world: &World) -> BTreeMap<String, String> {
 }
 
 /// Checks which alerts fire if a node's metrics go from one state to another.
-fn expect(
-    world: &World,
-    before: &BTreeMap<String, String>,
-    after: &BTreeMap<String, String>,
-    wanted: &[&str],
-) {
+fn check_alerts(world: &World, before: &Samples, after: &Samples, wanted: &[&str]) {
     let (first, last) = MINUTES;
     let series = after.iter().map(|(name, value)| {
         let begin = before
@@ -71,17 +68,22 @@ fn expect(
     assert!(ran.status.success(), "{wanted:?}: {text}");
 }
 
-fn lacks_tools(test: &str) -> bool {
-    let missing = ["promtool", "curl"].iter().find(|program| !installed(program));
-    missing.iter().for_each(|program| skip(test, &format!("`{program}` is not installed")));
-    missing.is_some()
+#[test]
+#[ignore = "needs Prometheus; tests/long/stock runs it"]
+fn each_trouble_raises_its_alerts_and_no_other() {
+    if has_programs("monitoring::each_trouble_raises_its_alerts_and_no_other", &["promtool"]) {
+        for trouble in [agent_and_disk, standby_and_lost_writes, another_member, missing_voters] {
+            trouble(check_alerts);
+        }
+    }
 }
 
 #[test]
 fn the_trouble_of_an_agent_and_of_a_disk_is_told() {
-    if lacks_tools("the_trouble_of_an_agent_and_of_a_disk_is_told") {
-        return;
-    }
+    agent_and_disk(|_, _, _, _| ());
+}
+
+fn agent_and_disk(expect: Expect) {
     let world = World::new();
     let node = world.up(&[]);
     let path = world.program("a.pl", PROGRAM);
@@ -121,9 +123,10 @@ fn the_trouble_of_an_agent_and_of_a_disk_is_told() {
 
 #[test]
 fn a_standby_is_no_trouble_and_lost_writes_are() {
-    if lacks_tools("a_standby_is_no_trouble_and_lost_writes_are") {
-        return;
-    }
+    standby_and_lost_writes(|_, _, _, _| ());
+}
+
+fn standby_and_lost_writes(expect: Expect) {
     let group = Group::of_three_with("a", PROGRAM);
     assert_eq!(group.places[0].try_broadcast("good").0, 200);
     group.wait_agree();
@@ -138,9 +141,10 @@ fn a_standby_is_no_trouble_and_lost_writes_are() {
 
 #[test]
 fn the_trouble_of_another_member_is_told() {
-    if lacks_tools("the_trouble_of_another_member_is_told") {
-        return;
-    }
+    another_member(|_, _, _, _| ());
+}
+
+fn another_member(expect: Expect) {
     let mut group = Group::of_three();
     let [first, second, ..] = &mut group.places[..] else { unreachable!() };
     let path = second.world.program("a.pl", PROGRAM);
@@ -174,9 +178,10 @@ fn the_trouble_of_another_member_is_told() {
 
 #[test]
 fn missing_voters_are_told() {
-    if lacks_tools("missing_voters_are_told") {
-        return;
-    }
+    missing_voters(|_, _, _, _| ());
+}
+
+fn missing_voters(expect: Expect) {
     let mut group = Group::of_three();
     let leads = |place: &crate::group::Place| {
         place.members()["members"]

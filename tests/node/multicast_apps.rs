@@ -26,7 +26,7 @@ fn python(hosts: &Hosts, n: usize, text: &str) -> Process {
 }
 
 fn python_with(hosts: &Hosts, n: usize, text: &str, argument: &str) -> Process {
-    let file = hosts.worlds[n].program("app.py", text);
+    let file = hosts.places[n].world.program("app.py", text);
     let mut command = hosts.sites.inside(n, "python3");
     command.args(["-u", &file, argument]);
     Process::start(command, true)
@@ -59,6 +59,7 @@ print("found", found.port, found.server, found.properties)
 "#;
 
 #[test]
+#[ignore = "needs python-zeroconf; tests/long/stock runs it"]
 fn mdns_finds_a_service_of_another_host() {
     let test = "multicast_apps::mdns_finds_a_service_of_another_host";
     if !has_module("zeroconf") {
@@ -183,6 +184,7 @@ while True:
 "#;
 
 #[test]
+#[ignore = "needs Cyclone DDS; tests/long/stock runs it"]
 fn participants_of_dds_discover_each_other_and_exchange_data() {
     let test = "multicast_apps::participants_of_dds_discover_each_other_and_exchange_data";
     if !has_module("cyclonedds") {

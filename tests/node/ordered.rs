@@ -1,8 +1,9 @@
 //! Tests of ordered tunnels: the datagrams of several hosts become one sequence of events for the agents on all of
 //! them, each exactly once.
 
-use crate::hosts::sites::Sites;
 use crate::hosts::{Hosts, LARGEST, TO, hosts, hosts_on};
+use crate::nodes::sites::Sites;
+use crate::nodes::spaces::{share, wait_voters};
 use crate::support::{installed, skip};
 use crate::world::{Process, SetOnDrop, differing_runs, wait_for};
 use serde_json::{Value, json};
@@ -41,28 +42,13 @@ impl Hosts {
     /// Three hosts whose nodes are voters of the space `bank` and run [`HEARD`].
     fn three(test: &str, make: impl FnOnce(usize) -> Result<Sites, String>) -> Option<Self> {
         let hosts = hosts_on(test, 3, make)?;
-        hosts.node(0).post("/v1/spaces", &json!({"name": "bank"}));
-        let ticket = hosts.ticket();
-        for n in [1, 2] {
-            hosts.node(n).post("/v1/spaces/join", &json!({ "ticket": ticket }));
-        }
-        wait_for("three voters", || {
-            (0..3).all(|n| {
-                let members = hosts.node(n).get("/v1/spaces/members?space=bank");
-                let all = members["members"].as_array().unwrap();
-                all.iter().filter(|member| member["part"] == "voter").count() == 3
-            })
-        });
+        share("bank", hosts.nodes());
+        wait_voters("bank", 3, hosts.nodes());
         for n in 0..3 {
-            let program = hosts.worlds[n].program("heard.pl", HEARD);
+            let program = hosts.places[n].world.program("heard.pl", HEARD);
             hosts.node(n).run_kept(&program, "heard", json!({"max_time_ms": 60_000}));
         }
         Some(hosts)
-    }
-
-    fn ticket(&self) -> String {
-        let made = self.node(0).post("/v1/spaces/tickets?space=bank", &json!({}));
-        made["ticket"].as_str().unwrap().to_owned()
     }
 
     /// Adds a tunnel everywhere that orders into `bank`.
@@ -142,7 +128,7 @@ fn in_order(noted: &[String], n: usize) -> usize {
 fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
     let test = "ordered::agents_on_three_hosts_hear_what_all_send_in_one_order";
     let Some(mut hosts) = Hosts::three(test, Sites::new) else { return };
-    let deaf = hosts.worlds[0].program("deaf.pl", DEAF);
+    let deaf = hosts.places[0].world.program("deaf.pl", DEAF);
     let options = json!({"max_time_ms": 60_000});
     let deaf = json!({"program": deaf, "name": "deaf", "space": "bank", "options": options});
     hosts.node(0).post("/v1/run", &deaf);
@@ -170,9 +156,9 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
         let source = format!("ip({address}):{port},\"from {n} number 00000\"");
         assert_eq!(noted.iter().filter(|fact| fact.contains(&source)).count(), 1, "{source}");
     }
-    let listed = hosts.worlds[1].run_ok(["tunnel", "list"]);
+    let listed = hosts.places[1].world.run_ok(["tunnel", "list"]);
     assert!(listed.contains("bank: 200 ("), "{listed}");
-    let metrics = hosts.worlds[1].metrics();
+    let metrics = hosts.places[1].world.metrics();
     assert!(
         metrics.contains("synod_tunnel_ordered_datagrams_total{tunnel=\"t\"} 200"),
         "{metrics}"
@@ -203,7 +189,7 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
     assert!(found.len() == 1 && found[0].contains(&codes), "{codes} in {found:?}");
 
     // The log shows them, and so does a replay.
-    let world = &hosts.worlds[0];
+    let world = &hosts.places[0].world;
     let shown = world.run_ok(["log", "show", "--space", "bank"]);
     let line = "tunnel:t !datagram(t,n1,ip(239,0,0,2):20005,ip(127,";
     assert!(shown.contains(line), "{line} in {shown}");
@@ -309,7 +295,9 @@ fn nothing_is_missing_when_the_connection_to_the_leader_is_replaced() {
             let before = ordered();
             wait_for("further datagrams in the log", || ordered() > before + 100);
             let disconnect = ["peer", "disconnect", &format!("n{leader}")];
-            wait_for("a connection to close", || hosts.worlds[follower].run(disconnect).code == 0);
+            wait_for("a connection to close", || {
+                hosts.places[follower].world.run(disconnect).code == 0
+            });
         }
         drop(over);
         sending.join().unwrap()
@@ -410,7 +398,7 @@ fn a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of() {
     let test = "ordered::a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of";
     let Some(hosts) = hosts(test, 2) else { return };
     let order = |n: usize| {
-        let world = &hosts.worlds[n];
+        let world = &hosts.places[n].world;
         let add = ["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005"];
         world.run(add.into_iter().chain(["--order", "bank"]))
     };
@@ -418,12 +406,12 @@ fn a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of() {
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(refused.stderr.contains("--order bank: this node has no space bank"), "{refused:?}");
     hosts.node(0).post("/v1/spaces", &json!({"name": "bank"}));
-    let join = json!({"ticket": hosts.ticket(), "observe": true});
+    let join = json!({"ticket": hosts.node(0).ticket("bank"), "observe": true});
     hosts.node(1).post("/v1/spaces/join", &join);
     let refused = order(1);
     assert!(refused.code == 2 && refused.stderr.contains("only observes the space"), "{refused:?}");
     hosts.node(1).post("/v1/spaces/bank/leave", &json!({}));
-    hosts.node(1).post("/v1/spaces/join", &json!({"ticket": hosts.ticket()}));
+    hosts.node(1).join(&hosts.node(0).ticket("bank"));
     let added = order(1);
     assert!(added.stdout.contains("captures by mirror, and orders into bank"), "{added:?}");
     let socket = hosts.socket(1, "0.0.0.0:0");
@@ -435,13 +423,13 @@ fn a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of() {
     let warned = || hosts.node(1).get("/v1/status")["warnings"].to_string();
     let warning = "tunnel t: its datagrams are carried, but not ordered into the space bank";
     wait_for("a warning", || warned().contains(warning));
-    assert!(hosts.worlds[1].run(["doctor"]).stdout.contains(warning));
+    assert!(hosts.places[1].world.run(["doctor"]).stdout.contains(warning));
     socket.send_to(b"two", TO).unwrap();
     wait_for("it to be counted", || hosts.tunnel(1)["drops"]["order_late"] == 1);
     assert_eq!(hosts.tunnel(1)["captured"]["datagrams"], 2, "it is carried nevertheless");
 
     // After joining again it continues with a new session.
-    hosts.node(1).post("/v1/spaces/join", &json!({"ticket": hosts.ticket()}));
+    hosts.node(1).join(&hosts.node(0).ticket("bank"));
     wait_for("no warning", || !warned().contains(warning));
     socket.send_to(b"three", TO).unwrap();
     wait_for("it to be in order", || ordered()["datagrams"] == 2);

@@ -1,5 +1,6 @@
 //! Tests of nodes that are connected: the address book, gossip, and calls and messages to agents on other nodes.
 
+use crate::nodes::spaces::share;
 use crate::support::in_namespace;
 use crate::world::{
     Node, Process, RunOutput, SYNOD, World, children, cpu_ticks, is_running, json_lines, kill,
@@ -16,20 +17,10 @@ fn up(name: &str) -> (World, Node) {
 
 /// Starts nodes that share the space `bank`, which the first one has founded.
 fn members(names: &[&str]) -> Vec<(World, Node)> {
-    let mut all: Vec<(World, Node)> = Vec::new();
-    for name in names {
-        let (world, node) = up(name);
-        match all.first() {
-            None => drop(world.run_ok(["space", "create", "bank"])),
-            Some((first, _)) => {
-                let ticket = first.run_ok(["space", "ticket", "bank"]);
-                world.run_ok(["space", "join", ticket.trim()]);
-            }
-        }
-        all.push((world, node));
-    }
+    let all: Vec<_> = names.iter().map(|name| up(name)).collect();
+    share("bank", all.iter().map(|(_, node)| node));
     for (world, _) in &all {
-        wait_for("a node to be ready", || world.run(["status", "--ready"]).code == 0);
+        world.wait_ready();
     }
     all
 }

@@ -1,8 +1,8 @@
 //! Tests of the monitor, the process that holds the privileges for tunnels and undoes all changes to the kernel.
 
-use crate::hosts::sites::Sites;
 use crate::hosts::{GROUP, Hosts, TO, hosts, output_of, receive};
-use crate::support::{cannot_run, installed, skip};
+use crate::nodes::sites::{Sites, or_skip};
+use crate::support::{cannot_run, copy_program, installed, skip};
 use crate::world::{Node, SYNOD, World, is_running, kill, monitor, wait_for, wait_monitor};
 use rustix::fs::StatVfsMountFlags;
 use rustix::net::{
@@ -96,13 +96,15 @@ fn a_node_that_redirects_may_do_nothing_that_its_user_may_not() {
             assert_eq!((held["CapPrm"] & !more, held["NoNewPrivs"]), (needed, 1), "{held:?}");
             assert_eq!(held["CapEff"], held["CapPrm"]);
         }
-        let (_, text) = output_of(hosts.sites.inside(n, SYNOD), &["doctor"], &hosts.worlds[n].data);
+        let (_, text) =
+            output_of(hosts.sites.inside(n, SYNOD), &["doctor"], &hosts.places[n].world.data);
         assert!(text.contains(&format!("held apart from the node, by process {holder}")), "{text}");
-        let (_, text) = output_of(hosts.sites.inside(n, SYNOD), &["status"], &hosts.worlds[n].data);
+        let (_, text) =
+            output_of(hosts.sites.inside(n, SYNOD), &["status"], &hosts.places[n].world.data);
         assert!(text.contains(&format!("held by a separate process, {holder}")), "{text}");
     }
     // Its engines have no privileges either, with and without a sandbox.
-    let world = &hosts.worlds[0];
+    let world = &hosts.places[0].world;
     let program = world.program("a.pl", ":- use_module(library(synod)).\nyes.\n");
     for sandbox in [true, false] {
         let options = json!({"sandbox": sandbox, "max_time_ms": 60_000});
@@ -130,7 +132,8 @@ fn a_node_that_is_killed_leaves_nothing_behind() {
     assert_eq!(hosts.sites.kernel(0), before);
     private.send_to(b"without it", TO).unwrap();
     assert_eq!(receive(&member).0, b"without it");
-    let (_, text) = output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.worlds[0].data);
+    let (_, text) =
+        output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.places[0].world.data);
     assert!(!text.contains("was killed"), "{text}");
 
     // A node that starts at once waits until the changes are undone, and so does a running one with another data
@@ -166,13 +169,13 @@ fn a_node_whose_privileges_are_gone_says_so() {
     wait_for("the tunnel to be down", || hosts.tunnel(0)["capture"] == "none");
     let remark = hosts.tunnel(0)["remarks"][0].as_str().unwrap().to_owned();
     assert!(remark.contains("signal: 9") && remark.contains("synod down"), "{remark}");
-    let listed = hosts.worlds[0].run(["tunnel", "list"]).stderr;
+    let listed = hosts.places[0].world.run(["tunnel", "list"]).stderr;
     assert_eq!(listed, format!("synod: tunnel t: {remark}\n"));
     let status = hosts.node(0).get("/v1/status");
     assert!(status["monitor"]["ended"].as_str().unwrap().contains("signal: 9"), "{status}");
     assert!(status["warnings"][0].as_str().unwrap().starts_with("tunnel t: "), "{status}");
     let (is_well, text) =
-        output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.worlds[0].data);
+        output_of(hosts.sites.inside(0, SYNOD), &["doctor"], &hosts.places[0].world.data);
     assert!(!is_well && text.contains("bad  privileges: "), "{text}");
     let request = json!({"name": "u", "groups": [OTHER.ip()], "ports": ["7009"]});
     let (code, refused) = hosts.node(0).ask("POST", "/v1/tunnels", &request).unwrap();
@@ -214,9 +217,7 @@ fn open_world() -> (World, String) {
     let world = World::new();
     std::fs::set_permissions(world.path(), PermissionsExt::from_mode(0o755)).unwrap();
     let program = world.path().join("synod");
-    std::fs::hard_link(SYNOD, &program)
-        .or_else(|_| std::fs::copy(SYNOD, &program).map(drop))
-        .unwrap();
+    std::fs::hard_link(SYNOD, &program).unwrap_or_else(|_| copy_program(SYNOD, &program));
     (world, program.to_str().unwrap().to_owned())
 }
 
@@ -291,7 +292,7 @@ fn a_node_whose_file_gives_privileges_gives_them_up() {
     std::fs::set_permissions(world.path(), PermissionsExt::from_mode(0o755)).unwrap();
     let synod = world.path().join("synod");
     // A copy, since capabilities belong to the file and not to its name.
-    std::fs::copy(SYNOD, &synod).unwrap();
+    copy_program(SYNOD, &synod);
     let given = Command::new("setcap").arg("cap_net_admin,cap_net_raw+ep").arg(&synod).status();
     let is_ignored =
         rustix::fs::statvfs(&synod).unwrap().f_flag.contains(StatVfsMountFlags::NOSUID);
@@ -373,15 +374,7 @@ impl Drop for TestMonitor {
 #[test]
 fn a_node_that_lies_gets_no_rules_but_a_tunnels_and_no_file_elsewhere() {
     let test = "privileges::a_node_that_lies_gets_no_rules_but_a_tunnels_and_no_file_elsewhere";
-    for program in ["ip", "nft"] {
-        if !installed(program) {
-            return skip(test, &format!("`{program}` is not installed"));
-        }
-    }
-    let sites = match Sites::new(1) {
-        Ok(sites) => sites,
-        Err(why) => return cannot_run(test, &why),
-    };
+    let Some(sites) = or_skip(test, || Sites::new(1)) else { return };
     let before = sites.kernel(0);
     let world = World::new();
     let folder = world.path().join("network");

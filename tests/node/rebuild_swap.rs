@@ -48,7 +48,6 @@ fn a_dropped_letter_is_not_applied_unasked() {
     assert_eq!(node.query("a", "got(N)"), ["N = 2"]);
 }
 
-#[cfg(feature = "erasure")]
 #[test]
 fn a_subject_of_another_agent_keeps_no_program_from_being_swapped() {
     let world = World::new();

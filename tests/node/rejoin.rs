@@ -250,7 +250,7 @@ fn a_closed_space_can_be_left_and_counts_for_no_quorum() {
                 && (is_here || connections.contains(member["peer"].as_str().unwrap()))
         }) && place.node().space(SPACE)["voters_reachable"] == 1
     });
-    let words = synod::api::recovery_words(SPACE);
+    let words = synod_api::recovery_words(SPACE);
     place.world.run_ok(["space", "recover", SPACE, "--understood", &words]);
 }
 

@@ -4,7 +4,6 @@
 //! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and the release's
 //! verbs and flags (`surface`). From 0.3.0 on it also has the OpenAPI document.
 
-#[cfg(feature = "web")]
 mod api;
 
 use crate::support::{cannot_run, installed, skip};
@@ -41,24 +40,36 @@ fn check_stored(release: &str) {
     unpack.arg("-xzf").arg(fixtures().join(format!("{release}.tar.gz")));
     assert!(unpack.arg("-C").arg(folder.path()).status().unwrap().success());
     let mut check = Command::new(fixtures().join(format!("check-{release}")));
-    check.env("PATIENCE", "120");
+    check.env("PATIENCE", "120").env("VERBOSE", "1");
     let check = check.arg(SYNOD).arg(folder.path().join("synod-released")).output().unwrap();
     if check.status.code() == Some(CANNOT_RUN) {
         let why = String::from_utf8_lossy(&check.stderr);
         return cannot_run(&format!("what {release} stored"), why.trim());
     }
     let message = String::from_utf8_lossy(&check.stdout);
-    assert!(check.status.success(), "{release}: {message}{check:?}");
+    let told = String::from_utf8_lossy(&check.stderr);
+    let told: Vec<_> = told.lines().filter(|line| !line.starts_with("ok ")).collect();
+    assert!(check.status.success(), "{release}: {message}{told:#?}");
 }
 
 #[test]
-fn all_that_a_release_stored_is_there() {
-    // They mostly wait for nodes, each in its own network namespace.
-    std::thread::scope(|scope| {
-        for (release, _) in of_releases(".tar.gz") {
-            scope.spawn(move || check_stored(&release));
-        }
-    });
+fn all_that_0_1_stored_is_there() {
+    check_stored("d8bffd6");
+}
+
+#[test]
+fn all_that_0_2_stored_is_there() {
+    check_stored("ef3e985b");
+}
+
+#[test]
+fn all_that_0_3_stored_is_there() {
+    check_stored("2442ec28");
+}
+
+#[test]
+fn all_that_0_4_stored_is_there() {
+    check_stored("34c91e95");
 }
 
 #[test]
@@ -80,7 +91,6 @@ fn every_verb_and_flag_of_a_release_is_there() {
     }
 }
 
-#[cfg(feature = "web")]
 #[test]
 fn every_operation_and_field_of_a_release_is_there() {
     let world = crate::world::World::on_loopback();

@@ -85,6 +85,7 @@ fn a_program_that_does_the_same_differs_in_nothing_and_another_where_it_does() {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn programs_that_die_loop_or_do_not_load_end_in_a_report() {
     let world = World::new();
     let (node, _) = bank_node(&world);

@@ -1,8 +1,8 @@
 //! The command of `examples/cluster/statefulset.yaml`, on hosts with names of their own.
 
-use crate::hosts::sites::Sites;
-use crate::support::cannot_run;
-use crate::world::{Node, SYNOD, World, json_lines, wait_for};
+use crate::group::Place;
+use crate::nodes::sites::{Sites, or_skip};
+use crate::world::{Node, SYNOD, wait_for};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -11,8 +11,7 @@ const STATEFUL_SET: &str = include_str!("../../examples/cluster/statefulset.yaml
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 struct Pods {
-    running: [Option<Node>; 4],
-    worlds: [World; 4],
+    places: Vec<Place>,
     sites: Sites,
     /// By how many hosts all have moved on.
     moved: usize,
@@ -20,13 +19,13 @@ struct Pods {
 
 impl Pods {
     fn new(test: &str) -> Option<Self> {
-        let sites = Sites::new(4).inspect_err(|why| cannot_run(test, why)).ok()?;
-        let worlds = [(); 4].map(|()| World::new());
-        for (world, end) in worlds.iter().zip(["", "\n", "\r\n", ""]) {
+        let sites = or_skip(test, || Sites::new(4))?;
+        let places = sites.places();
+        for (Place { world, .. }, end) in places.iter().zip(["", "\n", "\r\n", ""]) {
             world.program("bank.pl", include_str!("../../examples/bank.pl"));
             world.program("cluster", &[SECRET, end].concat());
         }
-        Some(Self { running: Default::default(), worlds, sites, moved: 0 })
+        Some(Self { places, sites, moved: 0 })
     }
 
     fn host(&self, n: usize) -> usize {
@@ -34,7 +33,7 @@ impl Pods {
     }
 
     fn start(&mut self, n: usize, more: &[&str]) {
-        let world = &self.worlds[n];
+        let world = &self.places[n].world;
         let names: String =
             (0..4).map(|n| format!("{} bank-{n}.bank\n", self.sites.ip(self.host(n)))).collect();
         let enter = format!(
@@ -49,18 +48,18 @@ impl Pods {
         command
             .args(args.map(|it| it.replace("/programs", ".").replace("/secrets", ".")))
             .args(more);
-        command.current_dir(world.path()).env("SYNOD_DATA", &world.data);
-        self.running[n] = Some(Node::starting(command, &world.data));
+        command.current_dir(world.path());
+        self.places[n].start_by(command, Node::starting);
         wait_for("a live node", || self.probe(n, "/livez") == "200");
     }
 
     fn kill(&mut self, n: usize) {
-        self.running[n].take().unwrap().kill();
+        self.places[n].kill();
     }
 
     fn wipe(&mut self, n: usize) {
         self.kill(n);
-        std::fs::remove_dir_all(&self.worlds[n].data).unwrap();
+        std::fs::remove_dir_all(&self.places[n].world.data).unwrap();
     }
 
     /// Returns the status.
@@ -87,8 +86,7 @@ impl Pods {
     fn formed(&self) -> Value {
         let ids = [0, 1, 2].map(|n| {
             wait_for("a ready node", || self.probe(n, "/readyz") == "200");
-            let members =
-                || json_lines(&self.worlds[n].run_ok(["space", "members", "--json"])).remove(0);
+            let members = || self.places[n].node().get("/v1/spaces/members");
             wait_for("three voters and no other member", || {
                 members()["members"]
                     .as_array()
@@ -104,15 +102,19 @@ impl Pods {
     }
 
     fn waits(&self, n: usize, why: &str) {
-        wait_for(why, || format!("{:?}", self.worlds[n].run(["status", "--ready"])).contains(why));
+        wait_for(why, || {
+            format!("{:?}", self.places[n].world.run(["status", "--ready"])).contains(why)
+        });
         assert_eq!(self.probe(n, "/readyz"), "503");
-        assert!(!self.worlds[n].data.join("spaces/bank").exists());
-        let ran = self.worlds[n].run(["broadcast", "lost"]);
+        assert!(!self.places[n].world.data.join("spaces/bank").exists());
+        let ran = self.places[n].world.run(["broadcast", "lost"]);
         assert!(ran.code == 2 && ran.stderr.contains("lacks the space bank"), "{ran:?}");
     }
 
     fn has_account(&self, n: usize) {
-        wait_for("the account", || self.worlds[n].run(["facts", "account(ann, 0)"]).code == 0);
+        wait_for("the account", || {
+            self.places[n].world.run(["facts", "account(ann, 0)"]).code == 0
+        });
     }
 }
 
@@ -132,9 +134,12 @@ fn one_space_outlasts_a_partition_a_wiped_founder_and_new_addresses() {
         }
     }
     assert_eq!(pods.get(0, "bank.example.org", "/v1/status"), "421");
-    wait_for("the account", || pods.worlds[1].run(["broadcast", "--wait", "open(ann)"]).code == 0);
-    let old = pods.worlds[0].run_ok(["peer", "id"]);
-    let knows_old = |pods: &Pods| pods.worlds[1].run_ok(["peer", "known"]).contains(old.trim());
+    wait_for("the account", || {
+        pods.places[1].world.run(["broadcast", "--wait", "open(ann)"]).code == 0
+    });
+    let old = pods.places[0].world.run_ok(["peer", "id"]);
+    let knows_old =
+        |pods: &Pods| pods.places[1].world.run_ok(["peer", "known"]).contains(old.trim());
     assert!(knows_old(&pods));
     pods.wipe(0);
     pods.start(0, &[]);
@@ -156,11 +161,13 @@ fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
     let Some(mut pods) = Pods::new("replicas::a_wiped_majority") else { return };
     (0..3).for_each(|n| pods.start(n, &[]));
     let id = pods.formed();
-    wait_for("the account", || pods.worlds[2].run(["broadcast", "--wait", "open(ann)"]).code == 0);
+    wait_for("the account", || {
+        pods.places[2].world.run(["broadcast", "--wait", "open(ann)"]).code == 0
+    });
     pods.start(3, &["--node=bank-1"]);
     pods.waits(3, "bank-1 is running");
     pods.wipe(3);
-    pods.worlds[3].program("cluster", &SECRET.replace('0', "1"));
+    pods.places[3].world.program("cluster", &SECRET.replace('0', "1"));
     pods.start(3, &[]);
     pods.waits(3, "another --cluster or --cluster-secret");
     pods.kill(3);
@@ -170,7 +177,7 @@ fn a_wiped_majority_founds_nothing_and_strangers_replace_nobody() {
     pods.waits(0, "2 of 3");
     pods.start(2, &[]);
     pods.waits(0, "synod space recover");
-    pods.worlds[2].run_ok([
+    pods.places[2].world.run_ok([
         "space",
         "recover",
         "bank",

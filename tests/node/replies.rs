@@ -39,7 +39,7 @@ fn a_sender_hears_how_its_event_has_ended_and_a_replay_compares_that() {
     hears(&world, &["caught"], 1, "refused: caught");
     assert_eq!(node.agent("shop")["failed"], 0);
     let ran = world.run(["transact", "assertz(sold(c)), catch(refuse(no), _, true)"]);
-    assert!(ran.code != 0 && ran.stderr.contains("refused(no)"), "{ran:?}");
+    assert_eq!((ran.code, &*ran.stdout), (1, "refused: no\n"), "{ran:?}");
     hears(&world, &["buy(tea)"], 0, "nth(1)");
     hears(&world, &["quiet"], 0, "handled by shop");
     hears(&world, &["fails"], 1, "the handler of shop failed");
@@ -129,7 +129,6 @@ fn any_member_gives_the_same_reply_through_a_failover() {
 }
 
 #[test]
-#[cfg(feature = "erasure")]
 fn results_are_sealed_by_the_subjects_of_their_event() {
     let world = World::new();
     let program = "

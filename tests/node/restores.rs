@@ -1,6 +1,7 @@
 //! The folders that a backup is restored into, and the keys that it needs.
 
-use crate::disk::{on_disk_of, with_mounts};
+use crate::disk::on_disk_of;
+use crate::support::with_mounts;
 use crate::world::{RunOutput, World};
 use std::fs;
 

@@ -1,7 +1,8 @@
 //! Tests of the three settings of retention: a node's own, that of the space, and the flag.
 
-use crate::disk::{on_disk_of, with_mounts};
+use crate::disk::on_disk_of;
 use crate::group::{Group, Place, SPACE, ticket};
+use crate::support::with_mounts;
 use crate::world::wait_for;
 use serde_json::json;
 
@@ -51,7 +52,6 @@ fn all_members_follow_the_space_unless_they_have_a_setting_of_their_own() {
 }
 
 #[test]
-#[cfg(feature = "backup")]
 fn the_flag_reaches_a_detached_node_and_the_setting_of_a_space_is_restored() {
     use crate::world::World;
     let (world, restored) = (World::on_loopback(), World::on_loopback());

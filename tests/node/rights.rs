@@ -30,11 +30,6 @@ fn run(place: &Place, name: &str, space: &str, text: &str) {
     place.node().post("/v1/run", &run);
 }
 
-fn ticket(place: &Place, space: &str) -> String {
-    let made = place.node().post(&format!("/v1/spaces/tickets?space={space}"), &json!({}));
-    made["ticket"].as_str().unwrap().to_owned()
-}
-
 fn join(place: &Place, ticket: &str, observe: bool) {
     let join = json!({"ticket": ticket, "observe": observe});
     place.node().post("/v1/spaces/join", &join);
@@ -64,7 +59,7 @@ impl Nodes {
         for space in ["shop", "play"] {
             alpha.node().post("/v1/spaces", &json!({ "name": space }));
         }
-        let (shop, play) = (ticket(&alpha, "shop"), ticket(&alpha, "play"));
+        let (shop, play) = (alpha.node().ticket("shop"), alpha.node().ticket("play"));
         let removed = started("epsilon");
         join(&removed, &shop, false);
         let remove = json!({"member": "epsilon"});
@@ -252,7 +247,7 @@ fn what_else_a_node_gives_depends_on_who_asks() {
 
     // With a ticket a node gets all rights of a member, and it loses them when it is removed.
     let stranger = &nodes.stranger.world;
-    stranger.run_ok(["space", "join", &ticket(&nodes.alpha, "shop")]);
+    stranger.run_ok(["space", "join", &nodes.alpha.node().ticket("shop")]);
     wait_for("an answer", || {
         stranger.run(["call", "vault", "stocked(new, X)"]).stdout == "X = 1.\n"
     });

@@ -134,7 +134,6 @@ fn a_founder_from_before_the_others_joined_stops_leading_and_joins_anew() {
 }
 
 #[test]
-#[cfg(feature = "backup")]
 fn if_most_voters_have_another_history_than_the_leader_all_stop_and_either_can_be_kept() {
     let mut group = with_events(Group::of_three(), 0, 5);
     group.places.iter_mut().for_each(Place::kill);

@@ -4,10 +4,10 @@
 //! binary, that node and the founder run it until they are started again.
 
 use crate::console::has_browser;
-use crate::hosts::sites::Sites;
-use crate::hosts::{GROUP, Hosts, TO, hosts_on, pattern, receive};
+use crate::hosts::{GROUP, Hosts, TO, pattern, receive};
 use crate::mesh::has_tun;
-use crate::world::{Node, Process, SYNOD, World, wait_for};
+use crate::nodes::sites::Sites;
+use crate::world::{Process, SYNOD, World, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::cell::Cell;
@@ -34,7 +34,7 @@ fn all_capabilities_work_together_and_every_count_agrees() {
     if !has_tun(TEST) || !has_browser(TEST, &["playwright-core"]) {
         return;
     }
-    let Some(hosts) = hosts_on(TEST, 0, |_| Sites::new(6)) else { return };
+    let Some(hosts) = Hosts::new(TEST, || Sites::new(6)) else { return };
     let mut shop = Shop::open(hosts);
     let mut page = shop.open_page();
     shop.sell(UPGRADED);
@@ -93,9 +93,7 @@ struct Shop {
 
 impl Shop {
     /// Starts five nodes with their space, its agents and its tunnel.
-    fn open(mut hosts: Hosts) -> Self {
-        hosts.worlds = (0..6).map(|_| World::new()).collect();
-        hosts.nodes = (0..6).map(|_| None).collect();
+    fn open(hosts: Hosts) -> Self {
         let mut shop = Self { hosts, rounds: Cell::new(0) };
         shop.hosts.sites.cable(SIXTH, false);
         unpack_released_folder(shop.world(UPGRADED));
@@ -125,22 +123,23 @@ impl Shop {
     }
 
     fn world(&self, n: usize) -> &World {
-        &self.hosts.worlds[n]
+        &self.hosts.places[n].world
     }
 
     fn start(&mut self, n: usize, binary: &str) {
-        let mut up = self.hosts.sites.inside(n, binary);
-        up.args(["up", "--no-mdns", "--listen", "/ip4/0.0.0.0/tcp/4001"]);
-        up.args(["--node", &format!("n{n}")]).env("SYNOD_DATA", &self.world(n).data);
+        let place = &mut self.hosts.places[n];
+        place.binary = binary.to_owned();
+        place.listen("/ip4/0.0.0.0/tcp/4001");
         if n == KILLED {
-            up.arg("--web").arg("--web-files").arg(in_tests("console/watched"));
+            let files = in_tests("console/watched").display().to_string();
+            place.options = vec!["--web".to_owned(), "--web-files".to_owned(), files];
         }
-        self.hosts.nodes[n] = Some(Node::start(up, &self.world(n).data));
+        place.start();
     }
 
     fn join(&self, n: usize, by: usize) {
         let ticket = self.run(by, &["space", "ticket", "shop"]);
-        self.hosts.node(n).post("/v1/spaces/join", &json!({"ticket": ticket.trim()}));
+        self.hosts.node(n).join(ticket.trim());
     }
 
     fn command(&self, n: usize, arguments: &[&str]) -> Command {

@@ -142,6 +142,75 @@ fn an_optional_column_comes_and_goes_through_rollback_rebuild_and_forget() {
 }
 
 #[test]
+fn the_fields_of_a_record_keep_their_values_through_restart_rollback_and_rebuild() {
+    for engine in engines("the_fields_of_a_record_keep_their_values") {
+        let world = World::new();
+        let node = world.up(&[]);
+        let version = |fields: &str| {
+            let text = format!(":- replicated(route(id:integer, stops:list(at({fields})))).");
+            world.program("map.pl", &program(engine, &text))
+        };
+        let facts = || world.run_ok(["facts", "route/2"]);
+        let first = "lat:integer, lon:integer";
+        world.run_ok(["deploy", &version(first)]);
+        world.run_ok(["import", &world.program("routes.pl", "route(1, [at(51, 2)]).")]);
+        refused(
+            &world,
+            &["deploy", &version("lon:integer, lat:integer")],
+            "stops[0].lon of route(1,[at(51,2)]) is 2, and would be 51",
+        );
+        let second = format!("on:optional(date), {first}");
+        world.run_ok(["deploy", &version(&second)]);
+        assert_eq!(facts(), "route(1,[at(null,51,2)]).\n");
+        node.down();
+        let node = world.up(&[]);
+        node.wait_agent("map", |it| it["state"] == "running");
+        world.run_ok(["deploy", "rollback", "map"]);
+        assert_eq!(facts(), "route(1,[at(51,2)]).\n");
+
+        let renamed = world.run(["deploy", "--strict", &version("lat:integer, east:integer")]);
+        let told = "stops.lon of route/2 is renamed to stops.east";
+        assert!(renamed.code == 0 && format!("{renamed:?}").contains(told), "{renamed:?}");
+        world.run([
+            "rebuild",
+            "map",
+            &version("east:integer, up:integer = 0, lat:integer"),
+            "--swap",
+        ]);
+        world.run(["rebuild", "accept", "map"]);
+        assert_eq!(facts(), "route(1,[at(2,0,51)]).\n");
+        world.run_ok(["rebuild", "drop", "map"]);
+        world.run_ok(["rebuild", "map", &version("up:integer = 0, lat:integer, far:integer")]);
+        refused(&world, &["rebuild", "accept", "map"], "stops[0].up of route(1,[at(2,0,51)]) is 0");
+    }
+}
+
+#[test]
+fn dates_and_times_pass_through_calls_and_files() {
+    let text = ":- replicated(due(day:date, at:time)).
+                :- exported(put(+day:date, +at:time, -later:time), [writes]).
+                put(Day, At, Later) :- assertz(due(Day, At)), Later is At + 0.5.";
+    for engine in engines("dates_and_times_pass_through_calls_and_files") {
+        let world = World::new();
+        let node = world.up_with("plan", &program(engine, text));
+        let put =
+            |day, at| node.ask("POST", "/v1/rpc/plan/put", &json!({"day": day, "at": at})).unwrap();
+        let (_, done) = put("2027-01-31", "2027-01-31T10:00:00+01:00");
+        assert_eq!(done["answers"], json!([{"later": "2027-01-31T09:00:00.5Z"}]));
+        assert_eq!(put("2027-02-30", "2027-01-31T09:00:00Z").0, 400);
+        assert_eq!(put("2027-01-31", "2027-01-31T09:00:00").0, 400);
+        refused(&world, &transact("plan", r#"assertz(due("31.1.2027", 0.0))"#), "type_error(date");
+        let exported = world.run_ok(["facts", "due", "--csv"]);
+        let rows = format!("{exported}1.2.2027,2027-02-01 00:00:00 UTC\n");
+        world.run_ok(["import", &world.program("due.csv", &rows), "--into", "due", "--replace"]);
+        assert_eq!(
+            world.run_ok(["facts", "due"]),
+            "due(\"2027-01-31\",1801386000.0).\ndue(\"2027-02-01\",1801440000.0).\n"
+        );
+    }
+}
+
+#[test]
 fn a_program_from_before_a_new_column_is_refused() {
     let (world, old) = (World::new(), program("scryer", ":- replicated(item(id:integer))."));
     let node = world.up_with("shop", &old);

@@ -3,10 +3,9 @@
 mod traffic;
 
 use crate::hosts::Hosts;
-use crate::hosts::sites::Sites;
 use crate::mesh::has_tun;
-use crate::support::{cannot_run, installed, skip};
-use crate::world::{Node, SYNOD, World, wait_for};
+use crate::nodes::sites::Sites;
+use crate::world::wait_for;
 use serde_json::json;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -34,36 +33,29 @@ fn start(hosts: &mut Hosts, n: usize, path: Path) {
         Path::Quic => "udp/4001/quic-v1",
         Path::WebSocket => "tcp/4001/ws",
     };
-    let Hosts { sites, worlds, nodes } = hosts;
+    let Hosts { sites, places } = hosts;
     // Linux's default. BBR, which some kernels have instead, keeps queues short by itself.
     sites.change(n, &format!("route replace default via 10.78.{n}.1 congctl cubic"));
-    let mut up = sites.inside(n, SYNOD);
-    up.args(["up", "--no-mdns", "--node", &format!("n{n}")]).env("SYNOD_DATA", &worlds[n].data);
-    up.args(["--listen", &format!("/ip4/{}/{transport}", sites.ip(n))]);
+    let place = &mut places[n];
+    place.listen(&format!("/ip4/{}/{transport}", sites.ip(n)));
     if n == INTRODUCER {
-        up.arg("--introducer");
+        place.options = vec!["--introducer".to_owned()];
     } else if path == Path::Relay {
-        up.args(["--peer", &sites.address(INTRODUCER)]);
+        place.options = vec!["--peer".to_owned(), sites.address(INTRODUCER)];
     }
-    nodes[n] = Some(Node::start(up, &worlds[n].data));
+    place.start();
 }
 
 /// Two voters of the space `home` that have no other path than this.
 fn voters(path: Path) -> Option<Hosts> {
-    if !installed("ip") || !installed("nft") {
-        skip("slow_links", "`ip` or `nft` is not installed");
-        return None;
-    }
     has_tun("slow_links").then_some(())?;
-    let sites = Sites::new(3).inspect_err(|why| cannot_run("slow_links", why)).ok()?;
+    let mut hosts = Hosts::new("slow_links", || Sites::new(3))?;
     let barred = match path {
         Path::Relay => "ip saddr != 10.78.2.2 ip daddr != 10.78.2.2",
         _ => "udp sport != 4001 udp dport != 4001",
     };
     let chain = format!("type filter hook forward priority 0; {barred} drop;");
-    sites.filter(ROUTER, &format!("table ip paths {{ chain forward {{ {chain} }}; }}"));
-    let worlds = (0..3).map(|_| World::new()).collect();
-    let mut hosts = Hosts { sites, worlds, nodes: vec![None, None, None] };
+    hosts.sites.filter(ROUTER, &format!("table ip paths {{ chain forward {{ {chain} }}; }}"));
     if path == Path::Relay {
         // Nodes ask for a relay when they are seen at another address than their own.
         let nat = "type nat hook input priority 100; iifname eth snat to 10.78.9.9;";
@@ -77,7 +69,7 @@ fn voters(path: Path) -> Option<Hosts> {
     hosts.synod(0, "space create home");
     hosts.join("home");
     wait_for("two voters", || {
-        hosts.worlds[0].run(["space", "promote", "n1", "--space", "home"]);
+        hosts.places[0].world.run(["space", "promote", "n1", "--space", "home"]);
         hosts.node(1).space("home")["voters"] == 2
     });
     Some(hosts)
@@ -91,12 +83,11 @@ trait Voters {
 
 impl Voters for Hosts {
     fn synod(&self, n: usize, line: &str) -> String {
-        self.worlds[n].run_ok(line.split(' '))
+        self.places[n].world.run_ok(line.split(' '))
     }
 
     fn join(&self, space: &str) {
-        let made = self.node(0).post(&format!("/v1/spaces/tickets?space={space}"), &json!({}));
-        self.node(1).post("/v1/spaces/join", &json!({"ticket": made["ticket"]}));
+        self.node(1).join(&self.node(0).ticket(space));
     }
 }
 
@@ -104,7 +95,7 @@ impl Voters for Hosts {
 fn write_during(hosts: &Hosts, path: Path, transfers: Vec<Transfer<'_>>) -> String {
     // Behind the relay, so that the queues arise there.
     let interfaces = if path == Path::Relay { &["r2"][..] } else { &["r0", "r1"] };
-    let _link = LossyLink::start(&hosts.sites.router(), interfaces, LINK).unwrap();
+    let _link = LossyLink::start(&hosts.sites.router.name, interfaces, LINK).unwrap();
     let lead = |n| {
         let space = hosts.node(n).space("home");
         (space["term"].clone(), space["leader"].clone())
@@ -157,6 +148,7 @@ macro_rules! on_paths {
             }
 
             #[test]
+            #[ignore = "slow; tests/long/slow runs it"]
             fn the_leader_outlasts_each_kind_of_bulk() {
                 super::each_kind_alone(super::Path::$path);
             }

@@ -98,7 +98,6 @@ on(activity(k(X), ok(X = X))) :- once_outside(k, Y = X), assertz(kept(relayed(Y)
 }
 
 #[test]
-#[cfg(feature = "erasure")]
 fn forgetting_erases_all_spellings_of_a_subject() {
     if !installed("swipl") {
         return skip("spellings", "swipl is not installed");

@@ -1,17 +1,14 @@
 //! Tests of programs from Debian, configured as in their manuals, on hosts that are connected only by a tunnel.
 
 use crate::hosts::{Hosts, hosts};
-use crate::support::{installed, skip};
+use crate::support::{has_programs, skip};
 use crate::world::Process;
 use serde_json::json;
 use std::path::Path;
 
 /// Returns hosts with a tunnel for these groups and ports.
 fn hosts_for(test: &str, programs: &[&str], groups: &[String], ports: &str) -> Option<Hosts> {
-    if let Some(missing) = programs.iter().find(|program| !installed(program)) {
-        skip(test, &format!("{missing} is not installed"));
-        return None;
-    }
+    has_programs(test, programs).then_some(())?;
     let hosts = hosts(test, 2)?;
     hosts.add_everywhere(&json!({"groups": groups, "ports": [ports]}));
     Some(hosts)
@@ -19,11 +16,7 @@ fn hosts_for(test: &str, programs: &[&str], groups: &[String], ports: &str) -> O
 
 /// Starts a script on a host in its own folder. `N` is the host's number. All its processes end with it.
 fn script(hosts: &Hosts, n: usize, text: &str) -> Process {
-    let file = hosts.worlds[n].program("run.sh", text);
-    let mut command = hosts.sites.inside(n, "unshare");
-    command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-e", &file]);
-    command.current_dir(hosts.worlds[n].path()).env("N", n.to_string());
-    Process::start(command, true)
+    hosts.sites.hosts[n].script(hosts.places[n].world.path(), ("N", &n.to_string()), text)
 }
 
 fn one(group: &str) -> Vec<String> {
@@ -44,12 +37,14 @@ exec avahi-browse -rp _synod._tcp
 "#;
 
 #[test]
+#[ignore = "needs Avahi; tests/long/stock runs it"]
 fn avahi_finds_a_service_where_it_is() {
     let test = "stock_apps::avahi_finds_a_service_where_it_is";
     avahi(test, "224.0.0.251", "yes no", |hosts, n| hosts.sites.ip(n));
 }
 
 #[test]
+#[ignore = "needs Avahi; tests/long/stock runs it"]
 fn avahi_finds_a_service_by_ipv6_alone() {
     let test = "stock_apps::avahi_finds_a_service_by_ipv6_alone";
     avahi(test, "ff02::fb", "no yes", |hosts, n| hosts.sites.link_local(n));
@@ -75,6 +70,7 @@ exec minidlnad -d -f dlna.conf -P $PWD/dlna.pid
 const SEARCH: &str = "while true; do gssdp-discover -i eth --timeout=2; done";
 
 #[test]
+#[ignore = "needs MiniDLNA and GUPnP; tests/long/stock runs it"]
 fn a_media_server_is_found_by_a_search() {
     let test = "stock_apps::a_media_server_is_found_by_a_search";
     let programs = ["minidlnad", "gssdp-discover"];
@@ -91,6 +87,7 @@ echo sent
 "#;
 
 #[test]
+#[ignore = "needs UFTP; tests/long/stock runs it"]
 fn uftp_sends_a_file_by_whichever_group_it_takes() {
     let test = "stock_apps::uftp_sends_a_file_by_whichever_group_it_takes";
     let mut groups: Vec<String> = (0..256).map(|n| format!("230.5.5.{n}")).collect();
@@ -98,7 +95,8 @@ fn uftp_sends_a_file_by_whichever_group_it_takes() {
     let Some(hosts) = hosts_for(test, &["uftp", "uftpd"], &groups, "any") else { return };
     let _receiver = script(&hosts, 1, "mkdir got; exec uftpd -d -I eth -D $PWD/got");
     script(&hosts, 0, UFTP_SENDS).until("sent");
-    let file = |n: usize, name: &str| std::fs::read(hosts.worlds[n].path().join(name)).unwrap();
+    let file =
+        |n: usize, name: &str| std::fs::read(hosts.places[n].world.path().join(name)).unwrap();
     assert!(file(0, "file") == file(1, "got/file"));
 }
 
@@ -119,6 +117,7 @@ public class Member extends ReceiverAdapter {
 "#;
 
 #[test]
+#[ignore = "needs JGroups; tests/long/stock runs it"]
 fn jgroups_has_one_view_of_members_here_and_there() {
     let test = "stock_apps::jgroups_has_one_view_of_members_here_and_there";
     if !Path::new(JGROUPS).exists() {
@@ -130,7 +129,7 @@ fn jgroups_has_one_view_of_members_here_and_there() {
     let mut all = Vec::new();
     // Two of them are on one host.
     for (count, (n, name)) in [(0, "a"), (0, "b"), (1, "c")].into_iter().enumerate() {
-        let file = hosts.worlds[n].program("Member.java", MEMBER);
+        let file = hosts.places[n].world.program("Member.java", MEMBER);
         let mut command = hosts.sites.inside(n, "java");
         command.args(["-Djava.net.preferIPv4Stack=true", "-cp", JGROUPS, &file, name]);
         let mut member = Process::start(command, true);
@@ -156,6 +155,7 @@ exec mgen input sends.mgn
 ";
 
 #[test]
+#[ignore = "needs MGEN; tests/long/stock runs it"]
 fn mgen_hears_a_flow_from_its_source() {
     let test = "stock_apps::mgen_hears_a_flow_from_its_source";
     let Some(hosts) = hosts_for(test, &["mgen"], &one("224.225.1.2"), "5000") else { return };
@@ -202,6 +202,7 @@ exec corosync -f -c $PWD/corosync.conf 2>&1
 ";
 
 #[test]
+#[ignore = "needs Corosync; tests/long/stock runs it"]
 fn corosync_forms_a_membership() {
     let test = "stock_apps::corosync_forms_a_membership";
     let Some(hosts) = hosts_for(test, &["corosync"], &one("239.255.1.1"), "5405") else { return };
@@ -243,6 +244,7 @@ exec unshare --uts sh -c "hostname host$N; exec java -cp $jars Member.java 'host
 "#;
 
 #[test]
+#[ignore = "needs Tomcat; tests/long/stock runs it"]
 fn members_of_a_tomcat_cluster_talk_to_each_other() {
     let test = "stock_apps::members_of_a_tomcat_cluster_talk_to_each_other";
     if !Path::new(TRIBES).exists() {

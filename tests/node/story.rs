@@ -66,6 +66,7 @@ fn wait_idle(node: &Node) {
 }
 
 #[test]
+#[ignore = "slow; tests/long/slow runs it"]
 fn fifty_thousand_events_survive_a_fault_a_rebuild_and_a_move() {
     if !installed("python3") {
         return skip("fifty_thousand_events", "python3 is not installed");

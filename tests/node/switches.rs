@@ -185,7 +185,7 @@ fn a_module_has_to_load_on_the_engines_that_use_it() {
     }
     alpha.run_ok(["module", "revert", "rate", "--space", SPACE]);
     for world in [&beta, &gamma] {
-        wait_for("a ready node", || world.run(["status", "--ready"]).code == 0);
+        world.wait_ready();
     }
 
     for world in [&gamma, &beta] {

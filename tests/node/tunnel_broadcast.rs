@@ -45,7 +45,7 @@ fn agents_hear_and_send_broadcast_and_get_it_as_events() {
     let node = hosts.node(0);
     node.post("/v1/spaces", &json!({"name": "bank"}));
     let options = json!({"multicast": ["255.255.255.255:20005"], "max_time_ms": 60_000});
-    node.run_kept(&hosts.worlds[0].program("a.pl", HEARS), "a", options);
+    node.run_kept(&hosts.places[0].world.program("a.pl", HEARS), "a", options);
     hosts.add(0, json!({"groups": [], "broadcast": true, "order": "bank"}));
     let (listener, sender) = (hosts.member(0), hosts.socket(0, "0.0.0.0:0"));
     sender.set_broadcast(true).unwrap();

@@ -1,9 +1,9 @@
 //! Tests of tunnels between hosts in separate networks, for applications that do not know of them.
 
-use crate::hosts::sites::Sites;
 use crate::hosts::{
     GROUP, Hosts, LARGEST, TO, hosts, hosts_on, is_silent, output_of, pattern, receive, two_hosts,
 };
+use crate::nodes::sites::Sites;
 use crate::support::{cannot_run, installed, skip};
 use crate::world::{Node, World, wait_for};
 use serde_json::json;
@@ -83,7 +83,7 @@ fn requests_cross_and_answers_come_back_by_unicast() {
             assert_eq!(tunnel["captured"]["datagrams"], carried, "{tunnel}");
             assert_eq!(tunnel["received"]["datagrams"], sent[1 - n], "{tunnel}");
             assert!(tunnel["p99_us"].as_u64().is_some(), "{tunnel}");
-            let metrics = hosts.worlds[n].metrics();
+            let metrics = hosts.places[n].world.metrics();
             for line in [
                 "synod_tunnel_up{tunnel=\"t\"} 1",
                 &format!("synod_tunnel_captured_datagrams_total{{tunnel=\"t\"}} {carried}"),
@@ -132,7 +132,7 @@ fn the_kernel_is_as_it_was_after_a_stop_and_after_a_kill() {
     hosts.take(0).kill_with_monitor();
     let left = hosts.sites.kernel(0);
     assert_ne!(left, before);
-    let data = &hosts.worlds[0].data;
+    let data = &hosts.places[0].world.data;
     let inside =
         |arguments: &[&str]| output_of(hosts.sites.inside(0, crate::world::SYNOD), arguments, data);
     let (is_well, text) = inside(&["doctor"]);
@@ -159,8 +159,8 @@ fn the_kernel_is_as_it_was_after_a_stop_and_after_a_kill() {
 
     // So does a node with another data folder, and `synod doctor` finds them without a folder.
     hosts.take(0).kill_with_monitor();
-    let old = std::mem::replace(&mut hosts.worlds[0], World::new());
-    let data = &hosts.worlds[0].data;
+    let old = std::mem::replace(&mut hosts.places[0].world, World::new());
+    let data = &hosts.places[0].world.data;
     let (is_well, text) = output_of(hosts.sites.inside(0, crate::world::SYNOD), &["doctor"], data);
     assert!(!is_well && text.contains("has left synod_"), "{text}");
     hosts.start(0);

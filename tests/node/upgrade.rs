@@ -1,5 +1,6 @@
 //! Tests of replacing the program's file while a node runs, and of starting a node right after a kill.
 
+use crate::support::copy_program;
 use crate::world::{Node, SYNOD, World, children, kill, wait_for};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -18,7 +19,7 @@ fn a_node_goes_on_whose_program_was_replaced_or_taken_away() {
     let world = World::new();
     let path = world.path().join("synod");
     if std::fs::hard_link(SYNOD, &path).is_err() {
-        std::fs::copy(SYNOD, &path).unwrap();
+        copy_program(SYNOD, &path);
     }
     let mut up = Command::new(&path);
     up.args(["up", "--no-mdns", "--data"]).arg(&world.data);

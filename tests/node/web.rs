@@ -1,9 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
-#[cfg(all(feature = "erasure", feature = "backup"))]
 mod acting;
 mod broken;
-#[cfg(all(feature = "erasure", feature = "backup"))]
 mod callers;
 mod cluster;
 mod declared;
@@ -15,7 +13,6 @@ mod marks;
 mod names;
 mod needs;
 mod proxied;
-#[cfg(feature = "backup")]
 mod repair;
 mod restored_cluster;
 mod results;
@@ -461,15 +458,11 @@ fn peers_tunnels_backups_and_the_toplevel_are_asked_elsewhere_too() {
     };
     assert_eq!(ask(&["peer", "id"], ""), door.world.run_ok(["peer", "id"]));
     assert!(ask(&["repl"], "account(ada, X).\n").contains("X = 5"));
-    if cfg!(feature = "tunnels") {
-        assert_eq!(ask(&["tunnel", "list"], ""), door.world.run_ok(["tunnel", "list"]));
-    }
-    if cfg!(feature = "backup") {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("node.synod");
-        ask(&["backup", file.to_str().unwrap()], "");
-        assert!(file.exists());
-    }
+    assert_eq!(ask(&["tunnel", "list"], ""), door.world.run_ok(["tunnel", "list"]));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("node.synod");
+    ask(&["backup", file.to_str().unwrap()], "");
+    assert!(file.exists());
 }
 
 #[test]

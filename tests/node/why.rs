@@ -1,6 +1,6 @@
 //! Tests of `synod why` and `synod agent trace`.
 
-use crate::support::{installed, skip};
+use crate::support::{has_swi, installed, skip};
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 
@@ -172,7 +172,7 @@ fn a_trace_takes_what_is_recorded_and_says_what_differs() {
         login(_) :- assertz(roll(0, 0, 0, 0)).";
     let world = World::on_loopback();
     let node = world.up_with("cup", "face(X) :- between(1, 6, X).");
-    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || installed("swipl")) {
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("why")) {
         let file = format!("{engine}.pl");
         let program = format!("{}\n:- agent(engine({engine})).", DICE.replace("roll", engine));
         node.run_agent(&world.program(&file, &program), engine, json!({}));
@@ -205,7 +205,6 @@ fn a_trace_takes_what_is_recorded_and_says_what_differs() {
     }
 }
 
-#[cfg(feature = "erasure")]
 #[test]
 fn neither_shows_a_forgotten_subject() {
     let world = World::on_loopback();

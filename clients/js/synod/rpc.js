@@ -10,6 +10,9 @@ import { SHORTEST_PAUSE, inTime, longer, persist, sleep } from './time.js';
 const VERDICTS = new Set(['refused', 'threw', 'exists', 'bad_request']);
 /** For how many seconds one request waits for a result. Proxies end those that are silent for long. */
 const MAX_WAIT = 20;
+/** The newest keys whose outcomes were reported as unknown. Callers send such calls again. */
+const unknownKeys = /** @type {string[]} */ ([]);
+const MAX_UNKNOWN_KEYS = 1000;
 
 /**
  * @param {string} agent
@@ -79,10 +82,11 @@ export async function callAndWait(http, { agent, key, timeout = Infinity, ...fir
 async function send(http, request, patience, signal, key = unique()) {
   if (!/^[!-~]([ -~]*[!-~])?$/.test(key)) throw new TypeError('a key is to be printable ASCII, such as a UUID');
   const until = Date.now() + patience;
-  let mayBeDone = false;
+  let mayBeDone = unknownKeys.includes(key);
   // A repeat only has to settle the call, in the time that is left.
   const wait = () => (mayBeDone && request.wait ? 0 : request.wait);
-  const attempt = () => inTime((signal) => http.send({ ...request, key, wait: wait() }, signal), signal, Math.max(until - Date.now(), 1000));
+  const ask = (/** @type {Request} */ sent) => inTime((signal) => http.send({ ...sent, key }, signal), signal, Math.max(until - Date.now(), 1000));
+  const attempt = () => (mayBeDone ? settle(ask, { ...request, wait: wait() }) : ask(request));
   const isTransient = (/** @type {unknown} */ error) => isUnsettled(error) && (mayBeDone = true);
   try {
     return await persist(attempt, until, signal, isTransient, http.nodes.longestPause);
@@ -91,6 +95,21 @@ async function send(http, request, patience, signal, key = unique()) {
     if (error instanceof SynodError) error.key = key;
     if (signal.aborted || !mayBeDone || (error instanceof SynodError && VERDICTS.has(error.code))) throw error;
     const message = `it is not known whether the call with the key ${key} was done: ${/** @type {Error} */ (error).message}`;
+    if (unknownKeys.push(key) > MAX_UNKNOWN_KEYS) unknownKeys.shift();
     throw new SynodError({ code: 'unknown', message, key }, { cause: error });
   }
+}
+
+/**
+ * Sends a call of which an earlier copy may be on its way. That is aborted after a no.
+ *
+ * @param {(request: Request) => Promise<any>} ask
+ * @param {Request} request
+ */
+async function settle(ask, request) {
+  const asked = ask(request);
+  const isNo = await asked.then(({ answers, pending }) => answers.length === 0 && !pending, (error) => VERDICTS.has(error?.code));
+  if (!isNo) return asked;
+  const { outcome } = await ask({ method: 'POST', path: `${request.path}/abort`, json: '{}' });
+  return outcome === 'committed' ? ask(request) : asked;
 }

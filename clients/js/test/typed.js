@@ -38,6 +38,13 @@ test('a write whose answer is lost happens once, and an unknown outcome has its 
   assert.deepEqual(await client(t).rpc('bank', 'add_note', note, { key }), [{ count: 2 }]);
 });
 
+test('no copy of a refused call commits', async (t) => {
+  const [first, key] = [await proxy(t), randomUUID()];
+  first.losesAnswer = () => true;
+  await assert.rejects(client(t, {}, [first.url, url]).rpc('bank', 'request', { topic: '' }, { key }), { code: 'refused' });
+  await assert.rejects(client(t).rpc('bank', 'request', { topic: key }, { key }), { message: /aborted/ });
+});
+
 test('errors of a wait say whether the call has committed', async (t) => {
   const [synod, topic] = [client(t), randomUUID()];
   await assert.rejects(synod.waitRpc('bank', 'request', { topic: '' }), { code: 'refused', started: undefined });

@@ -89,6 +89,14 @@ class Several(NodeTest):
             self.of(proxy.url, URL).broadcast("deposit(Name, 1)", Name=name)
             self.assertEqual(self.deposits(name), 1)
 
+    def test_no_copy_of_a_refused_call_commits(self) -> None:
+        key = str(uuid.uuid4())
+        with Proxy() as proxy, self.assertRaisesRegex(synod.SynodError, "empty"):
+            proxy.lose("/v1/rpc/bank/request", "all")
+            self.of(proxy.url, URL).rpc("bank", "request", {"topic": ""}, key=key)
+        with self.assertRaisesRegex(synod.SynodError, "aborted"):
+            self.client.rpc("bank", "request", {"topic": key}, key=key)
+
     def test_an_unknown_outcome_has_the_key(self) -> None:
         with Proxy() as proxy, self.assertRaises(synod.OutcomeUnknown) as raised:
             proxy.lose("/v1/rpc/bank/add_note", "all")

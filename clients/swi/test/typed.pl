@@ -36,6 +36,10 @@ test(unknown_has_the_key, [Answers = [_{count:1}], cleanup(lose_answers(0))]) :-
     catch(synod_rpc(bank, add_note, Inputs, _, [node(proxy), timeout(1)]), error(synod(unknown, _), Details), true),
     get_dict(key, Details, Key),
     synod_rpc(bank, add_note, Inputs, Answers, [key(Key)]).
+test(no_copy_of_a_refused_call_commits, throws(error(synod(bad_request, _), _))) :-
+    uuid(Key), proxy_first, lose_answers(1),
+    catch((synod_rpc(bank, request, _{topic:""}, _, [node(several), key(Key)]), fail), error(synod(refused, _), _), true),
+    synod_rpc(bank, request, _{topic:Key}, _, [key(Key)]).
 test(errors_of_a_wait, [Name, Inputs, Started] = ["verdict", _{topic:_}, _{count:3}]) :-
     uuid(Topic),
     catch(synod_wait_rpc(bank, request, _{topic:""}, _), error(synod(refused, _), Unwritten), true),

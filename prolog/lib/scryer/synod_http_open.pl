@@ -19,7 +19,8 @@ open_body(Url, Stream, Options) :-
     must_be(list, Options),
     maplist(request_options, Options, Lists),
     append(Lists, Request),
-    host(http(Url, [as(text)|Request]), response(Status, Headers, Body)-Final),
+    ( member(final_url(_), Options) -> Call = http(Url, [as(text)|Request], final_url) ; Call = http(Url, [as(text)|Request]) ),
+    host(Call, response(Status, Headers, Body)-Final),
     check_status(Status, Url, Options),
     maplist(result(Status, Headers, Final), Options),
     (   Body = bytes(_) -> Type = binary, host(Body, Path)

@@ -19,15 +19,15 @@ used_head(Trigger) :-
     clause(Module:on(Trigger), _).
 
 begin_test :-
-    forall(writer(Head), '$wrap_predicate'(Head, synod_test, _, Clauses, synod_test:call_writer(Clauses))).
+    forall(writer(Head), '$wrap_predicate'(Head, synod_test, _, Clauses, synod_test:call_writer(Head, Clauses))).
 
 writer(Module:Head) :-
     synod_program:own_predicate(Module:Head),
     functor(Head, Name, Arity),
     host(has_writer([Name/Arity]), true).
 
-call_writer(Clauses) :-
-    ( is_client -> as_client(Clauses) ; call(Clauses) ).
+call_writer(Head, Clauses) :-
+    ( is_client -> as_client(Head, Clauses) ; call(Clauses) ).
 
 set_value(Name, Value) :- nb_setval(Name, Value).
 get_value(Name, Value) :- nb_getval(Name, Value).

@@ -15,7 +15,7 @@
 %
 % | Work | Value | retried after |
 % |---|---|---|
-% | `http(Url, HttpOptions)`, as for `http_request/3` | `response(Status, Headers, Body)` with status 2xx | a timeout, a network error, a host or secret that is not granted, status 408, 425, 429 or 5xx, or 409 with `Retry-After` |
+% | `http(Url, HttpOptions)`, as for `http_request/3` | `response(Status, Headers, Body)` with status 2xx | a timeout, a network error, a host or secret that is not granted, status 408, 425, 429 or 5xx, or 403 or 409 with `Retry-After`. `Stripe-Should-Retry` overrides the status |
 % | a goal, which can call only agents of its space | the goal with its first answer | a timeout, an exception or an engine crash |
 %
 % Why comes from the last attempt: `response(Status, Headers, Body)`, `timeout`, the thrown term, or `failed`. It is
@@ -30,7 +30,7 @@
 % | `concurrency(N)` | 100; goals 8 | concurrent activities whose keys share a name and arity; atoms, numbers and strings form one group |
 % | `rate(N)` | none | attempts a second, evenly spaced; 0.5 is one in 2 s. On a node, requests with the same host and N share the rate. Goals share it as they do `concurrency` |
 % | `retry_on(Statuses)` | see above | the HTTP statuses to retry, such as `[409, 429, 503]` |
-% | `commit(When)` | `result` | a goal is one transaction, which commits with its result. With `each`, its writes commit one by one, and stay if the attempt fails |
+% | `commit(When)` | `result`, if possible | with `result`, a goal is one transaction, which commits with its result. With `each`, its writes commit one by one, and stay if the attempt fails. Without the option, a goal that writes too much for one transaction, or calls `linearizable/1` after a write, runs again as with `each` |
 %
 % - **Work runs at least once, so make it idempotent.** A timed-out attempt may have taken effect, and a node crash
 %   repeats the attempt even with `retries(0)`. All attempts of an HTTP activity send the same `Idempotency-Key`.
@@ -39,8 +39,11 @@
 % - Key is ground and unique per agent. Repeating a pending call does nothing; different Work or Options replace the
 %   activity. An activity is pending until its result is handled, so the result's handler can start it again. An `ok`
 %   result that is a dead letter keeps it pending.
-% - After a 429, the node pauses all requests to that host for the `Retry-After`, up to a minute, and lowers their rate
-%   until the host accepts them.
+% - After a 429, the node pauses all requests to that host for the `Retry-After`, up to a minute. If two different requests
+%   get one within 5 s, it also lowers their rate until the host accepts them.
+% - A 409 after an attempt without an answer, a restart or a takeover may mean that an earlier one still runs. The
+%   request is then repeated for two minutes, within its `retries`, unless it has `retry_on` or the response has
+%   `Stripe-Should-Retry: false`. If 409 has a meaning of its own, match its body too.
 % - If Key names a [subject](../guides/erasure.md), Work and the result are encrypted.
 start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
 

@@ -93,6 +93,7 @@ letters, retries them exactly once (`--retry`) or drops them (`--drop`). An even
 - crashes three engines, or exceeds a limit even outside a batch;
 - calls other agents and keeps conflicting for 5 s;
 - fails or throws after another agent was missing, unreachable or timed out, as during a failover;
+- calls a predicate that another agent or a published module no longer exports;
 - fails or throws at all, if the agent has `:- agent(letters(errors))` or `synod run --letters errors`.
 
 Events that match no clause head are ignored. A retried dead letter that matches nothing stays queued.

@@ -21,7 +21,8 @@
 % - The handler is not batched, unless the program sets `batch(N)`.
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
 %   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds do not need these
-%   facts, and also repeat the failures and errors of Goal.
+%   facts, and also repeat the failures and errors of Goal. A [secret input](../concepts/recording.md#secrets) is stored
+%   as a hash.
 %
 % Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal; `existence_error(answer, Key)` in
 % a rebuild.
@@ -42,6 +43,7 @@ once_outside(Key, Goal) :-
     ).
 
 solved_outside(Key, Goal, Plain) :-
+    catch(synod:tell_host(outside_goal(Plain)), error(_, _), true),
     host(outside(Key), Known),
     (   Known = done(Answer) ->
         (   Plain = Answer -> true

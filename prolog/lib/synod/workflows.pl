@@ -67,6 +67,8 @@ await_time(_) :- cannot_wait(await_time/1).
 %% await_signal(?Term, +Options) is semidet.
 %
 % Takes the oldest signal that unifies with Term, or waits for one. With the option `timeout(Seconds)`, fails after that time.
+% With `deadline(Time)`, it fails at a Time as in `at(Time)`. A limit in the past expires at once. A signal that commits before
+% the step of the timeout is taken, even if it is late.
 await_signal(_, _) :- cannot_wait(await_signal/2).
 
 %% await_all(+Goals) is semidet.

@@ -85,9 +85,7 @@ act(Action, Failures, Ending) :-
     ;   Action = trigger(Trigger) -> copy_term(Trigger, Copy), handle(Copy, Failures, Ending)
     ;   Action = elapse(Expression) -> Seconds is Expression, advance_clock(Seconds), Ending = done
     ;   test_goal(Action, Goal),
-        host(test_caller, Caller),
-        ( catch(synod_test:client_transaction(Goal), Ball, true) -> Ending0 = done ; Ending0 = declined ),
-        host_do(test_caller(Caller)),
+        ( catch(synod_test:client_transaction(Goal, Goal), Ball, true) -> Ending0 = done ; Ending0 = declined ),
         ( var(Ball) -> Ending = Ending0 ; Ball = refused(_) -> Ending = declined ; throw(Ball) )
     ).
 

@@ -86,7 +86,10 @@ begin_wait(time(When), at(Key, Id, N, _), _, time(When), rest) :-
     schedule(Key, When, due(Id, N)).
 begin_wait(signal(Pattern, Timeout), at(Key, Id, N, _), _, signal(Pattern, Timeout), rest) :-
     add(Key, listener, listener(Id, N, Pattern)),
-    ( Timeout == none -> true ; schedule(Key, after(Timeout), timeout(Id, N)) ).
+    (   Timeout == none -> true
+    ;   ( Timeout = at(_) -> When = Timeout ; When = after(Timeout) ),
+        schedule(Key, When, timeout(Id, N))
+    ).
 begin_wait(join(Kind, Module, Goals), At, _, join(Kind, Module, Goals), forked(N, Count)) :-
     At = at(Key, Id, N, _),
     fork(Goals, Module, At, 0, Count),

@@ -18,7 +18,14 @@ take_result(Key, Id, N, Digest, Result) :-
     ).
 
 due(due(Id, N), Key) :- deliver(Key, Id, N, time(_), ok(true)).
-due(timeout(Id, N), Key) :- deliver(Key, Id, N, signal(_, _), failed).
+% The sender of an unread signal has been told of its commit, so that signal wins.
+due(timeout(Id, N), Key) :-
+    (   first(Key, branch(Id), branch(N, _, signal(Pattern, _), _, _)), take(Key, mail, signal(Pattern), signal(Signal)) ->
+        take(Key, listener, listener(Id, _, _), _),
+        Outcome = ok(Signal)
+    ;   Outcome = failed
+    ),
+    deliver(Key, Id, N, signal(_, _), Outcome).
 due(expire, Key) :-
     host(event_time, Now),
     (   % The event may be that of an earlier run.

@@ -13,7 +13,10 @@ meaning(await_time(When), _, '$await'(time(When), _)) :-
     ( compound(When) -> true ; domain_error('after(Seconds), at(Time) or cron(Pattern, Zone)', When, await_time/1) ).
 meaning(await_signal(Term, Options), _, '$await'(signal(Term, Timeout), Term)) :-
     !,
-    seconds_option(Options, timeout, await_signal/2, none, Timeout).
+    (   ground(Options), Options = [deadline(Time)] -> Timeout = at(Time)
+    ;   ground(Options), Options = [timeout(Seconds)], number(Seconds), Seconds < 0 -> Timeout = 0
+    ;   seconds_option(Options, timeout, await_signal/2, none, Timeout)
+    ).
 meaning(await_all(Goals), Module, Meaning) :-
     !,
     must_be(list, Goals),

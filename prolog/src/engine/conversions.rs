@@ -60,7 +60,7 @@ pub(crate) fn adapt_swi(name: &str, args: &mut [Term]) {
         ("start_activity", [_, Term::Compound(name, args), _]) if &**name == "http" => {
             adapt_swi(name, args)
         }
-        ("http", [_, options]) => {
+        ("http", [_, options, ..]) => {
             let bodies = options.parts_mut().filter(|it| it.functor() == Some(("json", 1)));
             bodies.flat_map(Term::parts_mut).for_each(|json| *json = synod_json::from_dicts(json));
         }

@@ -273,6 +273,10 @@ impl Exports {
         self.signatures.iter().filter(is_meant).flat_map(|it| &it.fields).any(|it| it.is_secret)
     }
 
+    pub(super) fn has_any_secret(&self) -> bool {
+        self.signatures.iter().flat_map(|it| &it.fields).any(|it| it.is_secret)
+    }
+
     /// Whether a goal calls an exported predicate.
     pub(super) fn has(&self, goal: &Term) -> bool {
         predicate(goal).is_ok_and(|(name, arity)| {

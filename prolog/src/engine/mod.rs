@@ -39,6 +39,7 @@ mod renewal;
 mod replica;
 mod run;
 pub(crate) mod sandbox;
+mod secrets;
 pub(crate) mod symbols;
 pub(crate) mod tables;
 mod test_agenda;

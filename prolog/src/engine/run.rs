@@ -115,8 +115,8 @@ impl RunState {
     }
 
     /// Adds the answer for the next client, which the space keeps with the commit.
-    pub(super) fn add_answer(&mut self, answer: &Answer) {
-        self.answers.push((answer.size() <= MAX_ANSWER_BYTES).then(|| answer.clone()));
+    pub(super) fn add_answer(&mut self, answer: Option<&Answer>) {
+        self.answers.push(answer.filter(|it| it.size() <= MAX_ANSWER_BYTES).cloned());
     }
 
     /// Whether a further answer is sure to fit into the command.

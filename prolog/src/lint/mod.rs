@@ -5,6 +5,7 @@
 //! work on an outline of the text, because no machine but SWI-Prolog tells where a goal stands.
 
 mod activities;
+mod dead;
 mod goals;
 mod names;
 mod outline;
@@ -13,6 +14,7 @@ mod program;
 #[cfg(test)]
 mod tests;
 mod types;
+pub mod uses;
 pub mod variants;
 mod writes;
 
@@ -33,6 +35,11 @@ pub fn findings(files: &[(String, String)], declared: &Declared) -> Vec<Finding>
         names::check,
     ];
     rules.iter().flat_map(|rule| rule(&program)).collect()
+}
+
+/// Returns the notes about a loaded program: what can never work, in a program that may work otherwise.
+pub fn notes(files: &[(String, String)], declared: &Declared) -> Vec<Finding> {
+    dead::check(&Program::new(&Source::all(files), declared))
 }
 
 /// Whether a text has clauses that `synod test` would run.

@@ -16,6 +16,8 @@ const MAX_FINDINGS: usize = 200;
 pub struct Declared {
     /// The replicated predicates.
     pub replicated: Vec<(String, u32)>,
+    /// Their ordered keys, each with the number of its argument.
+    pub ordered: Vec<(String, usize, u32)>,
     /// Those with columns.
     pub relations: Vec<Relation>,
     /// The typed exports.

@@ -13,12 +13,21 @@ fn declared() -> Declared {
         writes,
     };
     let item = term("item(id:integer, title:string, tags:optional(list(string)))");
-    let handlers =
-        ["activity(pay(_), ok(_))", "activity(pay(_), error(_))", "activity(mail, ok(_))"];
+    let handlers = [
+        "event(schedule, report)",
+        "activity(pay(_), ok(_))",
+        "activity(pay(_), error(_))",
+        "activity(mail, ok(_))",
+    ];
     Declared {
         replicated: vec![("item".into(), 3)],
+        ordered: vec![("item".into(), 3, 1)],
         relations: vec![Relation::of(&item).unwrap()],
-        exports: vec![export("add(+title:string)", true), export("get(-n:number)", false)],
+        exports: vec![
+            export("add(+title:string)", true),
+            export("get(-n:number)", false),
+            export("pay(+card:secret(string))", true),
+        ],
         handlers: handlers.map(|it| term(it).encode().unwrap()).into(),
         is_partial: false,
     }
@@ -92,6 +101,60 @@ fn what_may_be_right_is_left_alone() {
 }
 
 #[test]
+fn what_can_never_work_gets_a_note() {
+    for (text, wanted) in [
+        ("p :- ( §caller_claim(role, guest) -> fail ; true ).", "write \"guest\""),
+        ("p :- §caller_claim(roles, [admin]).", "array(List)"),
+        ("p :- §caller_claim(\"role\", _).", "write role,"),
+        ("p(J) :- §json_get(J, [data, \"Sum\"], _).", "write 'Sum',"),
+        ("p :- §caller(user(Me)), item(_, Me, _).", "the column title of item/3 takes string"),
+        ("p :- §caller(user(\"ada\")).", "is an atom"),
+        ("on(start) :- §caller(_).", "a handler has no caller"),
+        ("on(start) :- §a. a :- b(_). b(X) :- caller_claim(x, X).", "a/0 always fails"),
+        (":- workflow(w/0). w :- §caller(_).", "a workflow has no caller"),
+        (":- §schedule(every(60), reprot).", "no clause handles"),
+        ("p(T) :- §descending(T, item(_, T, _), []).", "+ ordered(2)"),
+        ("pay(Card) :- §start_activity(k, f([Card]), []).", "secret(Name)"),
+    ] {
+        let found = notes(&file(text), &declared());
+        let places: Vec<_> = found.iter().map(|it| (it.line, it.column)).collect();
+        assert_eq!(places, [line_and_column(text, text.find('§').unwrap())], "{text} {found:?}");
+        assert!(found[0].text.contains(wanted), "{found:?}");
+    }
+    for text in [
+        "p :- caller_claim(admin, true), caller_claim([a, b], \"x\"), json_get(_, \"a\", _).",
+        "p :- ( caller(user(Me)) ; Me = \"\" ), item(_, Me, _).",
+        "on(start) :- a. a :- caller(_), !. a.",
+        "on(start) :- a. a :- ( caller(_) -> true ; true ).",
+        ":- schedule(every(60), report). p(I) :- ascending(I, item(I, _, _)).",
+        "pay(Card) :- hash(Card, Hash), broadcast(paid(Hash)).",
+    ] {
+        assert!(notes(&file(text), &declared()).is_empty(), "{text}");
+    }
+}
+
+#[test]
+fn a_goal_matches_no_head_only_if_the_text_is_sure() {
+    let goal = read("hook(paid, data(\"ab\", 1))", Dialect::Swi).unwrap();
+    for (text, may_match) in [
+        ("hook(paid, data(_, _)) :- fail.", true),
+        ("hook(X, data([a,b], Y)) :- X = Y.", true),
+        ("hook(other, _). hook(paid, data(_, 2)). p :- hook(_, _).", false),
+        ("hook(other, _). user:hook(paid, _).", true),
+        (":- dynamic(hook/2). hook(other, _).", true),
+        ("hook(other, _). term_expansion(a, hook(paid, _)).", true),
+        ("hook(a likes b, _).", true),
+        ("p.", true),
+    ] {
+        assert_eq!(
+            uses::Heads::of(vec![text.into()], ("hook", 2)).may_match(&goal),
+            may_match,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_culprit_is_found_in_its_clause() {
     for (text, culprit) in [
         ("p(X) :- % q(1)\n q(X, q(1)),\n §q(X).", Culprit::Predicate("q".into(), 1)),
@@ -141,6 +204,9 @@ proptest! {
             prop_assert!(offset_of(&text, it.line, it.column).is_some());
         }
         prop_assert_eq!(without_scripts(&files)[0].1.chars().count(), text.chars().count());
+        notes(&files, &declared());
+        uses::Heads::of(vec![text.clone()], ("item", 3));
+        uses::exported_by(&text);
         stand_in("m", &files);
         add_probes(&mut files, &declared());
         Culprit::Term(text.clone()).offset_in(&text);

@@ -9,17 +9,17 @@ use synod_term::Term;
 
 /// An argument in the text, with what is declared about it.
 #[derive(Clone, Copy)]
-struct Typed<'a> {
+pub(super) struct Typed<'a> {
     goal: &'a Goal<'a>,
-    argument: Part<'a>,
-    column: &'a Column,
+    pub(super) argument: Part<'a>,
+    pub(super) column: &'a Column,
     /// `column`, `input` or `output`.
     role: &'static str,
 }
 
 impl Typed<'_> {
     /// `path` leads to a part of the value.
-    fn describe(&self, path: &str) -> String {
+    pub(super) fn describe(&self, path: &str) -> String {
         let (name, arity) = self.goal.key();
         format!("the {} {}{path} of {name}/{arity}", self.role, self.column.name)
     }
@@ -46,7 +46,11 @@ pub(super) fn check(program: &Program<'_>) -> Vec<Finding> {
     found
 }
 
-fn arguments<'a>(program: &Program<'a>, rule: &Rule<'a>, goal: &'a Goal<'a>) -> Vec<Typed<'a>> {
+pub(super) fn arguments<'a>(
+    program: &Program<'a>,
+    rule: &Rule<'a>,
+    goal: &'a Goal<'a>,
+) -> Vec<Typed<'a>> {
     let (key, declared) = (goal.key(), program.declared);
     let relation = declared.relations.iter().find(|it| (it.name(), it.arity()) == key);
     let mut signatures = declared.exports.iter().map(|it| &it.signature);
@@ -68,6 +72,8 @@ fn constant(typed: Typed<'_>, value: &Term) -> Option<String> {
     let Mismatch { path, expected, found } = typed.column.kind.check_pattern(value).err()?;
     let hint = match (expected.predicate().unwrap_or_default().0, &found) {
         (_, Term::Atom(name)) if &**name == "null" => ": only an optional(Type) can be absent",
+        ("date", _) => ": a date is a string such as \"2027-01-31\"",
+        ("time", _) => ": a time is a float of seconds, as date_parse/4 gives it",
         ("string", Term::Atom(_)) => ": a string has double quotes",
         ("atom" | "boolean" | "oneof" | "integer" | "number", Term::String(_)) => {
             ": double quotes make a string"
@@ -109,7 +115,8 @@ fn overlap(a: &Type, b: &Type) -> bool {
     let either = |a, b| overlap(a, b) || overlap(b, a);
     match (a, b) {
         (Type::Term | Type::Json, _)
-        | (Type::Integer, Type::Number)
+        | (Type::Integer | Type::Time, Type::Number)
+        | (Type::Date, Type::String)
         | (Type::Atom | Type::OneOf(_), Type::Boolean | Type::OneOf(_)) => true,
         (Type::Optional(a), Type::Optional(b)) | (Type::List(a), Type::List(b)) => either(a, b),
         (Type::Optional(a), b) => either(a, b),
@@ -121,4 +128,8 @@ fn overlap(a: &Type, b: &Type) -> bool {
         }
         _ => a == b,
     }
+}
+
+pub(super) fn may_be_atom(kind: &Type) -> bool {
+    overlap(&Type::Atom, kind) || overlap(kind, &Type::Atom)
 }

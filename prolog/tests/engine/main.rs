@@ -60,6 +60,15 @@ type Test = (&'static str, fn());
 /// How the names of the tests end that run on SWI-Prolog.
 const ON_SWI: &str = "::on_swi";
 
+/// Parts of the names of the tests that count as `#[ignore]`. Measurements are among them.
+const SLOW: &[&str] = &[
+    "::a_load_that_runs_away_is_ended",
+    "::all_that_is_true_of_facts_is_true_of_copies",
+    "::memory_stays_flat_over_100_000_turns",
+    "::what_a_handler_lacks_beside_others_it_has_by_itself",
+    "::speed::",
+];
+
 /// Lists the tests of a module as `TESTS`.
 #[macro_export]
 macro_rules! tests {
@@ -114,7 +123,8 @@ fn main() -> ExitCode {
         queries::TESTS,
         records::TESTS,
         sandbox::TESTS,
-        speed::TESTS,
+        // Measurements mean little in a debug build.
+        if cfg!(debug_assertions) { &[] } else { speed::TESTS },
         surprises::TESTS,
         table_order::TESTS,
         tables::TESTS,
@@ -128,22 +138,31 @@ fn main() -> ExitCode {
     let on_swi = on_swi.map(|(name, test)| (&*format!("{name}{ON_SWI}").leak(), *test)).collect();
     let all: Vec<Test> = [all, on_swi].concat();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);
-    // Measurements take long and mean little in a debug build, so they count as ignored tests.
-    let is_ignored = |name: &str| name.contains("::speed::");
-    let wanted: Vec<&Test> = all
+    let (mut filters, mut skipped) = (Vec::new(), Vec::new());
+    let mut words = args.iter().map(String::as_str);
+    while let Some(word) = words.next() {
+        match word {
+            "--skip" => skipped.extend(words.next()),
+            "--format" | "--test-threads" => _ = words.next(),
+            _ if word.starts_with('-') => {}
+            _ => filters.push(word),
+        }
+    }
+    let is_among = |name: &str, filters: &[&str]| {
+        filters.iter().any(|it| if has("--exact") { name == *it } else { name.contains(it) })
+    };
+    let is_ignored = |name: &str| SLOW.iter().any(|it| name.contains(it));
+    let (wanted, others): (Vec<&Test>, Vec<&Test>) = all
         .iter()
-        .filter(|(name, _)| has("--include-ignored") || is_ignored(name) == has("--ignored"))
-        .filter(|(name, _)| {
-            let mut filters = args.iter().filter(|arg| !arg.starts_with("--") && *arg != "terse");
-            let matches = |filter: &String| {
-                if has("--exact") { filter == name } else { name.contains(filter.as_str()) }
-            };
-            filters.clone().next().is_none() || filters.any(matches)
-        })
-        .collect();
+        .filter(|(name, _)| filters.is_empty() || is_among(name, &filters))
+        .filter(|(name, _)| !is_among(name, &skipped))
+        .partition(|(name, _)| has("--include-ignored") || is_ignored(name) == has("--ignored"));
     if has("--list") {
         wanted.iter().for_each(|(name, _)| println!("{name}: test"));
         return ExitCode::SUCCESS;
+    }
+    for (name, _) in others.iter().filter(|(name, _)| is_ignored(name)) {
+        println!("test {name} ... ignored, slow; tests/long/slow runs it");
     }
     let mut failed = 0;
     for (name, test) in &wanted {

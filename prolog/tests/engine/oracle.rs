@@ -315,6 +315,8 @@ fn alone(program: &str, system: impl Fn(&Path, usize) -> Command) -> Vec<Option<
         let first = goals.len();
         let system = system(&path, first);
         let mut limited = Command::new("timeout");
+        // SWI-Prolog reads files in the encoding of the locale.
+        limited.env("LC_ALL", "C.UTF-8");
         limited.arg(ALONE.as_secs().to_string()).arg(system.get_program()).args(system.get_args());
         let output = limited.stdin(Stdio::null()).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned();

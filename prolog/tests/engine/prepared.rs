@@ -35,7 +35,7 @@ fn the_prepared_libraries_are_current() {
     }
     assert!(
         std::fs::read_to_string(PATH).unwrap() == file,
-        "{PATH} is stale: SYNOD_WRITE_DOCS=1 tests/run --workspace prepared::"
+        "{PATH} is stale: SYNOD_WRITE_DOCS=1 tests/run prepared::"
     );
 }
 

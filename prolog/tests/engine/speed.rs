@@ -1,5 +1,5 @@
 //! Measurements, which only mean something in a release build on an idle machine:
-//! `cargo test --release -p synod-prolog --test engine -- --ignored`.
+//! `cargo test --release -p synod-prolog --test engine -- --ignored speed::`.
 
 use super::agent::BANK;
 use super::node::{Node, Options, term};

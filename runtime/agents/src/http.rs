@@ -29,7 +29,10 @@ pub(crate) async fn send(
     let any_host = options.allow_net || !options.sandbox;
     let grants = Grants { any_host, hosts: &options.allow_http, secrets: &options.secrets };
     let (lane, began) = (context.paces.of_host(request.place()), Instant::now());
-    client.send(request, grants).await.inspect(|answer| lane.answered(began, answer.throttling()))
+    client
+        .send(request, grants)
+        .await
+        .inspect(|answer| lane.answered(request, began, answer.throttling()))
 }
 
 async fn client() -> Result<Client, String> {

@@ -1,7 +1,6 @@
 //! Creates the keys of a space: when a program first declares subjects, or when a user first writes.
 
 use crate::context::Context;
-use crate::draft::{Committed, commit_draft};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_core::apply::MemberRole;
@@ -9,7 +8,7 @@ use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, key};
 use synod_core::subject::{DECLARED, KEYS, KeyRing};
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{Committed, Space, commit_draft};
 use synod_store::folder::random_key;
 use synod_term::Term;
 use tokio::time::sleep;

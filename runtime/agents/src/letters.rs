@@ -7,9 +7,9 @@
 use crate::agent::request::{Reply, request};
 use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
-use crate::draft::commit;
 use crate::stopping;
 use crate::workflows::letters::check_droppable;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_agent_core::Request;
@@ -19,7 +19,7 @@ use synod_core::apply::DeadLetter;
 use synod_core::command::Command;
 use synod_core::kb::Position;
 use synod_core::subject::Opened;
-use synod_space::Space;
+use synod_space::{Space, commit_command};
 use synod_term::Term;
 
 /// An agent's name in the space, and its letters.
@@ -39,73 +39,77 @@ impl Letters {
     }
 
     /// Hands letters to the agent's handler again. Returns the result of each.
-    pub async fn retry(
-        &self,
-        name: &str,
-        which: &LettersRequest,
-    ) -> Result<Vec<RetriedLetter>, ErrorBody> {
-        self.context.wait_for_start(name).await?;
-        let agent = self.context.find_in_open_space(name)?;
-        let (_, letters) = self.letters_of(&agent).await?;
-        let chosen = choose(name, letters, which)?;
-        let not_running = || {
-            let text = match agent.status.state() {
-                State::Paused => format!(
-                    "the agent {name} is paused. Fix the program, then run `synod agent reload \
+    pub fn retry<'a>(
+        &'a self,
+        name: &'a str,
+        which: &'a LettersRequest,
+    ) -> BoxFuture<'a, Result<Vec<RetriedLetter>, ErrorBody>> {
+        Box::pin(async move {
+            self.context.wait_for_start(name).await?;
+            let agent = self.context.find_in_open_space(name)?;
+            let (_, letters) = self.letters_of(&agent).await?;
+            let chosen = choose(name, letters, which)?;
+            let not_running = || {
+                let text = match agent.status.state() {
+                    State::Paused => format!(
+                        "the agent {name} is paused. Fix the program, then run `synod agent reload \
                      {name}`"
-                ),
-                State::Standby => format!(
-                    "the agent {name} {}: retry its letters there",
-                    agent.status.run_state().why.unwrap_or_default()
-                ),
-                _ => format!(
-                    "the agent {name} is not running: start it with `synod run`, then retry"
-                ),
+                    ),
+                    State::Standby => format!(
+                        "the agent {name} {}: retry its letters there",
+                        agent.status.run_state().why.unwrap_or_default()
+                    ),
+                    _ => format!(
+                        "the agent {name} is not running: start it with `synod run`, then retry"
+                    ),
+                };
+                error(Code::Stopped, text)
             };
-            error(Code::Stopped, text)
-        };
-        if !agent.status.is_running() {
-            return Err(not_running());
-        }
-        let retry = Request::Retry(chosen.keys().copied().collect());
-        let mut outcomes = BTreeMap::new();
-        for reply in request(&agent.requests, retry).await.ok_or_else(not_running)? {
-            if let Reply::Retried(position, outcome) = reply {
-                outcomes.insert(position, outcome);
+            if !agent.status.is_running() {
+                return Err(not_running());
             }
-        }
-        let mut all = Vec::new();
-        for (position, letter) in chosen {
-            let unhandled = || Err("the agent stopped before it handled the event".to_owned());
-            let why = outcomes.remove(&position).unwrap_or_else(unhandled).err();
-            all.push(RetriedLetter {
-                position: position.to_string(),
-                event: event_text(&letter.event),
-                outcome: if why.is_none() { "handled" } else { "kept" }.to_owned(),
-                why,
-            });
-        }
-        Ok(all)
+            let retry = Request::Retry(chosen.keys().copied().collect());
+            let mut outcomes = BTreeMap::new();
+            for reply in request(&agent.requests, retry).await.ok_or_else(not_running)? {
+                if let Reply::Retried(position, outcome) = reply {
+                    outcomes.insert(position, outcome);
+                }
+            }
+            let mut all = Vec::new();
+            for (position, letter) in chosen {
+                let unhandled = || Err("the agent stopped before it handled the event".to_owned());
+                let why = outcomes.remove(&position).unwrap_or_else(unhandled).err();
+                all.push(RetriedLetter {
+                    position: position.to_string(),
+                    event: event_text(&letter.event),
+                    outcome: if why.is_none() { "handled" } else { "kept" }.to_owned(),
+                    why,
+                });
+            }
+            Ok(all)
+        })
     }
 
     /// Removes letters from the space's state, and returns them.
-    pub async fn remove(
-        &self,
-        name: &str,
-        which: &LettersRequest,
-    ) -> Result<Vec<LetterInfo>, ErrorBody> {
-        let agent = self.context.find_in_open_space(name)?;
-        let (known, letters) = self.letters_of(&agent).await?;
-        let chosen = choose(name, letters, which)?;
-        if chosen.is_empty() {
-            return Ok(Vec::new());
-        }
-        for (position, letter) in &chosen {
-            check_droppable(&agent.space, name, *position, &letter.event).await?;
-        }
-        let positions = chosen.keys().copied().collect();
-        commit(&agent.space, &Command::DropLetters { agent: known, positions }).await?;
-        Ok(chosen.iter().map(letter_info).collect())
+    pub fn remove<'a>(
+        &'a self,
+        name: &'a str,
+        which: &'a LettersRequest,
+    ) -> BoxFuture<'a, Result<Vec<LetterInfo>, ErrorBody>> {
+        Box::pin(async move {
+            let agent = self.context.find_in_open_space(name)?;
+            let (known, letters) = self.letters_of(&agent).await?;
+            let chosen = choose(name, letters, which)?;
+            if chosen.is_empty() {
+                return Ok(Vec::new());
+            }
+            for (position, letter) in &chosen {
+                check_droppable(&agent.space, name, *position, &letter.event).await?;
+            }
+            let positions = chosen.keys().copied().collect();
+            commit_command(&agent.space, &Command::DropLetters { agent: known, positions }).await?;
+            Ok(chosen.iter().map(letter_info).collect())
+        })
     }
 
     async fn letters_of(&self, agent: &AgentHandle) -> Result<Known, ErrorBody> {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::agenda::Pace;
 use synod_api::lock;
+use synod_http::Request;
 use tokio::time::{Instant, sleep};
 
 /// From so many lanes on, those that hold nothing back are removed.
@@ -75,10 +76,17 @@ impl Lane {
     }
 
     /// Notes the response to a request, with the pause that it asks for if it is a refusal for too many requests.
-    pub(crate) fn answered(&self, began: Instant, throttling: Option<Duration>) {
+    pub(crate) fn answered(&self, request: &Request, began: Instant, throttling: Option<Duration>) {
         let began = began.duration_since(self.origin).as_micros() as u64;
         match throttling {
-            Some(pause) => lock(&self.pace).refused(began, self.now(), pause.as_micros() as u64),
+            Some(pause) => {
+                lock(&self.pace).refused(
+                    request.fingerprint(),
+                    began,
+                    self.now(),
+                    pause.as_micros() as u64,
+                );
+            }
             None => lock(&self.pace).accepted(began),
         }
     }

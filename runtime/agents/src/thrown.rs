@@ -10,6 +10,7 @@ use crate::file_names::as_original;
 use crate::goal::frames::{argument, reason_of};
 use crate::goal::{Goal, SideEvent};
 use crate::log::{MAX_LINE_BYTES, Seal};
+use crate::refusals;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use synod_api::clock::unix_micros;
 use synod_api::{Code, ErrorBody, error, lock};
 use synod_core::subject::user_subject;
 use synod_prolog::frame::{Caller, Export, GoalKind, GoalText, SourceFile};
+use synod_prolog::stored_secret;
 use synod_term::Term;
 
 /// The most places of errors that are remembered for one program.
@@ -48,7 +50,7 @@ impl Thrown {
         let user = goal.context.caller.as_ref().filter(|_| self.is_hidden_from(goal));
         let (Some(user), GoalText::Typed { name, .. }) = (user, &goal.text) else {
             return self
-                .refusal()
+                .refusal(goal)
                 .unwrap_or_else(|| error(Code::Threw, self.text + hint).because(reason));
         };
         let id = format!("{:016x}", RandomState::new().hash_one(unix_micros()));
@@ -101,8 +103,8 @@ impl Thrown {
     pub(crate) fn is_hidden_from(&self, goal: &Goal) -> bool {
         match goal.context.caller.as_ref().map(|it| it.role.as_str()) {
             _ if !matches!(goal.text, GoalText::Typed { .. }) => false,
-            Some(Caller::USER) => self.outline().is_some(),
-            Some(Caller::WEBHOOK) => self.refusal().is_none(),
+            Some(Caller::USER) => self.outline().is_some() && self.refusal(goal).is_none(),
+            Some(Caller::WEBHOOK) => self.refusal(goal).is_none(),
             _ => false,
         }
     }
@@ -130,6 +132,10 @@ impl Thrown {
         // What cannot be looked at may be an error.
         let Some(ball) = self.decoded() else { return unknown() };
         if ball.functor() == Some(("error", 2)) {
+            let culprit = argument(&ball, 0).and_then(|it| argument(it, 2)?.predicate());
+            if culprit.is_some_and(|(by, _)| ball == stored_secret(by)) {
+                return Some(ball.to_string());
+            }
             return argument(&ball, 0).map(|formal| format!("error({},_)", without_values(formal)));
         }
         // Such an exception of another agent arrives as its text.
@@ -137,12 +143,13 @@ impl Thrown {
         text.trim_start_matches("@(").starts_with("error(").then(unknown)?
     }
 
-    /// Returns the error for `refuse/1`, whose reason is meant for the caller.
-    pub(crate) fn refusal(&self) -> Option<ErrorBody> {
-        let ball = self.decoded().filter(|it| it.functor() == Some(("refused", 1)))?;
-        let why = argument(&ball, 0)?;
-        let message: String = why.as_text().map_or_else(|| why.to_string(), Into::into);
-        Some(ErrorBody { data: json_of(why).map(Box::new), ..error(Code::Refused, message) })
+    /// Returns the error that is meant for the caller: that of `refuse/1`, or of a column's constraint in a typed call. The
+    /// sender of a webhook can do nothing about a constraint, so there it stays an error for the operator.
+    pub(crate) fn refusal(&self, goal: &Goal) -> Option<ErrorBody> {
+        let ball = self.decoded()?;
+        let is_webhook = goal.context.caller.as_ref().is_some_and(|it| it.role == Caller::WEBHOOK);
+        let is_told = matches!(goal.text, GoalText::Typed { .. }) && !is_webhook;
+        refusals::of_call(&ball).or_else(|| refusals::of_constraint(&ball).filter(|_| is_told))
     }
 
     fn decoded(&self) -> Option<Term> {
@@ -248,14 +255,6 @@ fn definition(files: &[SourceFile], name: &str) -> Option<String> {
     let signature = format!("{name}(");
     find(&|text| Export::first_clause(text, name))
         .or_else(|| find(&|text| text.lines().position(|line| line.contains(&signature))))
-}
-
-/// Returns a reason as JSON, if it is a JSON object or array, or a dict.
-fn json_of(reason: &Term) -> Option<serde_json::Value> {
-    let Term::Compound(..) = reason else { return None };
-    let text = synod_json::to_text(reason)
-        .or_else(|_| synod_json::to_text(&synod_json::from_dicts(reason)));
-    serde_json::from_str(&text.ok()?).ok()
 }
 
 #[cfg(test)]

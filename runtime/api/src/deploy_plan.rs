@@ -13,6 +13,12 @@ pub struct DeployPlan {
     pub migrations: Vec<String>,
     /// The predicates whose facts no program would read.
     pub orphaned_facts: Vec<String>,
+    /// The columns, and fields of records, that keep their values under another name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub renames: Vec<String>,
+    /// The exports and outputs that the program no longer has, with the agents that use them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_exports: Vec<String>,
     /// The declared schedules that are added, changed or removed.
     pub schedules: Vec<ScheduleChange>,
     /// Where the space's schedules differ from those that `on(start)` sets. A deployment does not run that handler.
@@ -39,8 +45,10 @@ pub struct DeployPlan {
 impl DeployPlan {
     /// Returns its sentences about what may be a mistake. A reply also has them among its warnings.
     pub fn warnings(&self) -> Vec<String> {
-        let texts =
-            self.orphaned_facts.iter().chain(&self.start_schedules).chain(&self.workflows).cloned();
+        let Self { orphaned_facts, renames, removed_exports, start_schedules, workflows, .. } =
+            self;
+        let texts = [orphaned_facts, renames, removed_exports, start_schedules, workflows];
+        let texts = texts.into_iter().flatten().cloned();
         texts.chain(self.unhandled.iter().map(UnhandledWork::to_string)).collect()
     }
 }

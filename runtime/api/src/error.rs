@@ -21,7 +21,8 @@ pub struct ErrorBody {
     /// What programs can tell apart within a code. 0.2.0 does not say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
-    /// With `refused`: the argument of `refuse/1`, if that is a JSON object or array.
+    /// With `refused`: the argument of `refuse/1`, if that is a JSON object or array, or the broken constraint. With the
+    /// reason `refused`: the `text` and the `value` of that argument.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<Box<serde_json::Value>>,
 }
@@ -36,6 +37,8 @@ pub enum Reason {
     OutOfWindow,
     /// Its goal may only read, and would write or send something.
     WouldWrite,
+    /// Its goal has called `refuse/1`.
+    Refused,
     /// One of a later release.
     #[serde(other)]
     Other,
@@ -63,7 +66,7 @@ pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
 /// An error or a warning in a program or a goal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {
-    /// `error` or `warning`.
+    /// `error` or `warning`. `synod check` also has `note`.
     pub severity: String,
     /// The file; empty in a goal.
     pub file: String,

@@ -1,7 +1,8 @@
 //! Times as people write them. What has no zone is in UTC, as all times that Synod shows.
 
 use crate::rfc3339;
-use chrono::{DateTime, Days, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
+use jiff::SignedDuration;
+use jiff::civil::{Date, DateTime, Time};
 
 /// Examples of the forms, for error messages.
 pub const EXAMPLES: &str = "2025-01-31T09:30:00Z, 2025-01-31, 09:30, 2h ago or yesterday (UTC)";
@@ -21,31 +22,26 @@ pub fn parse(text: &str, now: u64) -> Option<u64> {
     if exact.is_some() {
         return exact;
     }
-    let now = DateTime::from_timestamp_micros(i64::try_from(now).ok()?)?.naive_utc();
-    let midnight = |date: NaiveDate| date.and_time(NaiveTime::MIN);
+    let now = rfc3339::civil(now)?;
     let lower = text.to_lowercase();
     let found = match &*lower {
         "now" => now,
-        "today" => midnight(now.date()),
-        "yesterday" => midnight(now.date().checked_sub_days(Days::new(1))?),
+        "today" => now.start_of_day(),
+        "yesterday" => now.yesterday().ok()?.start_of_day(),
         _ => ago(&lower, now)
-            .or_else(|| NaiveDate::parse_from_str(text, "%Y-%m-%d").ok().map(midnight))
+            .or_else(|| Date::strptime("%Y-%m-%d", text).ok().map(DateTime::from))
+            .or_else(|| DATE_TIMES.iter().find_map(|format| DateTime::strptime(format, text).ok()))
             .or_else(|| {
-                let mut parsed = DATE_TIMES.iter();
-                parsed.find_map(|format| NaiveDateTime::parse_from_str(text, format).ok())
-            })
-            .or_else(|| {
-                let time =
-                    TIMES.iter().find_map(|format| NaiveTime::parse_from_str(text, format).ok())?;
-                let today = now.date().and_time(time);
-                if today <= now { Some(today) } else { today.checked_sub_days(Days::new(1)) }
+                let time = TIMES.iter().find_map(|format| Time::strptime(format, text).ok())?;
+                let today = now.date().to_datetime(time);
+                if today <= now { Some(today) } else { today.yesterday().ok() }
             })?,
     };
-    Some(u64::try_from(found.and_utc().timestamp_micros()).unwrap_or(0))
+    Some(rfc3339::micros(found))
 }
 
 /// Parses `2h ago`, `90 minutes ago` and the like.
-fn ago(text: &str, now: NaiveDateTime) -> Option<NaiveDateTime> {
+fn ago(text: &str, now: DateTime) -> Option<DateTime> {
     let amount = text.strip_suffix("ago")?.trim();
     let digits = amount.find(|c: char| !c.is_ascii_digit())?;
     let number: i64 = amount[..digits].parse().ok()?;
@@ -57,7 +53,7 @@ fn ago(text: &str, now: NaiveDateTime) -> Option<NaiveDateTime> {
         "w" | "week" | "weeks" => 7 * 86_400,
         _ => return None,
     };
-    now.checked_sub_signed(TimeDelta::try_seconds(number.checked_mul(seconds)?)?)
+    Some(now.saturating_sub(SignedDuration::from_secs(number.checked_mul(seconds)?)))
 }
 
 #[cfg(test)]
@@ -75,6 +71,8 @@ mod tests {
             ("2026-02-28T09:30", "2026-02-28T09:30:00Z"),
             ("2026-02-28 09:30:15.25", "2026-02-28T09:30:15.25Z"),
             ("2026-02-28", "2026-02-28T00:00:00Z"),
+            ("2026-2-8 9:05", "2026-02-08T09:05:00Z"),
+            ("9:30", "2026-03-01T09:30:00Z"),
             ("10:30", "2026-03-01T10:30:00Z"),
             ("12:30", "2026-02-28T12:30:00Z"),
             ("2h ago", "2026-03-01T10:00:00.5Z"),

@@ -7,6 +7,7 @@ use aide::openapi::Operation;
 use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequest, Request};
+use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -56,32 +57,34 @@ pub struct RawBody(
 
 impl RawBody {
     /// Reads a body.
-    pub async fn read(body: Body) -> Result<Self, ApiError> {
-        let body = Limited::new(body, MAX_BODY_BYTES);
-        let bytes = match tokio::time::timeout(BODY_TIMEOUT, body.collect()).await {
-            Err(_) => {
-                let why = format!(
-                    "the body did not arrive within {} s: send it again",
-                    BODY_TIMEOUT.as_secs()
-                );
-                return Err(ApiError::new(Code::Slow, why));
-            }
-            Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                let why = format!(
-                    "the body is larger than {} KiB; send larger writes through /v1/propose",
-                    MAX_BODY_BYTES >> 10
-                );
-                return Err(ApiError::new(Code::TooLarge, why));
-            }
-            Ok(Err(error)) => {
-                return Err(ApiError::new(
-                    Code::BadRequest,
-                    format!("the request body was cut short: {error}; send it again"),
-                ));
-            }
-            Ok(Ok(body)) => body.to_bytes(),
-        };
-        Ok(Self(bytes))
+    pub fn read(body: Body) -> BoxFuture<'static, Result<Self, ApiError>> {
+        Box::pin(async move {
+            let body = Limited::new(body, MAX_BODY_BYTES);
+            let bytes = match tokio::time::timeout(BODY_TIMEOUT, body.collect()).await {
+                Err(_) => {
+                    let why = format!(
+                        "the body did not arrive within {} s: send it again",
+                        BODY_TIMEOUT.as_secs()
+                    );
+                    return Err(ApiError::new(Code::Slow, why));
+                }
+                Ok(Err(error)) if error.is::<LengthLimitError>() => {
+                    let why = format!(
+                        "the body is larger than {} KiB; send larger writes through /v1/propose",
+                        MAX_BODY_BYTES >> 10
+                    );
+                    return Err(ApiError::new(Code::TooLarge, why));
+                }
+                Ok(Err(error)) => {
+                    return Err(ApiError::new(
+                        Code::BadRequest,
+                        format!("the request body was cut short: {error}; send it again"),
+                    ));
+                }
+                Ok(Ok(body)) => body.to_bytes(),
+            };
+            Ok(Self(bytes))
+        })
     }
 }
 

@@ -13,7 +13,7 @@ pub struct Flag {
     pub value: Option<&'static str>,
     /// Its value if it is given without one.
     pub missing: Option<&'static str>,
-    /// Whether it takes several values. Otherwise a second value is refused.
+    /// Whether it takes several values. Otherwise the last one counts.
     pub is_repeatable: bool,
     /// Its help.
     pub about: &'static str,

@@ -2,27 +2,30 @@
 //!
 //! A [`Client`] opens a connection for each request, which takes 0.1 ms on a Unix socket. A [`Connection`] serves many
 //! requests.
+//!
+//! Each crate with verbs uses it. Its futures and bodies are boxed, so that HTTP and TLS are compiled only here.
 
 use crate::Failure;
 use crate::call_error::{CallError, bad_json, no_reply};
 use crate::events::Events;
 use crate::failover::{Attempts, Nodes, STATUS_TIMEOUT, is_idempotent};
-use crate::remote::Remote;
+use crate::remote::{Link, Remote};
+use crate::upload::{Upload, whole};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::body::{Body, Incoming};
+use futures_util::future::BoxFuture;
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::borrow::BorrowMut;
-use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_api::mark::MARKED_EVENTS;
 use synod_api::socket_path;
@@ -93,7 +96,11 @@ impl Client {
             .split(',')
             .map(|url| Remote::new(url.trim(), token, ca))
             .collect::<Result<_, _>>()?;
-        Ok(Self(Target::Remote(Arc::new(Nodes { all, current: 0.into() }))))
+        Ok(Self(Target::Remote(Arc::new(Nodes {
+            all,
+            current: 0.into(),
+            has_resent: false.into(),
+        }))))
     }
 
     /// The URL of the node that it asks over the network.
@@ -109,6 +116,11 @@ impl Client {
         self.several().is_some()
     }
 
+    /// Whether a transaction was sent again, so that an earlier copy of it may still be on its way.
+    pub fn has_resent(&self) -> bool {
+        self.several().is_some_and(|it| it.has_resent.load(Relaxed))
+    }
+
     fn several(&self) -> Option<&Nodes> {
         match &self.0 {
             Target::Remote(nodes) if nodes.all.len() > 1 => Some(nodes),
@@ -117,40 +129,44 @@ impl Client {
     }
 
     /// Sends a request to the first node that answers it.
-    async fn send(
-        &self,
+    fn send<'a>(
+        &'a self,
         method: Method,
-        path: &str,
-        accept: &str,
+        path: &'a str,
+        accept: &'a str,
         body: Bytes,
-    ) -> Result<Response<Incoming>, CallError> {
-        let mut attempts = Attempts::new();
-        loop {
-            let sent = async {
-                self.open()
-                    .await
-                    .map_err(|e| self.call_error(e))?
-                    .send(method.clone(), path, accept, body.clone())
-                    .await
-            };
-            let Some(nodes) = self.several() else { return sent.await };
-            let limit = if path.starts_with("/v1/status") { STATUS_TIMEOUT } else { Duration::MAX };
-            let why = match timeout(limit, sent).await {
-                Ok(Ok(reply)) => return Ok(reply),
-                Ok(Err(why)) => why,
-                Err(_) => CallError::NoReply("no node has answered in time".to_owned()),
-            };
-            if !attempts.go_on(nodes, &why, is_idempotent(&method, path, &body)).await {
-                // The last node cannot say that an earlier one has done nothing.
-                let is_verdict = matches!(&why, CallError::ErrorReply(it) if (402..500).contains(&it.code.status()));
-                let is_unknown = attempts.is_in_doubt && method != Method::GET && !is_verdict;
-                return Err(if is_unknown {
-                    CallError::NoReply("no node has confirmed the request".to_owned())
-                } else {
-                    why
-                });
+    ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
+        Box::pin(async move {
+            let mut attempts = Attempts::new();
+            loop {
+                let sent = async {
+                    self.open()
+                        .await
+                        .map_err(|e| self.call_error(e))?
+                        .send(method.clone(), path, accept, whole(body.clone()))
+                        .await
+                };
+                let Some(nodes) = self.several() else { return sent.await };
+                let limit =
+                    if path.starts_with("/v1/status") { STATUS_TIMEOUT } else { Duration::MAX };
+                let why = match timeout(limit, sent).await {
+                    Ok(Ok(reply)) => return Ok(reply),
+                    Ok(Err(why)) => why,
+                    Err(_) => CallError::NoReply("no node has answered in time".to_owned()),
+                };
+                if !attempts.go_on(nodes, &why, is_idempotent(&method, path, &body)).await {
+                    // The last node cannot say that an earlier one has done nothing.
+                    let is_verdict = matches!(&why, CallError::ErrorReply(it) if (402..500).contains(&it.code.status()));
+                    let is_unknown = attempts.is_in_doubt && method != Method::GET && !is_verdict;
+                    return Err(if is_unknown {
+                        CallError::NoReply("no node has confirmed the request".to_owned())
+                    } else {
+                        why
+                    });
+                }
+                nodes.has_resent.fetch_or(attempts.is_in_doubt && path == "/v1/transact", Relaxed);
             }
-        }
+        })
     }
 
     async fn events<T: DeserializeOwned>(
@@ -197,29 +213,34 @@ impl Client {
     }
 
     /// Whether a node listens on the socket. A killed node leaves its socket file behind.
-    pub async fn is_up(&self) -> Result<bool, Failure> {
-        self.choose().await?;
-        match self.open().await {
-            Ok(_) => Ok(true),
-            Err(ConnectError::NoNode) => Ok(false),
-            Err(ConnectError::Other(failure)) => Err(failure),
-        }
+    pub fn is_up(&self) -> BoxFuture<'_, Result<bool, Failure>> {
+        Box::pin(async move {
+            self.choose().await?;
+            match self.open().await {
+                Ok(_) => Ok(true),
+                Err(ConnectError::NoNode) => Ok(false),
+                Err(ConnectError::Other(failure)) => Err(failure),
+            }
+        })
     }
 
     /// Opens a connection.
-    pub async fn connect(&self) -> Result<Connection, CallError> {
-        self.choose().await?;
-        self.open().await.map_err(|error| self.call_error(error))
+    pub fn connect(&self) -> BoxFuture<'_, Result<Connection, CallError>> {
+        Box::pin(async move {
+            self.choose().await?;
+            self.open().await.map_err(|error| self.call_error(error))
+        })
     }
 
     /// Posts a body that may still grow while it is sent.
-    pub async fn post_stream<B>(&self, path: &str, body: B) -> Result<Response<Incoming>, CallError>
-    where
-        B: Body<Data = Bytes, Error = Infallible> + Send + 'static,
-    {
-        self.choose().await?;
-        let sender = self.handshake().await.map_err(|error| self.call_error(error))?;
-        send(sender, &self.head(), Method::POST, path, "application/cbor-seq", body).await
+    pub fn post_stream<'a>(
+        &'a self,
+        path: &'a str,
+        body: Upload,
+    ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
+        Box::pin(async move {
+            self.connect().await?.send(Method::POST, path, "application/cbor-seq", body).await
+        })
     }
 
     fn call_error(&self, error: ConnectError) -> CallError {
@@ -235,50 +256,46 @@ impl Client {
         })
     }
 
-    async fn open(&self) -> Result<Connection, ConnectError> {
-        Ok(Connection { sender: self.handshake().await?, head: self.head() })
+    fn open(&self) -> BoxFuture<'_, Result<Connection, ConnectError>> {
+        Box::pin(async move {
+            let other = |why: String| ConnectError::Other(Failure::error(why));
+            let data = match &self.0 {
+                Target::Folder(data) => data,
+                Target::Remote(nodes) => {
+                    let remote = nodes.current();
+                    let link = remote.connect().await.map_err(ConnectError::Other)?;
+                    let opened = self.handshake(link).await;
+                    return opened.map_err(|error| other(format!("{}: {error}", remote.at)));
+                }
+            };
+            let path = socket_path(data).map_err(|error| other(error.to_string()))?;
+            let shown = path.display();
+            let stream = UnixStream::connect(&path).await.map_err(|error| match error.kind() {
+                // A node that ends resets the connections that wait in its backlog.
+                ErrorKind::NotFound | ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => {
+                    ConnectError::NoNode
+                }
+                ErrorKind::PermissionDenied => other(format!(
+                    "{shown}: permission denied; run this command as the node's user"
+                )),
+                ErrorKind::WouldBlock => other(format!(
+                    "{shown}: too many clients are waiting to connect; try again in a moment"
+                )),
+                _ => other(format!("{shown}: {error}")),
+            })?;
+            if pid_of(&stream).is_some_and(is_ending) {
+                return Err(ConnectError::NoNode);
+            }
+            self.handshake(Box::new(stream))
+                .await
+                .map_err(|error| other(format!("{shown}: {error}")))
+        })
     }
 
-    async fn handshake<B>(&self) -> Result<SendRequest<B>, ConnectError>
-    where
-        B: Body<Data = Bytes, Error = Infallible> + Send + 'static,
-    {
-        let other = |why: String| ConnectError::Other(Failure::error(why));
-        let data = match &self.0 {
-            Target::Folder(data) => data,
-            Target::Remote(nodes) => {
-                let remote = nodes.current();
-                let link = remote.connect().await.map_err(ConnectError::Other)?;
-                let opened = http1::handshake(TokioIo::new(link)).await;
-                let (sender, connection) =
-                    opened.map_err(|error| other(format!("{}: {error}", remote.at)))?;
-                tokio::spawn(connection);
-                return Ok(sender);
-            }
-        };
-        let path = socket_path(data).map_err(|error| other(error.to_string()))?;
-        let shown = path.display();
-        let stream = UnixStream::connect(&path).await.map_err(|error| match error.kind() {
-            // A node that ends resets the connections that wait in its backlog.
-            ErrorKind::NotFound | ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset => {
-                ConnectError::NoNode
-            }
-            ErrorKind::PermissionDenied => {
-                other(format!("{shown}: permission denied; run this command as the node's user"))
-            }
-            ErrorKind::WouldBlock => other(format!(
-                "{shown}: too many clients are waiting to connect; try again in a moment"
-            )),
-            _ => other(format!("{shown}: {error}")),
-        })?;
-        if pid_of(&stream).is_some_and(is_ending) {
-            return Err(ConnectError::NoNode);
-        }
-        let (sender, connection) = http1::handshake(TokioIo::new(stream))
-            .await
-            .map_err(|error| other(format!("{shown}: {error}")))?;
+    async fn handshake(&self, link: Box<dyn Link>) -> hyper::Result<Connection> {
+        let (sender, connection) = http1::handshake(TokioIo::new(link)).await?;
         tokio::spawn(connection);
-        Ok(sender)
+        Ok(Connection { sender, head: self.head() })
     }
 
     /// Sends a GET request and returns the JSON of the reply.
@@ -309,9 +326,11 @@ impl Client {
     }
 
     /// The id of the node's process, if that is visible from here.
-    pub async fn pid(&self) -> Option<u32> {
-        let Target::Folder(data) = &self.0 else { return None };
-        pid_of(&UnixStream::connect(socket_path(data).ok()?).await.ok()?)
+    pub fn pid(&self) -> BoxFuture<'_, Option<u32>> {
+        Box::pin(async move {
+            let Target::Folder(data) = &self.0 else { return None };
+            pid_of(&UnixStream::connect(socket_path(data).ok()?).await.ok()?)
+        })
     }
 
     /// Sends a POST request and returns the JSON of the reply.
@@ -369,7 +388,7 @@ enum ConnectError {
 /// A connection that carries one request after another.
 #[derive(Debug)]
 pub struct Connection {
-    sender: SendRequest<Full<Bytes>>,
+    sender: SendRequest<Upload>,
     head: Head,
 }
 
@@ -381,7 +400,7 @@ impl Connection {
         path: &str,
         body: Bytes,
     ) -> Result<T, CallError> {
-        let reply = self.send(method, path, "application/json", body).await?;
+        let reply = self.send(method, path, "application/json", whole(body)).await?;
         parse_json(reply.into_body()).await
     }
 
@@ -395,62 +414,56 @@ impl Connection {
         self.head.key = Some(key);
     }
 
-    async fn send(
-        &mut self,
+    fn send<'a>(
+        &'a mut self,
         method: Method,
-        path: &str,
-        accept: &str,
-        body: Bytes,
-    ) -> Result<Response<Incoming>, CallError> {
-        send(&mut self.sender, &self.head, method, path, accept, Full::new(body)).await
+        path: &'a str,
+        accept: &'a str,
+        body: Upload,
+    ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
+        Box::pin(async move {
+            let head = &self.head;
+            let mut request = Request::builder()
+                .method(method)
+                .uri([&head.prefix, path].concat())
+                .header(HOST, &head.host);
+            if let Some(key) = &head.key {
+                request = request.header("idempotency-key", key);
+            }
+            if let Some(time) = head.wait {
+                request = request.header("prefer", format!("wait={}", time.as_secs()));
+            }
+            if let Some(authorization) = &head.authorization {
+                request = request.header(AUTHORIZATION, authorization);
+            }
+            let request = request
+                .header(ACCEPT, accept)
+                .header(CONTENT_TYPE, "application/json")
+                .body(body)
+                .map_err(|error| CallError::NoReply(error.to_string()))?;
+            let reply = self.sender.send_request(request).await.map_err(no_reply)?;
+            let status = reply.status();
+            if status.is_success() {
+                return Ok(reply);
+            }
+            let body = read_all(reply.into_body()).await?;
+            Err(match serde_json::from_slice(&body) {
+                Ok(error) => CallError::ErrorReply(error),
+                Err(_) => {
+                    CallError::NoReply(format!("the node answered with HTTP status {status}"))
+                }
+            })
+        })
     }
 }
 
-async fn send<B>(
-    mut sender: impl BorrowMut<SendRequest<B>>,
-    head: &Head,
-    method: Method,
-    path: &str,
-    accept: &str,
-    body: B,
-) -> Result<Response<Incoming>, CallError>
-where
-    B: Body + 'static,
-{
-    let mut request = Request::builder()
-        .method(method)
-        .uri([&head.prefix, path].concat())
-        .header(HOST, &head.host);
-    if let Some(key) = &head.key {
-        request = request.header("idempotency-key", key);
-    }
-    if let Some(time) = head.wait {
-        request = request.header("prefer", format!("wait={}", time.as_secs()));
-    }
-    if let Some(authorization) = &head.authorization {
-        request = request.header(AUTHORIZATION, authorization);
-    }
-    let request = request
-        .header(ACCEPT, accept)
-        .header(CONTENT_TYPE, "application/json")
-        .body(body)
-        .map_err(|error| CallError::NoReply(error.to_string()))?;
-    let reply = sender.borrow_mut().send_request(request).await.map_err(no_reply)?;
-    let status = reply.status();
-    if status.is_success() {
-        return Ok(reply);
-    }
-    let body = reply.into_body().collect().await.map_err(no_reply)?.to_bytes();
-    Err(match serde_json::from_slice(&body) {
-        Ok(error) => CallError::ErrorReply(error),
-        Err(_) => CallError::NoReply(format!("the node answered with HTTP status {status}")),
-    })
+fn read_all(body: Incoming) -> BoxFuture<'static, Result<Bytes, CallError>> {
+    Box::pin(async move { Ok(body.collect().await.map_err(no_reply)?.to_bytes()) })
 }
 
 /// Reads a whole body and parses it as JSON.
 pub async fn parse_json<T: DeserializeOwned>(body: Incoming) -> Result<T, CallError> {
-    let body = body.collect().await.map_err(no_reply)?.to_bytes();
-    serde_json::from_slice(&body).map_err(bad_json)
+    serde_json::from_slice(&read_all(body).await?).map_err(bad_json)
 }
 
 fn json(value: &impl Serialize) -> Result<Bytes, CallError> {

@@ -4,6 +4,7 @@ use crate::CallError;
 use crate::call_error::bad_json;
 use crate::stderr::say;
 use bytes::{Buf, BytesMut};
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::Response;
 use hyper::body::Incoming;
@@ -19,13 +20,19 @@ const MAX_MISSED: u32 = 6;
 /// The events of a reply.
 #[derive(Debug)]
 pub struct Events<T> {
+    stream: Stream,
+    of: PhantomData<T>,
+}
+
+/// What does not depend on the type of the events.
+#[derive(Debug)]
+struct Stream {
     body: Incoming,
     buffer: EventBuffer,
     /// Whether the mark of the end is still to come. Nodes up to 0.2.0 promise none.
     awaits_end: bool,
     /// Whether the connection can be lost without a sign.
     is_remote: bool,
-    of: PhantomData<T>,
 }
 
 impl<T: DeserializeOwned> Events<T> {
@@ -33,30 +40,37 @@ impl<T: DeserializeOwned> Events<T> {
         let awaits_end =
             reply.headers().get(CONTENT_TYPE).is_some_and(|it| has_marks(it.as_bytes()));
         let (body, buffer) = (reply.into_body(), EventBuffer::default());
-        Self { body, buffer, awaits_end, is_remote, of: PhantomData }
+        Self { stream: Stream { body, buffer, awaits_end, is_remote }, of: PhantomData }
     }
 
     /// Returns the next event, or `None` at the end of a stream that is whole. Warns while the node is cut off.
     pub async fn next(&mut self) -> Result<Option<T>, CallError> {
-        loop {
-            match self.buffer.take() {
-                Some(Streamed::Data(data)) => {
-                    return serde_json::from_slice(&data).map(Some).map_err(bad_json);
+        let data = self.stream.next_data().await?;
+        data.map(|data| serde_json::from_slice(&data).map_err(bad_json)).transpose()
+    }
+}
+
+impl Stream {
+    fn next_data(&mut self) -> BoxFuture<'_, Result<Option<BytesMut>, CallError>> {
+        Box::pin(async move {
+            loop {
+                match self.buffer.take() {
+                    Some(Streamed::Data(data)) => return Ok(Some(data)),
+                    Some(Streamed::Mark(Mark::Alive)) => {}
+                    Some(Streamed::Mark(Mark::CutOff(why))) => say(format_args!("synod: {why}")),
+                    Some(Streamed::Mark(Mark::Connected)) => {
+                        say(format_args!("synod: the node follows a leader again"))
+                    }
+                    Some(Streamed::Mark(Mark::End)) => self.awaits_end = false,
+                    Some(Streamed::Mark(Mark::Broken(why))) => return Err(broke_off(why)),
+                    None if self.receive().await? => {}
+                    None if self.awaits_end || !self.buffer.bytes.is_empty() => {
+                        return Err(broke_off("its end is missing"));
+                    }
+                    None => return Ok(None),
                 }
-                Some(Streamed::Mark(Mark::Alive)) => {}
-                Some(Streamed::Mark(Mark::CutOff(why))) => say(format_args!("synod: {why}")),
-                Some(Streamed::Mark(Mark::Connected)) => {
-                    say(format_args!("synod: the node follows a leader again"))
-                }
-                Some(Streamed::Mark(Mark::End)) => self.awaits_end = false,
-                Some(Streamed::Mark(Mark::Broken(why))) => return Err(broke_off(why)),
-                None if self.receive().await? => {}
-                None if self.awaits_end || !self.buffer.bytes.is_empty() => {
-                    return Err(broke_off("its end is missing"));
-                }
-                None => return Ok(None),
             }
-        }
+        })
     }
 
     /// Waits for more bytes. Returns false at the end of the body.

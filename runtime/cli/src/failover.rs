@@ -4,7 +4,7 @@ use crate::call_error::CallError;
 use crate::remote::Remote;
 use hyper::Method;
 use serde_json::Value;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use synod_api::Code;
 use tokio::time::{Instant, sleep};
@@ -19,6 +19,8 @@ pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(4);
 pub(crate) struct Nodes {
     pub(crate) all: Vec<Remote>,
     pub(crate) current: AtomicUsize,
+    /// Whether a transaction was sent again that may have arrived before.
+    pub(crate) has_resent: AtomicBool,
 }
 
 /// The attempts of one request.

@@ -38,5 +38,5 @@ pub use replacing::{BACKUP_MAGIC, check_replaceable, is_backup, is_data_folder};
 pub use signals::{Signals, until_stopped};
 pub use stderr::{eprint, say};
 pub use table::Table;
-pub use upload::{SourceReader, growing_body, upload};
+pub use upload::{SourceReader, Upload, growing_body, upload, whole};
 pub use verb::{Examples, Verb};

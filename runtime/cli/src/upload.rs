@@ -1,10 +1,11 @@
-//! Request bodies that are made while they are sent.
+//! Request bodies, also those that are made while they are sent.
 
 use crate::Failure;
 use bytes::Bytes;
 use futures_util::stream;
-use http_body_util::StreamBody;
-use hyper::body::{Body, Frame};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, Full, StreamBody};
+use hyper::body::Frame;
 use std::convert::Infallible;
 use std::io::{ErrorKind, Read};
 use std::task::{Context, Poll};
@@ -15,13 +16,19 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// Chunks that have been read and not sent.
 const MAX_CHUNKS: usize = 4;
 
+/// The body of a request.
+pub type Upload = UnsyncBoxBody<Bytes, Infallible>;
+
+/// Returns a body whose bytes are known.
+pub fn whole(bytes: Bytes) -> Upload {
+    Full::new(bytes).boxed_unsync()
+}
+
 /// The task that reads the source of a body.
 pub struct SourceReader(JoinHandle<std::io::Result<()>>);
 
 /// Returns a body with everything that `source` contains.
-pub fn upload(
-    mut source: impl Read + Send + 'static,
-) -> (impl Body<Data = Bytes, Error = Infallible> + Send + 'static, SourceReader) {
+pub fn upload(mut source: impl Read + Send + 'static) -> (Upload, SourceReader) {
     let (sender, mut queue) = mpsc::channel(MAX_CHUNKS);
     let reader = tokio::task::spawn_blocking(move || {
         loop {
@@ -42,18 +49,17 @@ pub fn upload(
 }
 
 /// Returns a body of the chunks that are sent to a queue. It ends when the queue's senders are gone.
-pub fn growing_body(
-    mut queue: UnboundedReceiver<Bytes>,
-) -> impl Body<Data = Bytes, Error = Infallible> + Send + 'static {
+pub fn growing_body(mut queue: UnboundedReceiver<Bytes>) -> Upload {
     body_of(move |cx| queue.poll_recv(cx))
 }
 
 fn body_of(
     mut next: impl FnMut(&mut Context<'_>) -> Poll<Option<Bytes>> + Send + 'static,
-) -> impl Body<Data = Bytes, Error = Infallible> + Send + 'static {
+) -> Upload {
     StreamBody::new(stream::poll_fn(move |cx| {
         next(cx).map(|chunk| Some(Ok::<_, Infallible>(Frame::data(chunk?))))
     }))
+    .boxed_unsync()
 }
 
 impl SourceReader {

@@ -23,6 +23,7 @@ pub mod readiness;
 pub mod receipt;
 pub mod registry;
 pub mod replies;
+pub mod restricted;
 pub mod retention;
 pub mod runs;
 #[cfg(test)]

@@ -15,6 +15,7 @@ pub const MAX_MIGRATIONS: usize = 1024;
 pub const STAGED: &str = "rebuild:$migration:";
 /// What the names of marks begin with.
 pub const MARKS: &str = "$migrated:";
+const WITHIN: &str = "$within";
 
 /// A migration that a program declares, or that follows from its columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +29,7 @@ pub struct Migration {
     /// The predicates of the new facts.
     pub to: Vec<Indicator>,
     /// If it follows from columns, and so has no rule in the program: the old fact and the new one. Each of their arguments is
-    /// a variable that they share, or a value.
+    /// a variable that they share, or a value. An argument of the new fact may also be made by [`within`].
     pub derived: Option<[Term; 2]>,
 }
 
@@ -60,17 +61,8 @@ impl Migration {
 
     /// Returns what a derived migration makes of a fact; `None` if that would lose a value.
     pub fn convert(&self, fact: &Term) -> Option<Term> {
-        let [old, Term::Compound(name, new)] = self.derived.as_ref()? else { return None };
-        let pairs = || old.parts().zip(fact.parts());
-        let is_kept = |(it, value): (&Term, &Term)| {
-            matches!(it, Term::Var(_)) || *it == value.clone().normalized()
-        };
-        let value_of = |it: &Term| match it {
-            Term::Var(_) => pairs().find(|pair| pair.0 == it).map(|pair| pair.1.clone()),
-            _ => Some(it.clone()),
-        };
-        let values = new.iter().map(value_of).collect::<Option<_>>()?;
-        pairs().all(is_kept).then(|| Term::Compound(name.clone(), values))
+        let [old, new] = self.derived.as_ref()?;
+        converted(old, new, fact)
     }
 
     /// The predicates that it changes.
@@ -103,6 +95,42 @@ impl fmt::Display for Migration {
             return write!(f, "{}, from {} to {to}", self.name, term(&self.from));
         }
         write!(f, ":- migration({}, {}, {to}).", Term::atom(&*self.name), term(&self.from))
+    }
+}
+
+/// Returns the argument of a derived migration that converts the records in a value by a rule of the same form.
+pub fn within(value: Term, [old, new]: [Term; 2]) -> Term {
+    Term::structure(WITHIN, [value, old, new])
+}
+
+fn converted(old: &Term, new: &Term, value: &Term) -> Option<Term> {
+    let pairs = || old.parts().zip(value.parts());
+    let is_kept = |(it, value): (&Term, &Term)| {
+        matches!(it, Term::Var(_)) || *it == value.clone().normalized()
+    };
+    let bound = |variable: &Term| pairs().find(|pair| pair.0 == variable).map(|pair| pair.1);
+    let value_of = |it: &Term| match it {
+        Term::Var(_) => bound(it).cloned(),
+        Term::Compound(name, args) if &**name == WITHIN => match &args[..] {
+            [variable @ Term::Var(_), old, new] => records_converted(old, new, bound(variable)?),
+            _ => Some(it.clone()),
+        },
+        _ => Some(it.clone()),
+    };
+    let Term::Compound(name, new) = new else { return None };
+    let values = new.iter().map(value_of).collect::<Option<_>>()?;
+    pairs().all(is_kept).then(|| Term::Compound(name.clone(), values))
+}
+
+/// Converts a record, or those in a list. An absent one stays.
+fn records_converted(old: &Term, new: &Term, value: &Term) -> Option<Term> {
+    match value {
+        Term::List(items) => {
+            let items = items.iter().map(|it| records_converted(old, new, it));
+            items.collect::<Option<_>>().map(Term::List)
+        }
+        _ if value.functor() == old.functor() => converted(old, new, value),
+        _ => Some(value.clone()),
     }
 }
 

@@ -32,8 +32,19 @@ pub struct Policy {
     pub interval: u64,
     /// The HTTP statuses that are retried, in place of the usual ones.
     pub retry_on: Option<Vec<u16>>,
-    /// Whether a goal commits each write by itself, and not all of them with its result.
-    pub commits_each: bool,
+    /// When a goal commits its writes.
+    pub commit: Commit,
+}
+
+/// The option `commit/1`, with the numbers that are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Commit {
+    /// With its result, if the goal can be one transaction.
+    Unsaid = 0,
+    /// Each by itself.
+    Each = 1,
+    /// With its result, or not at all.
+    Result = 2,
 }
 
 impl Policy {
@@ -45,7 +56,7 @@ impl Policy {
         concurrency: 8,
         interval: 0,
         retry_on: None,
-        commits_each: false,
+        commit: Commit::Unsaid,
     };
 
     /// Reads the options of `start_activity/3` for a goal.
@@ -93,7 +104,7 @@ impl Policy {
             }
             ("retry_on", [list]) => self.retry_on = Some(statuses(list)?),
             ("commit", [Term::Atom(when)]) if matches!(&**when, "each" | "result") => {
-                self.commits_each = &**when == "each";
+                self.commit = if &**when == "each" { Commit::Each } else { Commit::Result };
             }
             _ => return None,
         }
@@ -104,15 +115,11 @@ impl Policy {
     pub fn term(&self) -> Term {
         let Self { timeout, retries, backoff: (first, max), concurrency, interval, .. } = *self;
         let mut args = Vec::from([timeout, retries, first, max, concurrency].map(Term::integer));
-        if interval > 0 || self.retry_on.is_some() || self.commits_each {
+        if interval > 0 || self.retry_on.is_some() || self.commit != Commit::Unsaid {
             let list =
                 |all: &Vec<u16>| Term::List(all.iter().copied().map(Term::integer).collect());
             let statuses = self.retry_on.as_ref().map_or(Term::atom("usual"), list);
-            args.extend([
-                Term::integer(interval),
-                statuses,
-                Term::Integer(self.commits_each.into()),
-            ]);
+            args.extend([Term::integer(interval), statuses, Term::Integer(self.commit as i64)]);
         }
         Term::Compound("retry".into(), args)
     }
@@ -127,7 +134,11 @@ impl Policy {
             concurrency: at(4)?,
             interval: at(5).unwrap_or(0),
             retry_on: arguments(rule).get(6).and_then(statuses),
-            commits_each: at(7) == Some(1),
+            commit: match at(7) {
+                Some(1) => Commit::Each,
+                Some(2) => Commit::Result,
+                _ => Commit::Unsaid,
+            },
         })
     }
 }
@@ -165,6 +176,15 @@ pub fn attempt_in(goal: &Term) -> Option<(&Term, u64, bool)> {
         return None;
     };
     Some((work, number(origin).ok()?, *is_atomic == Term::Integer(1)))
+}
+
+/// Whether such a goal has thrown an error that it would not throw outside of a transaction.
+pub fn exceeds_transaction(ball: &Ball) -> bool {
+    let limits = ["transaction_size", "effects", "calls_of_conflicting_activity"];
+    let of_reads = errors::permission("access", "fresh_version", Term::atom("transaction"));
+    // A library predicate may put its own name into the context.
+    let is_same = |it: Ball| arguments(&it).first() == arguments(ball).first();
+    limits.map(errors::resource).into_iter().chain([of_reads]).any(is_same)
 }
 
 /// Returns the note by which such a goal passes its answer to the node, which commits the result in its place.

@@ -14,6 +14,7 @@ use synod_term::Term;
 /// The maximum size of a body, and of a response as a term. The rest of a term's size is left for the event or the fact
 /// around it, and for sealing that.
 pub const MAX_RESPONSE_BYTES: usize = 1_000_000;
+const SHOULD_RETRY: HeaderName = HeaderName::from_static("stripe-should-retry");
 /// A server's mistake must not put off the next attempt for ever.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -24,21 +25,29 @@ pub struct Answer {
     pub response: Term,
     /// The URL that has answered, after all redirects.
     pub url: Term,
+    head: Head,
+}
+
+/// What the head of a response says about another attempt.
+#[derive(Clone, Copy, Debug)]
+struct Head {
     status: u16,
     retry_after: Option<Duration>,
+    /// `Stripe-Should-Retry`.
+    should_retry: Option<bool>,
 }
 
 impl Answer {
     /// Returns the pause that the server asks for, which may be none, if it says that it gets too many requests.
     pub fn throttling(&self) -> Option<Duration> {
-        (self.status == 429).then(|| self.retry_after.unwrap_or_default())
+        (self.head.status == 429).then(|| self.head.retry_after.unwrap_or_default())
     }
 
     /// Returns the response if its status is 2xx.
     pub fn success(self) -> Result<Term, Failure> {
-        match self.status {
+        match self.head.status {
             200..300 => Ok(self.response),
-            status => Err(failure(self.response, status, self.retry_after)),
+            _ => Err(self.head.failure(self.response)),
         }
     }
 
@@ -49,15 +58,17 @@ impl Answer {
         secrets: &Secrets,
     ) -> Result<Self, Failure> {
         let (status, retry_after) = (head.status().as_u16(), retry_after(head.headers()));
+        let should_retry = header(head.headers(), SHOULD_RETRY).and_then(|it| it.parse().ok());
+        let said = Head { status, retry_after, should_retry };
         let too_large = || {
             let args = [Term::integer(status), Term::integer(MAX_RESPONSE_BYTES)];
-            failure(Term::structure("response_too_large", args), status, retry_after)
+            said.failure(Term::structure("response_too_large", args))
         };
         let body = &body.map_err(|why| match why {
             BodyError::TooLarge => too_large(),
             BodyError::Undecodable(text) => {
                 let args = [Term::integer(status), Term::string(text)];
-                failure(Term::structure("undecodable_response", args), status, retry_after)
+                said.failure(Term::structure("undecodable_response", args))
             }
         })?;
         let clean = |mut term| {
@@ -73,15 +84,20 @@ impl Answer {
         if !response.encode().is_ok_and(|bytes| bytes.len() <= MAX_RESPONSE_BYTES) {
             return Err(too_large());
         }
-        Ok(Self { response, url: clean(Term::string(head.url().as_str())), status, retry_after })
+        Ok(Self { response, url: clean(Term::string(head.url().as_str())), head: said })
     }
 }
 
-fn failure(why: Term, status: u16, retry_after: Option<Duration>) -> Failure {
-    // With `Retry-After`, a conflict says that an earlier request with this idempotency key is still running.
-    let is_in_use = status == 409 && retry_after.is_some();
-    let is_transient = is_in_use || matches!(status, 408 | 425 | 429 | 500..600);
-    Failure { why, is_transient, retry_after, status: Some(status) }
+impl Head {
+    fn failure(self, why: Term) -> Failure {
+        let Self { status, retry_after, should_retry } = self;
+        // With `Retry-After`, 403 is GitHub's rate limit, and 409 says that a request with this idempotency key still runs.
+        let is_put_off = matches!(status, 403 | 409) && retry_after.is_some();
+        let is_transient =
+            should_retry.unwrap_or(is_put_off || matches!(status, 408 | 425 | 429 | 500..600));
+        let is_open_conflict = status == 409 && !is_transient && should_retry.is_none();
+        Failure { why, is_transient, is_open_conflict, retry_after, status: Some(status) }
+    }
 }
 
 fn header(headers: &HeaderMap, name: HeaderName) -> Option<&str> {

@@ -11,6 +11,8 @@ pub struct Failure {
     pub why: Term,
     /// Whether another attempt may end differently.
     pub is_transient: bool,
+    /// Whether it is a 409 that does not say if it is final. It may mean that an earlier attempt still runs.
+    pub is_open_conflict: bool,
     /// How long the server has asked to wait before that.
     pub retry_after: Option<Duration>,
     /// The status of the response, if there was one.
@@ -20,7 +22,7 @@ pub struct Failure {
 impl Failure {
     /// A failure that another attempt would repeat.
     pub fn permanent(why: Term) -> Self {
-        Self { why, is_transient: false, retry_after: None, status: None }
+        Self { why, is_transient: false, is_open_conflict: false, retry_after: None, status: None }
     }
 
     /// `not_allowed(Text)`.
@@ -44,7 +46,7 @@ impl Failure {
     }
 
     pub(crate) fn transient(why: Term) -> Self {
-        Self { why, is_transient: true, retry_after: None, status: None }
+        Self { is_transient: true, ..Self::permanent(why) }
     }
 
     pub(crate) fn network(text: String) -> Self {

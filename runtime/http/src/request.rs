@@ -5,6 +5,7 @@ use bytes::Bytes;
 use percent_encoding::{CONTROLS, utf8_percent_encode};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use reqwest::{Method, Url};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 use synod_term::Term;
 
@@ -28,7 +29,7 @@ pub struct Request {
 }
 
 /// A part of a header's value.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) enum Piece {
     Text(String),
     Secret(String),
@@ -88,6 +89,12 @@ impl Request {
         let key = utf8_percent_encode(key, CONTROLS).to_string();
         self.suggest(HeaderName::from_static("idempotency-key"), key);
         self
+    }
+
+    /// Returns a number that its repeats share, within this process.
+    pub fn fingerprint(&self) -> u64 {
+        let key = self.headers.iter().find(|it| it.0 == "idempotency-key").map(|it| &it.1);
+        BuildHasherDefault::<DefaultHasher>::new().hash_one((&self.url, &self.body, key))
     }
 
     /// Its own timeout, if it has one.

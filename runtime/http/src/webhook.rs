@@ -6,10 +6,13 @@
 //! | `stripe` | `TIME.BODY` | the secret's text, with its `whsec_` | `v1=HEX`, beside `t=TIME` |
 //! | `standard` | `ID.TIME.BODY` | the base64 after `whsec_` | `v1,BASE64` |
 
-use data_encoding::{BASE64_NOPAD, HEXLOWER, HEXLOWER_PERMISSIVE};
+mod surrogates;
+
+use aws_lc_rs::{digest, hmac};
+use data_encoding::{BASE64_NOPAD, Encoding, HEXLOWER, HEXLOWER_PERMISSIVE};
 use percent_encoding::percent_decode_str;
 pub use reqwest::header::HeaderMap;
-use ring::{digest, hmac};
+use std::sync::LazyLock;
 use synod_term::Term;
 
 /// How far a signed time may be from the node's, in seconds. The libraries of Stripe and Standard Webhooks have the same.
@@ -120,7 +123,7 @@ impl Scheme {
         if timestamp.is_some_and(|it| it.abs_diff(now) > TOLERANCE_SECONDS) {
             return Err(Rejection::Stale);
         }
-        let payload = self.payload(body);
+        let payload = surrogates::mended(self.payload(body));
         let json = (self != Self::GitHub).then(|| synod_json::from_text(&payload).ok()).flatten();
         let member = |name| text_member(json.as_ref()?, name);
         let id = id.map(str::to_owned).or_else(|| member("id"));
@@ -217,7 +220,13 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 }
 
 fn base64(text: &str) -> Option<Vec<u8>> {
-    BASE64_NOPAD.decode(text.trim_end_matches('=').as_bytes()).ok()
+    // Senders make secrets of random letters, whose last one then has bits to spare. Their libraries ignore those.
+    static LENIENT: LazyLock<Option<Encoding>> = LazyLock::new(|| {
+        let mut rules = BASE64_NOPAD.specification();
+        rules.check_trailing_bits = false;
+        rules.encoding().ok()
+    });
+    LENIENT.as_ref()?.decode(text.trim_end_matches('=').as_bytes()).ok()
 }
 
 /// Returns a member of a JSON object, if it is a string with some text.

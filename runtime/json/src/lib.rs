@@ -8,8 +8,10 @@
 //! | `1`, `1.0` | the same integer, the nearest float |
 //! | `true`, `false`, `null` | these atoms; other atoms are written as strings |
 
+mod change;
 mod dicts;
 mod error;
+mod misspelt;
 mod path;
 mod read;
 mod relation;
@@ -19,6 +21,7 @@ mod signature;
 mod types;
 mod write;
 
+pub use change::{Difference, Misread};
 pub use dicts::from_dicts;
 pub use error::{Error, MAX_BYTES, MAX_DEPTH};
 pub use path::get;

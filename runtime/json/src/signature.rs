@@ -1,5 +1,6 @@
 //! The signature of a typed export, such as `add(+title:string, -id:integer)`.
 
+use crate::misspelt;
 use crate::read::from_text;
 use crate::types::{Column, Type, members_named, sides, without_default, wrong};
 use crate::write::to_text;
@@ -53,6 +54,28 @@ impl Field {
     }
 }
 
+/// Clients read an answer by its names, so a column that is renamed is lost to them.
+fn lost(old: &[Column], new: &[Column]) -> Vec<String> {
+    let of = |old: &Column| {
+        let Some(new) = new.iter().find(|it| it.name == old.name) else {
+            return vec![old.name.clone()];
+        };
+        let records = old.kind.record().zip(new.kind.record());
+        let within = records.into_iter().flat_map(|(old, new)| lost(&old.columns, &new.columns));
+        within.map(|it| format!("{}.{it}", old.name)).collect()
+    };
+    old.iter().flat_map(of).collect()
+}
+
+fn object_of(body: &str) -> Result<Term, String> {
+    let body = from_text(if body.trim().is_empty() { "{}" } else { body })
+        .map_err(|e| format!("the body: {e}"))?;
+    match body.functor() {
+        Some(("object", 1)) => Ok(body),
+        _ => Err("the body is not a JSON object: send the inputs by their names".to_owned()),
+    }
+}
+
 impl Signature {
     /// Reads a declaration. The error is a term to be thrown.
     pub fn of(head: &Term) -> Result<Self, Term> {
@@ -81,19 +104,32 @@ impl Signature {
         self.fields.iter().filter(|it| !it.is_input).map(|it| &it.column)
     }
 
+    /// Returns the outputs, and the fields of records within them, that a later signature lacks.
+    pub fn lost_outputs(&self, later: &Self) -> Vec<String> {
+        let outputs = |it: &Self| it.outputs().cloned().collect::<Vec<_>>();
+        lost(&outputs(self), &outputs(later))
+    }
+
     /// Returns the goal of a request. Its outputs are variables, numbered from 0. Other fields are ignored, since webhooks
-    /// and newer clients send them; a misspelt input without a default is missed all the same.
+    /// and newer clients send them.
     pub fn goal(&self, body: &str) -> Result<Term, String> {
-        let body = from_text(if body.trim().is_empty() { "{}" } else { body })
-            .map_err(|e| format!("the body: {e}"))?;
-        if body.functor() != Some(("object", 1)) {
-            return Err("the body is not a JSON object: send the inputs by their names".to_owned());
-        }
+        self.goal_of(&object_of(body)?)
+    }
+
+    /// The same, but refuses a field that is close to an omitted input. That suits a body which was written for this export.
+    pub fn goal_unless_misspelt(&self, body: &str) -> Result<Term, String> {
+        let body = object_of(body)?;
+        let goal = self.goal_of(&body)?;
+        let inputs = self.fields.iter().filter(|it| it.is_input).map(|it| &it.column);
+        misspelt::check(inputs, &body).map(|()| goal)
+    }
+
+    fn goal_of(&self, body: &Term) -> Result<Term, String> {
         let (mut args, mut outputs) = (Vec::new(), 0..);
         for Field { column, is_input, .. } in &self.fields {
             args.push(match is_input {
-                true => column.read(&body)?,
-                false if members_named(&body, &column.name).next().is_some() => {
+                true => column.read(body)?,
+                false if members_named(body, &column.name).next().is_some() => {
                     let name = &column.name;
                     return Err(format!("{name} is an output of {}: leave it out", self.name));
                 }

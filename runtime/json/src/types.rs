@@ -1,6 +1,7 @@
 //! The types of columns, and of the arguments of typed exports, as programs declare them.
 
 mod convert;
+mod dates;
 mod json_schema;
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,7 @@ const MAX_LEVELS: usize = 16;
 /// The value of `optional(Type)` that is absent.
 pub const NULL: &str = "null";
 
-const TYPES: &str = "use string, atom, integer, number, boolean, json, term, oneof(Atoms), list(Type), optional(Type), or a record such as point(x:number, y:number)";
+const TYPES: &str = "use string, atom, integer, number, boolean, date, time, json, term, oneof(Atoms), list(Type), optional(Type), or a record such as point(x:number, y:number)";
 
 /// The type of a column or an argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +34,10 @@ pub enum Type {
     Number,
     /// `true` or `false`.
     Boolean,
+    /// A day, as the string `"2027-01-31"` on both sides.
+    Date,
+    /// A float of seconds since 1970. In JSON it is a string of RFC 3339.
+    Time,
     /// Any value, as the term of `json_text/2`.
     Json,
     /// Any ground term. In JSON it is a string with its Prolog text.
@@ -67,12 +72,14 @@ pub struct Column {
     pub default: Option<Term>,
 }
 
-const PLAIN: [(&str, Type); 7] = [
+const PLAIN: [(&str, Type); 9] = [
     ("string", Type::String),
     ("atom", Type::Atom),
     ("integer", Type::Integer),
     ("number", Type::Number),
     ("boolean", Type::Boolean),
+    ("date", Type::Date),
+    ("time", Type::Time),
     ("json", Type::Json),
     ("term", Type::Term),
 ];

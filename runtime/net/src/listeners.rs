@@ -2,6 +2,7 @@
 
 use super::Net;
 use super::peers::stopping;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -197,25 +198,30 @@ impl Net {
     }
 
     /// Listens on a further address, now and at each start.
-    pub async fn listen(self: Arc<Self>, text: &str) -> Result<ListenerInfo, ErrorBody> {
-        let address = read_address(text)?;
-        // On a task of its own, so that a client that leaves does not leave it half done.
-        let added = tokio::spawn(async move {
-            let added = self.listeners.add(self.bridge().ok_or_else(stopping)?, address).await;
-            self.announce();
-            added
-        });
-        added.await.map_err(|_| stopping())?
+    pub fn listen(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<ListenerInfo, ErrorBody>> {
+        Box::pin(async move {
+            let address = read_address(text)?;
+            // On a task of its own, so that a client that leaves does not leave it half done.
+            let added = tokio::spawn(async move {
+                let added = self.listeners.add(self.bridge().ok_or_else(stopping)?, address).await;
+                self.announce();
+                added
+            });
+            added.await.map_err(|_| stopping())?
+        })
     }
 
     /// Ends a listener of [`listen`](Self::listen).
-    pub async fn stop_listening(self: Arc<Self>, text: &str) -> Result<(), ErrorBody> {
-        let address = split_peer_id(&read_address(text)?).0;
-        let removed = tokio::spawn(async move {
-            let removed = self.listeners.remove(self.bridge().ok_or_else(stopping)?, address).await;
-            self.announce();
-            removed
-        });
-        removed.await.map_err(|_| stopping())?
+    pub fn stop_listening(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<(), ErrorBody>> {
+        Box::pin(async move {
+            let address = split_peer_id(&read_address(text)?).0;
+            let removed = tokio::spawn(async move {
+                let removed =
+                    self.listeners.remove(self.bridge().ok_or_else(stopping)?, address).await;
+                self.announce();
+                removed
+            });
+            removed.await.map_err(|_| stopping())?
+        })
     }
 }

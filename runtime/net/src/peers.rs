@@ -2,6 +2,7 @@
 
 use super::directory::ReceivedRecord;
 use super::{Agent, Net, address, peer_id};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -193,23 +194,27 @@ impl Net {
     }
 
     /// Ends all connections with a peer, given by its id, its name or an address.
-    pub async fn disconnect(&self, text: &str) -> Result<String, ErrorBody> {
-        let bridge = self.bridge().ok_or_else(stopping)?;
-        let peers = match self.is_address(text) {
-            true => Vec::from_iter(bridge.peers_at(&read_address(text)?).await),
-            false => vec![self.peer(text)?],
-        };
-        match peers[..] {
-            [peer] if bridge.disconnect(peer).await => Ok(peer.to_string()),
-            [] | [_] => Err(error(Code::NotFound, format!("there is no connection with {text}"))),
-            _ => {
-                let ids = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-                Err(error(
-                    Code::Address,
-                    format!("several peers have the address {text}: give one of {ids}"),
-                ))
+    pub fn disconnect<'a>(&'a self, text: &'a str) -> BoxFuture<'a, Result<String, ErrorBody>> {
+        Box::pin(async move {
+            let bridge = self.bridge().ok_or_else(stopping)?;
+            let peers = match self.is_address(text) {
+                true => Vec::from_iter(bridge.peers_at(&read_address(text)?).await),
+                false => vec![self.peer(text)?],
+            };
+            match peers[..] {
+                [peer] if bridge.disconnect(peer).await => Ok(peer.to_string()),
+                [] | [_] => {
+                    Err(error(Code::NotFound, format!("there is no connection with {text}")))
+                }
+                _ => {
+                    let ids = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+                    Err(error(
+                        Code::Address,
+                        format!("several peers have the address {text}: give one of {ids}"),
+                    ))
+                }
             }
-        }
+        })
     }
 
     /// Adds an address to the address book. The bridge keeps connected to the peer there.

@@ -1,6 +1,7 @@
 //! Streams to other nodes, and the tokens that prove membership of shared spaces.
 
 use super::Net;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use synod_bridge::{PeerId, Stream};
@@ -22,17 +23,23 @@ impl Net {
     }
 
     /// Opens a stream to a node, and connects first if necessary.
-    pub async fn open_to(&self, place: &Place, name: &'static str) -> Result<Stream, String> {
-        let bridge = self.bridge().ok_or("the network is down")?;
-        if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
-            // A peer behind NAT or a firewall may connect long before a dial to it times out.
-            tokio::select! {
-                biased;
-                () = bridge.wait_connected(place.peer) => {}
-                reached = bridge.reach(place.peer, self.addresses_of(place.peer)) => reached?,
+    pub fn open_to<'a>(
+        &'a self,
+        place: &'a Place,
+        name: &'static str,
+    ) -> BoxFuture<'a, Result<Stream, String>> {
+        Box::pin(async move {
+            let bridge = self.bridge().ok_or("the network is down")?;
+            if bridge.free(place.peer, synod_bridge::Lane::Normal).is_none() {
+                // A peer behind NAT or a firewall may connect long before a dial to it times out.
+                tokio::select! {
+                    biased;
+                    () = bridge.wait_connected(place.peer) => {}
+                    reached = bridge.reach(place.peer, self.addresses_of(place.peer)) => reached?,
+                }
             }
-        }
-        bridge.open(place.peer, name).await.map_err(|e| e.to_string())
+            bridge.open(place.peer, name).await.map_err(|e| e.to_string())
+        })
     }
 
     /// Counts a rejected request or message of a peer.

@@ -5,6 +5,7 @@
 
 use super::Net;
 use crate::framing::{receive_json, send_json};
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -72,41 +73,50 @@ impl Net {
     }
 
     /// Asks a peer. `None` if it does not have the space. A former member learns by this of a recovery on this node.
-    pub async fn standing_of(&self, space: &Space, peer: PeerId) -> io::Result<Option<Standing>> {
-        let closed = || io::Error::other("the space is not open");
-        let (_, key) = self.routes.find(&space.id()).ok_or_else(closed)?;
-        let bridge = self.bridge().ok_or_else(closed)?;
-        let token = token(&key, space.generation(), &self.me.to_bytes(), &peer.to_bytes());
-        let is_survivor = self.recovered_at(space).is_some();
-        let request = Request { token: hex(&token), is_survivor };
-        let asked = async {
-            let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
-            send_json(&mut stream, &request).await?;
-            receive_json(&mut stream).await
-        };
-        tokio::time::timeout(ANSWER_TIMEOUT, asked).await?
+    pub fn standing_of<'a>(
+        &'a self,
+        space: &'a Space,
+        peer: PeerId,
+    ) -> BoxFuture<'a, io::Result<Option<Standing>>> {
+        Box::pin(async move {
+            let closed = || io::Error::other("the space is not open");
+            let (_, key) = self.routes.find(&space.id()).ok_or_else(closed)?;
+            let bridge = self.bridge().ok_or_else(closed)?;
+            let token = token(&key, space.generation(), &self.me.to_bytes(), &peer.to_bytes());
+            let is_survivor = self.recovered_at(space).is_some();
+            let request = Request { token: hex(&token), is_survivor };
+            let asked = async {
+                let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
+                send_json(&mut stream, &request).await?;
+                receive_json(&mut stream).await
+            };
+            tokio::time::timeout(ANSWER_TIMEOUT, asked).await?
+        })
     }
 
     /// Asks the connected members who was removed, while no leader tells this node.
-    pub async fn learn_of_removals(&self, space: &Space) {
-        if space.leaderless_for().is_none() || space.observer_status().is_some() {
-            return space.settle_removals().await;
-        }
-        let membership = space.membership();
-        let connected =
-            membership.members().values().filter(|it| self.reaches(&it.peer, &space.id()));
-        let peers = connected
-            .filter_map(|it| PeerId::from_bytes(&it.peer).ok())
-            .filter(|peer| *peer != self.me);
-        let own = membership.of_peer(&self.me.to_bytes()).map(|(id, _)| id);
-        let ask = async |peer| {
-            let Ok(Some(theirs)) = self.standing_of(space, peer).await else { return };
-            // After a recovery, each side has removed the other.
-            if theirs.generation == space.generation() {
-                space.hear_of_removals(theirs.removed.into_iter().filter(|id| Some(*id) != own));
+    pub fn learn_of_removals<'a>(&'a self, space: &'a Space) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if space.leaderless_for().is_none() || space.observer_status().is_some() {
+                return space.settle_removals().await;
             }
-        };
-        join_all(peers.map(ask)).await;
+            let membership = space.membership();
+            let connected =
+                membership.members().values().filter(|it| self.reaches(&it.peer, &space.id()));
+            let peers = connected
+                .filter_map(|it| PeerId::from_bytes(&it.peer).ok())
+                .filter(|peer| *peer != self.me);
+            let own = membership.of_peer(&self.me.to_bytes()).map(|(id, _)| id);
+            let ask = async |peer| {
+                let Ok(Some(theirs)) = self.standing_of(space, peer).await else { return };
+                // After a recovery, each side has removed the other.
+                if theirs.generation == space.generation() {
+                    space
+                        .hear_of_removals(theirs.removed.into_iter().filter(|id| Some(*id) != own));
+                }
+            };
+            join_all(peers.map(ask)).await;
+        })
     }
 
     fn recovered_at(&self, space: &Space) -> Option<u64> {

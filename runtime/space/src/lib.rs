@@ -15,6 +15,7 @@ mod availability;
 mod change_stream;
 mod clock;
 mod confirming;
+mod draft;
 mod fatal;
 mod feed;
 mod freshness;
@@ -65,8 +66,10 @@ pub use agenda::Summaries;
 use apply_thread::{ApplyInput, Replica, peek};
 pub use availability::{Reading, Restrictions, Unavailable};
 use bytes::Bytes;
+pub use draft::{Committed, commit_command, commit_draft, commit_or_find};
 pub use feed::{Changes, Feed, Published};
 pub use freshness::LocalRead;
+use futures_util::future::BoxFuture;
 pub use high_water::SyncedEnd;
 pub use history::History;
 pub use links::Answered;
@@ -88,6 +91,7 @@ use scrub::Scrubber;
 pub use session::NodeSession;
 pub use shared::Leader;
 use shared::Shared;
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -118,6 +122,9 @@ const INDEX_TIMEOUT: Duration = Duration::from_secs(5);
 /// The error of a request that an observer cannot carry out.
 pub const OBSERVER_ERROR: &str = "this node only observes the space: do it on a member, or join as one: `synod space \
     leave` here, then `synod space join TICKET`";
+
+/// One attempt to read the state.
+type Inspection = Box<dyn FnOnce(&mut State) -> Box<dyn Any + Send> + Send>;
 
 /// The handle to an open space. Cheap to clone.
 #[derive(Clone)]
@@ -221,15 +228,30 @@ impl Space {
         &self,
         with: impl FnOnce(&mut State) -> T + Clone + Send + 'static,
     ) -> Option<T> {
-        loop {
-            let (with, (sender, result)) = (with.clone(), oneshot::channel());
-            let inspect = move |state: &mut State| drop(sender.send(catch_damage(|| with(state))));
-            self.inner.apply.send(ApplyInput::Inspect(Box::new(inspect))).ok()?;
-            if let Ok(Ok(read)) = result.await {
-                return Some(read);
+        let reading = move || -> Inspection {
+            let with = with.clone();
+            Box::new(move |state| Box::new(with(state)))
+        };
+        self.read_untyped(Box::new(reading)).await?.downcast().ok().map(|read| *read)
+    }
+
+    /// Has no type parameter, so it is compiled once and not for each of its hundreds of callers.
+    fn read_untyped(
+        &self,
+        reading: Box<dyn Fn() -> Inspection + Send>,
+    ) -> BoxFuture<'_, Option<Box<dyn Any + Send>>> {
+        Box::pin(async move {
+            loop {
+                let (with, (sender, result)) = (reading(), oneshot::channel());
+                let inspect =
+                    move |state: &mut State| drop(sender.send(catch_damage(|| with(state))));
+                self.inner.apply.send(ApplyInput::Inspect(Box::new(inspect))).ok()?;
+                if let Ok(Ok(read)) = result.await {
+                    return Some(read);
+                }
+                self.wait_for_rebuild().await;
             }
-            self.wait_for_rebuild().await;
-        }
+        })
     }
 
     /// Passes the state to a function on this thread, unless another one has it. That saves two wake-ups, and is for

@@ -3,6 +3,7 @@
 
 use super::apply_thread::ApplyInput;
 use super::{NotProposed, OpenSpaceError, Space, proposal_error, setting};
+use futures_util::future::BoxFuture;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::State;
 use synod_core::log::disk::DiskError;
@@ -63,24 +64,26 @@ impl Space {
     }
 
     /// Sets or removes the setting that all members follow. This also works below the disk's reserve.
-    pub async fn retain_on_all_members(
+    pub fn retain_on_all_members(
         &self,
         retention: Option<Retention>,
-    ) -> Result<(), ErrorBody> {
-        let text = retention.map(|it| it.to_string()).unwrap_or_default();
-        for _ in 0..MAX_ATTEMPTS {
-            let stored = |state: &State| Registry::Settings.entry(state.kb(), SETTING_KEY);
-            let stored = self.read_state(stored).await;
-            let stored = stored.ok_or_else(|| proposal_error(&NotProposed::Stopping))?;
-            let (key, index) = (SETTING_KEY.to_owned(), stored.map_or(0, |it| it.index));
-            if self
-                .register(Registry::Settings, vec![Entry { key, index, text: text.clone() }])
-                .await?
-            {
-                return Ok(());
+    ) -> BoxFuture<'_, Result<(), ErrorBody>> {
+        Box::pin(async move {
+            let text = retention.map(|it| it.to_string()).unwrap_or_default();
+            for _ in 0..MAX_ATTEMPTS {
+                let stored = |state: &State| Registry::Settings.entry(state.kb(), SETTING_KEY);
+                let stored = self.read_state(stored).await;
+                let stored = stored.ok_or_else(|| proposal_error(&NotProposed::Stopping))?;
+                let (key, index) = (SETTING_KEY.to_owned(), stored.map_or(0, |it| it.index));
+                if self
+                    .register(Registry::Settings, vec![Entry { key, index, text: text.clone() }])
+                    .await?
+                {
+                    return Ok(());
+                }
             }
-        }
-        Err(error(Code::Busy, "others are changing the retention of this space: try again"))
+            Err(error(Code::Busy, "others are changing the retention of this space: try again"))
+        })
     }
 
     /// Removes what the retention in force does not keep.

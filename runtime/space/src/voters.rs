@@ -52,13 +52,16 @@ impl Space {
         if !Command::may_change_members(command) {
             self.check_confirmed()?;
         }
-        if !self.is_alone()
-            && self.membership().is_restricted(self.inner.shared.me)
-            && Command::is_administrative(command)
-        {
-            return Err(Unavailable::Restricted);
+        self.check_unrestricted()
+            .or_else(|why| synod_core::restricted::may_propose(command).then_some(()).ok_or(why))
+    }
+
+    /// Fails if this member has joined with a restricted ticket.
+    pub fn check_unrestricted(&self) -> Result<(), Unavailable> {
+        match !self.is_alone() && self.membership().is_restricted(self.inner.shared.me) {
+            true => Err(Unavailable::Restricted),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     /// The number of voters up to which this node promotes learners while it leads.

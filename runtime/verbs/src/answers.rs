@@ -1,7 +1,7 @@
 //! Prints the answers of a goal as they arrive: `X = 100.`, `true.`, `false.`, or one JSON object each.
 
 use super::csv_out::Sheet;
-use synod_api::{Code, GoalEvent, GoalRequest};
+use synod_api::{Code, ErrorBody, GoalEvent, GoalRequest, Reason};
 use synod_cli::{CallError, Client, Events, Failure, Global, Out, Verdict, eprint, say};
 
 /// How a goal ended.
@@ -60,6 +60,34 @@ pub(crate) async fn print(
         }
     }
     Err(went_away().into())
+}
+
+/// As [`print()`], for a transaction whose first events may be `read` already. Returns `None` after a refusal.
+pub(crate) async fn print_or_refusal(
+    out: &mut Out,
+    goal: &str,
+    read: Vec<GoalEvent>,
+    events: Result<Events<GoalEvent>, GoalError>,
+) -> Result<Option<Ended>, GoalError> {
+    let (mut events, mut read) = (events?, read.into_iter());
+    while let Some(event) = if read.len() > 0 { read.next() } else { events.next().await? } {
+        if matches!(&event, GoalEvent::Error(error) if print_refusal(out, error)?) {
+            return Ok(None);
+        }
+        if let Some(ended) = print_event(out, goal, event)? {
+            return Ok(Some(ended));
+        }
+    }
+    Err(went_away().into())
+}
+
+/// Prints an error as the refusal of an event is printed, if it is one of `refuse/1`. Returns whether it is.
+pub(crate) fn print_refusal(out: &mut Out, error: &ErrorBody) -> Result<bool, Failure> {
+    let ErrorBody { reason: Some(Reason::Refused), data: Some(why), .. } = error else {
+        return Ok(false);
+    };
+    out.either(why, format_args!("refused: {}", why["text"].as_str().unwrap_or_default()))?;
+    Ok(true)
 }
 
 fn went_away() -> CallError {

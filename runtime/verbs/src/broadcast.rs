@@ -65,7 +65,7 @@ impl Broadcast {
                 if !has_term(line) {
                     continue;
                 }
-                let bindings = args.clone().into_bindings()?;
+                let bindings = args.clone().into_bindings();
                 let sent =
                     send(&client, line, space.space.clone(), once, bindings, wait.clone()).await;
                 let place =
@@ -88,7 +88,7 @@ impl Broadcast {
             let line = format!("{count} events committed, up to index {index}");
             return global.answer(&json!({"events": count, "index": index}), line);
         }
-        let bindings = args.into_bindings()?;
+        let bindings = args.into_bindings();
         let (index, sent) = send(&client, &term, space.space, once, bindings, wait).await?;
         last_index.update(index);
         let verdict = match &sent.reply {

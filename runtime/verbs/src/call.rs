@@ -42,7 +42,7 @@ impl Call {
             space: self.space.or(space.map(|space| space.name)),
             limit: self.limit,
             min_index: last_index.as_ref().map_or(0, LastIndex::get),
-            bindings: self.args.into_bindings()?,
+            bindings: self.args.into_bindings(),
             ..GoalRequest::default()
         };
         let events = answers::ask(&client, "/v1/call", &request, true).await;

@@ -8,7 +8,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use synod_api::{ModuleInfo, ModuleText, ModuleVersionInfo, PublishRequest, Published};
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, table::bytes, units,
+    CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, say, table::bytes, units,
 };
 use synod_core::command::MAX_MODULE_BYTES;
 use synod_core::module_text;
@@ -124,6 +124,7 @@ async fn publish(
     let author = std::env::var("USER").ok().filter(|user| !user.is_empty());
     let request = PublishRequest { name, text, engine: engine.asked, space, author };
     let published: Published = client.post("/v1/modules", &request).await?;
+    published.warnings.iter().for_each(|it| say(format_args!("synod: warning: {it}")));
     let version = published.version.map(|version| format!(" as version {version}"));
     let version = version.unwrap_or_default();
     global.answer(&published, format_args!("published at index {}{version}", published.index))

@@ -61,8 +61,8 @@ impl Query {
                 goal: self.goal,
                 agent: self.agent,
                 space: self.space.space,
-                bindings: self.args.into_bindings()?,
-                act_as: self.user.into_request()?,
+                bindings: self.args.into_bindings(),
+                act_as: self.user.into_request(),
                 visitor: None,
             };
             return live::follow(global, &client, &request).await;
@@ -80,8 +80,8 @@ impl Query {
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             read_only: self.read_only,
-            bindings: self.args.into_bindings()?,
-            act_as: self.user.into_request()?,
+            bindings: self.args.into_bindings(),
+            act_as: self.user.into_request(),
             ..GoalRequest::default()
         };
         let may_miss = request.agent.is_some() && as_of.is_none();

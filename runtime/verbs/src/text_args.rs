@@ -3,7 +3,7 @@
 use clap::Args;
 use std::collections::BTreeMap;
 use synod_api::Binding;
-use synod_cli::{Failure, by_name};
+use synod_cli::by_name;
 
 /// The flag `--arg`.
 #[derive(Clone, Debug, Args)]
@@ -14,9 +14,9 @@ pub(crate) struct TextArgs {
 }
 
 impl TextArgs {
-    pub(crate) fn into_bindings(self) -> Result<BTreeMap<String, Binding>, Failure> {
-        let texts = by_name("--arg", self.args)?;
-        Ok(texts.into_iter().map(|(name, text)| (name, Binding::Text(text))).collect())
+    pub(crate) fn into_bindings(self) -> BTreeMap<String, Binding> {
+        let texts = by_name("--arg", self.args);
+        texts.into_iter().map(|(name, text)| (name, Binding::Text(text))).collect()
     }
 }
 

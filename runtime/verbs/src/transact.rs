@@ -6,7 +6,9 @@ use super::space_arg::SpaceArg;
 use super::text_args::TextArgs;
 use super::user_args::{UserArgs, has_users};
 use clap::Args;
-use synod_api::{Code, GoalRequest, Once, SessionOpened, SessionRequest};
+use synod_api::{
+    AbortRequest, Code, GoalEvent, GoalRequest, Once, Outcome, SessionOpened, SessionRequest,
+};
 use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
 
 /// The number of the only proposal in the session of a verb.
@@ -48,10 +50,23 @@ pub(crate) async fn open_session(
     Ok(Once { session, seq: FIRST_SEQ, acked: 0, proof })
 }
 
+/// Keeps all copies of a transaction from committing. Returns false if one has.
+async fn abort(client: &Client, space: &SpaceArg, once: Once) -> Result<bool, Failure> {
+    match client.post("/v1/abort", &AbortRequest { once, space: space.space.clone() }).await {
+        Ok(Outcome::Refused { .. }) => Ok(true),
+        Ok(Outcome::Committed { .. }) => Ok(false),
+        Ok(Outcome::Unknown { .. }) | Err(_) => {
+            let why =
+                "the transaction was sent to several nodes, and a copy of it may still commit";
+            Err(Failure::unknown(why, &format!("{}-{}", once.session, once.seq)))
+        }
+    }
+}
+
 /// Run a goal once, as an atomic transaction
 ///
-/// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails, nothing is
-/// written and the command exits with 1.
+/// Commits all of the goal's writes or none, and prints the answer as `synod query` does. If the goal fails or calls
+/// refuse/1, nothing is written and the command exits with 1.
 ///
 /// If the program exports nothing to(users), or the token is below admin, --as without --claim means --sender.
 #[derive(Debug, Args)]
@@ -77,7 +92,7 @@ impl Transact {
         let client = global.client()?;
         let (space, info) = self.space.for_goal(&client, self.agent.as_deref()).await?;
         let mut last_index = LastIndex::load(global, &info);
-        let mut act_as = self.user.into_request()?;
+        let mut act_as = self.user.into_request();
         // Released versions take `--as` for the sender. A user's name must not become one, since `forget` cannot erase senders.
         let is_sender = act_as.as_ref().is_some_and(|it| it.claims.is_empty())
             && !has_users(&client, &info.name, self.agent.as_deref()).await?;
@@ -90,7 +105,7 @@ impl Transact {
             // It follows the handlers of events that were broadcast on other nodes, too.
             min_index: last_index.get().max(info.index),
             once: Some(once),
-            bindings: self.args.into_bindings()?,
+            bindings: self.args.into_bindings(),
             act_as,
             ..GoalRequest::default()
         };
@@ -106,13 +121,33 @@ impl Transact {
             request.once = Some(once);
             events = client.post_events("/v1/transact", &request).await;
         }
+        let mut read = Vec::new();
+        if client.has_resent() {
+            while let Ok(stream) = &mut events
+                && let Ok(Some(event)) = stream.next().await
+            {
+                read.push(event);
+            }
+            let has_succeeded = matches!(read.last(), Some(GoalEvent::End { succeeded: true, .. }));
+            if !has_succeeded && !abort(&client, &space, once).await? {
+                // The node has the answer of the copy that has committed.
+                (read, events) = (Vec::new(), client.post_events("/v1/transact", &request).await);
+            }
+        }
+        let mut out = global.out().for_verdict();
+        // A refusal is the whole reply, unless the goal has printed something before.
+        if matches!(&events, Err(CallError::ErrorReply(error)) if answers::print_refusal(&mut out, error)?)
+        {
+            return Ok(Verdict::No);
+        }
         let events = events.map_err(|it| answers::unasked(it, &request, request.agent.is_some()));
-        let ended = answers::print(&mut global.out().for_verdict(), &request.goal, events).await;
+        let ended = answers::print_or_refusal(&mut out, &request.goal, read, events).await;
         let ended = ended.map_err(|error| match error {
             GoalError::Failure(failure) => failure,
             GoalError::Call(error) => error.for_proposal(&format!("{}-{}", once.session, once.seq)),
         });
         let ended = ended.map_err(|failure| failure.in_space(space.space.as_deref()))?;
+        let Some(ended) = ended else { return Ok(Verdict::No) };
         if global.verbosity() > 0 && ended.verdict == Verdict::Yes {
             say(format_args!("synod: committed at index {}", ended.index));
         }

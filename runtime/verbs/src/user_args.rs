@@ -23,9 +23,9 @@ pub(crate) struct UserArgs {
 }
 
 impl UserArgs {
-    pub(crate) fn into_request(self) -> Result<Option<ActAs>, Failure> {
-        let claims = by_name("--claim", self.claim)?.into_iter().collect();
-        Ok(self.user.map(|user| ActAs { user, claims }))
+    pub(crate) fn into_request(self) -> Option<ActAs> {
+        let claims = by_name("--claim", self.claim).into_iter().collect();
+        self.user.map(|user| ActAs { user, claims })
     }
 }
 

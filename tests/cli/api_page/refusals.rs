@@ -27,6 +27,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
     ("POST /v1/deployments/{name}/remove", "/v1/deployments/x/remove", "{}", "not_found"),
     ("GET /v1/calls", "/v1/calls?space=x", "", "not_found"),
     ("POST /v1/rpc/{agent}/{name}", "/v1/rpc/x/p", "{}", "not_found"),
+    ("POST /v1/rpc/{agent}/{name}/abort", "/v1/rpc/x/p/abort", "{}", "not_found"),
     ("POST /v1/rpc/{agent}/{name}/live", "/v1/rpc/x/p/live", "{}", "not_found"),
     ("GET /v1/rpc/{agent}/openapi.json", "/v1/rpc/x/openapi.json", "", "not_found"),
     ("POST /v1/groups/join", "", r#"{"group": ""}"#, "name"),

@@ -21,8 +21,8 @@ test(caught) :-
 test(mail_waits) :-
     start_workflow(a, ask(_)),
     Answer = ( workflow_status(a, running), signal_workflow(a, answer(1)), assertz(stock(1)) ),
-    catch(explore([Answer], [finally(( stock(1) -> ended(a, ok(_)) ; true ))]), failed([in_order(Steps, _)|_]), true),
-    expect(Steps == [Answer, deadline(a), wake(a)]).
+    in_order([Answer, deadline(a)]),
+    expect(ended(a, ok(ask(1)))).
 
 test(parks) :- start_workflow(b, buggy), signal_workflow(b, n(x)).
 test(parks_at_once) :- event(run(e, early)).

@@ -21,9 +21,6 @@ mod history;
 mod imports;
 mod operations;
 mod oracle;
-#[allow(dead_code, reason = "another test binary uses the rest of it")]
-#[path = "../../node/provider.rs"]
-mod provider;
 mod rebuilds;
 mod replicas;
 mod round;
@@ -40,7 +37,7 @@ use operations::Operation;
 use round::{Outcome, Plan};
 use std::sync::Mutex;
 
-const TEST: &str = "operator::routine_operations_lose_nothing";
+const TEST: &str = "contract::operator::routine_operations_lose_nothing";
 /// Its short walk has the riskiest operations: restores, rebuilds, a rollback and a lost volume.
 const USUAL_SEED: u64 = 184;
 /// Adds a mount namespace, so that the replicas' volumes end with the test.

@@ -3,10 +3,10 @@
 use super::books::Books;
 use super::clients::{Effect, Request, Sent};
 use super::derived;
-use super::provider::Call;
 use super::round::Round;
 use super::shop::{Card, SHOP, USUAL_ITEM, Version, charged_order};
 use super::violation::{Checked, Rule, eventually};
+use crate::provider::Call;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,8 @@
 
 use super::shop::SHOP;
 use super::violation::{Checked, Rule};
+use crate::group::Place;
+use crate::nodes::volume::Volume;
 use crate::support::setting;
 use crate::world::{Process, RunOutput, SYNOD, TIMEOUT, World, ask, is_running};
 use rustix::process::Signal;
@@ -10,7 +12,6 @@ use std::fs::OpenOptions;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ pub(super) const LISTED: usize = 3;
 pub(super) const MAX_REPLICAS: usize = 5;
 /// The ports of all rounds are above this one, and below those that the kernel hands out.
 const FIRST_PORT: usize = 10_000;
-/// The size of a volume. It takes only the memory that is used.
+/// The size of a volume.
 const VOLUME_BYTES: u64 = 1 << 30;
 const MIN_FREE_BYTES: u64 = 64 << 20;
 /// How long a client waits for an answer before it tries another replica.
@@ -29,18 +30,19 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const LOG_LINES: usize = 15;
 
 struct Replica {
-    world: World,
+    /// Apart from its place, so that clients read that while the operator works.
     process: Mutex<Option<Process>>,
+    volume: Volume,
+    place: Place,
 }
 
 pub(super) struct Replicas {
-    binary: String,
+    all: Vec<Replica>,
     /// Whether `synod up` grants permissions, and programs declare their needs and schedules. Not so in 0.3.0.
     pub(super) has_declarations: bool,
     /// Has the configuration, the programs and the backups.
     pub(super) files: World,
     first_port: usize,
-    all: Vec<Replica>,
 }
 
 pub(super) fn name(n: usize) -> String {
@@ -54,11 +56,15 @@ impl Replicas {
         let help = RunOutput::from(files.command_of(&binary, ["up", "--help"]).output().unwrap());
         let has_declarations = help.stdout.contains("--allow-http <");
         let first_port = FIRST_PORT + usize::from(round) * 2 * MAX_REPLICAS;
-        let replica = |_| Replica { world: World::new(), process: Mutex::new(None) };
+        let replica = |n| {
+            let mut place = Place::at(&name(n), &format!("127.0.0.1:{}", first_port + n), None);
+            place.binary.clone_from(&binary);
+            let volume = Volume::new(&place.world.data, VOLUME_BYTES);
+            Replica { process: Mutex::default(), volume, place }
+        };
         let all = (0..MAX_REPLICAS).map(replica).collect();
-        let replicas = Self { binary, has_declarations, files, first_port, all };
+        let replicas = Self { all, has_declarations, files, first_port };
         replicas.write_configuration();
-        (0..MAX_REPLICAS).for_each(|n| replicas.mount_volume(n));
         replicas
     }
 
@@ -67,7 +73,7 @@ impl Replicas {
             let path = self.files.program(secret, &secret.repeat(4));
             std::fs::set_permissions(path, PermissionsExt::from_mode(0o600)).unwrap();
         }
-        let peers: Vec<_> = (0..LISTED).map(|n| self.peer_address(n)).collect();
+        let peers: Vec<_> = (0..LISTED).map(|n| self.all[n].place.address()).collect();
         let mut text = format!(
             "cluster = {SHOP:?}\ncluster-peer = {peers:?}\ncluster-secret = \"cluster.secret\"\n\
              election-timeout = \"400ms\"\ndrain = \"1s\"\nmin-free = \"{}MiB\"\n",
@@ -89,22 +95,16 @@ impl Replicas {
         self.files.path().join(name).to_str().unwrap().to_owned()
     }
 
-    fn peer_address(&self, n: usize) -> String {
-        format!("127.0.0.1:{}", self.first_port + n)
-    }
-
     fn web_address(&self, n: usize) -> String {
-        self.peer_address(MAX_REPLICAS + n)
+        format!("127.0.0.1:{}", self.first_port + MAX_REPLICAS + n)
     }
 
     /// Starts a replica, and does not wait for it. Only the name and the ports differ between the replicas.
     pub(super) fn start(&self, n: usize) {
-        let Replica { world, process } = &self.all[n];
-        let mut command =
-            world.command_of(&self.binary, ["up", "--config", &self.file("synod.toml")]);
-        command.args(["--node", &name(n), "--listen", &self.peer_address(n)]);
-        command.args(["--web", &self.web_address(n)]);
-        let log = OpenOptions::new().create(true).append(true).open(world.path().join("log"));
+        let Replica { place, process, .. } = &self.all[n];
+        let mut command = place.up();
+        command.args(["--config", &self.file("synod.toml"), "--web", &self.web_address(n)]);
+        let log = OpenOptions::new().create(true).append(true).open(place.world.path().join("log"));
         command.stderr(log.unwrap());
         *process.lock().unwrap() = Some(Process::with_streams(command));
     }
@@ -135,40 +135,26 @@ impl Replicas {
 
     /// Gives a stopped replica an empty volume.
     pub(super) fn wipe(&self, n: usize) {
-        self.on_volume(n, "umount", &["--lazy"]);
-        self.mount_volume(n);
+        self.all[n].volume.wipe();
     }
 
     /// Leaves a replica's volume half of `--min-free`, or gives it its size back.
     pub(super) fn set_full(&self, n: usize, is_full: bool) {
-        let disk = rustix::fs::statvfs(&self.all[n].world.data).unwrap();
-        let used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
-        let size = if is_full { used + MIN_FREE_BYTES / 2 } else { VOLUME_BYTES };
-        self.on_volume(n, "mount", &["-o", &format!("remount,size={size}")]);
-    }
-
-    fn mount_volume(&self, n: usize) {
-        std::fs::create_dir_all(&self.all[n].world.data).unwrap();
-        let options = format!("size={VOLUME_BYTES},mode=0700");
-        self.on_volume(n, "mount", &["-t", "tmpfs", "-o", &options, "tmpfs"]);
-    }
-
-    fn on_volume(&self, n: usize, program: &str, flags: &[&str]) {
-        let done = Command::new(program).args(flags).arg(&self.all[n].world.data).status();
-        assert!(done.unwrap().success(), "{program} {flags:?} for r{n}");
+        self.all[n].volume.limit(is_full.then_some(MIN_FREE_BYTES / 2));
     }
 
     /// Runs `synod` with a replica's data folder. A command that hangs ends with status 124.
     pub(super) fn synod(&self, n: usize, args: &[&str]) -> RunOutput {
         let limit = (2 * TIMEOUT).as_secs().to_string();
-        let mut command = self.all[n].world.command_of("timeout", [&limit, &self.binary]);
+        let Place { world, binary, .. } = &self.all[n].place;
+        let mut command = world.command_of("timeout", [&limit, binary]);
         command.args(args).output().unwrap().into()
     }
 
     /// Sends a request to the control socket, which must succeed: GET if there is no body, else POST.
     pub(super) fn ask(&self, n: usize, path: &str, body: &Value) -> Checked<Value> {
         let method = if body.is_null() { "GET" } else { "POST" };
-        match ask(&self.all[n].world.data, method, path, body) {
+        match ask(&self.all[n].place.world.data, method, path, body) {
             Ok((200, answer)) => Ok(answer),
             other => Err(Rule::ReadyServes.violated(format!("r{n} answers {path} with {other:?}"))),
         }
@@ -222,7 +208,7 @@ impl Replicas {
     /// Returns what the started replicas say of themselves, for the report of a failure.
     pub(super) fn describe(&self) -> String {
         let describe = |n: usize| {
-            let log = std::fs::read_to_string(self.all[n].world.path().join("log")).unwrap();
+            let log = std::fs::read_to_string(self.all[n].place.world.path().join("log")).unwrap();
             let lines: Vec<_> = log.lines().filter(|it| !it.contains("connected ")).collect();
             let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
             let tail = LOG_LINES.to_string();
@@ -237,14 +223,5 @@ impl Replicas {
             format!("--- r{n}\n{}{last}\n", said.concat())
         };
         self.started().into_iter().map(describe).collect()
-    }
-}
-
-impl Drop for Replicas {
-    fn drop(&mut self) {
-        for n in 0..MAX_REPLICAS {
-            self.kill(n);
-            self.on_volume(n, "umount", &["--lazy"]);
-        }
     }
 }

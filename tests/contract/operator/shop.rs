@@ -3,7 +3,7 @@
 //! Most typed calls broadcast events, whose handlers write. A tip is written by its call, which a rebuild has to repeat.
 //! Nothing looks for duplicates: whatever happens twice leaves two facts.
 
-use super::provider::Call;
+use crate::provider::Call;
 use std::collections::BTreeSet;
 
 /// The name of the agent, and of its space.
@@ -13,17 +13,19 @@ pub(super) const USUAL_ITEM: u64 = 0;
 /// Items from this number on are not for sale, unless a version makes an exception.
 pub(super) const FIRST_UNSOLD_ITEM: u64 = 1000;
 
-/// Returns the part of the program for tips. Their coins have an optional column in every other edition, so deployments,
-/// rollbacks and rebuilds add and remove it.
+/// Returns the part of the program for tips. Their coins have an optional column in every other edition, and their record
+/// has an optional field in every third. So deployments, rollbacks and rebuilds add and remove these.
 fn tips(edition: u64) -> String {
     let (column, value) =
         if edition.is_multiple_of(2) { ("note:optional(string), ", "null, ") } else { ("", "") };
+    let (field, mark) =
+        if edition.is_multiple_of(3) { ("mark:optional(atom), ", "null, ") } else { ("", "") };
     format!(
-        r"stale(coin) :- count_facts(tipped(_, _), N), \+ count_facts(coin({value}_), N).
+        r"stale(coin) :- count_facts(tipped(_, _), N), \+ count_facts(coin({value}mint({mark}2027), _), N).
 :- agent(record(all)).
-:- replicated(coin({column}number:integer) + unique(number)).
+:- replicated(coin({column}from:mint({field}year:integer), number:integer) + unique(number)).
 :- exported(tip(+id:integer), [writes]).
-tip(Id) :- new_id(Number), assertz(tipped(Id, Number)), assertz(coin({value}Number))."
+tip(Id) :- new_id(Number), assertz(tipped(Id, Number)), assertz(coin({value}mint({mark}2027), Number))."
     )
 }
 

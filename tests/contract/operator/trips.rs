@@ -3,9 +3,9 @@
 use super::clients::is_committed;
 use super::history;
 use super::operations::Operation;
-use super::provider::Call;
 use super::round::Round;
 use super::violation::{Checked, Rule, eventually};
+use crate::provider::Call;
 use crate::support::has_swi;
 use serde_json::json;
 use std::time::Instant;
@@ -29,7 +29,10 @@ pub(super) fn answer(calls: &[Call]) -> &'static str {
     let id: u64 = path.rsplit('/').nth(1).unwrap().parse().unwrap();
     match calls.iter().filter(|it| it.path == *path).count() {
         ..=2 => "503 Service Unavailable",
-        _ if path.starts_with("/book/car/") && id % 4 == 2 => "409 Conflict",
+        // A bare 409 would be repeated for two minutes after each takeover.
+        _ if path.starts_with("/book/car/") && id % 4 == 2 => {
+            "409 Conflict\r\nStripe-Should-Retry: false"
+        }
         _ => "200 OK",
     }
 }

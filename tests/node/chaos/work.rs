@@ -1,7 +1,7 @@
 //! The clients' operations, and checks of their outcomes.
 
 use super::linear::{self, Call, Op};
-use crate::nodes::{Cluster, Session};
+use crate::nodes::cluster::{Cluster, Session};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

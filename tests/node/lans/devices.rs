@@ -169,6 +169,7 @@ echo "found at $address"
 "#;
 
 #[test]
+#[ignore = "needs Avahi; tests/long/stock runs it"]
 fn a_laptop_in_a_foreign_lan_opens_a_device_at_home_by_its_name() {
     let test = "lans::devices::a_laptop_in_a_foreign_lan_opens_a_device_at_home_by_its_name";
     let programs = ["avahi-daemon", "avahi-resolve", "dbus-daemon", "curl", "python3"];

@@ -1,39 +1,30 @@
 //! Two sites behind NAT, which are both 192.168.1.0/24 and have a switch that snoops, and an introducer between them. Each
 //! host is a network namespace, named by its site and the last number of its address: `a2`, `b10`.
 
+use crate::group::Place;
 use crate::mesh::has_tun;
-use crate::support::{cannot_run, installed, skip};
-use crate::world::{Node, Process, SYNOD, TIMEOUT, World, wait_for};
-use serde_json::{Value, json};
+use crate::nodes::namespace::Namespace;
+use crate::nodes::sites::or_skip;
+use crate::support::has_programs;
+use crate::world::{Node, Process, TIMEOUT, World, wait_for};
+use serde_json::Value;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::os::fd::AsFd;
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::sync::Arc;
 use synod_bench::{Impairment, LossyLink};
 
 const INTRODUCER: &str = "/ip4/203.0.113.1/tcp/4001";
 pub(super) const ALIASES: &str = "192.168.1.200-192.168.1.209";
 
-pub(super) struct Places {
-    prefix: String,
-    nodes: BTreeMap<String, Node>,
-    worlds: BTreeMap<String, World>,
-}
+pub(super) struct Places(BTreeMap<String, Place>);
 
 impl Places {
     /// Makes the hosts, or skips the test.
     pub(super) fn new(test: &str, hosts: &[&str], programs: &[&str]) -> Option<Self> {
-        if let Some(missing) = ["ip", "nft"].iter().chain(programs).find(|it| !installed(it)) {
-            skip(test, &format!("{missing} is not installed"));
-            return None;
-        }
-        let prefix = format!("syl{}{}", std::process::id(), test.len());
-        let mut places = Self { prefix, nodes: BTreeMap::new(), worlds: BTreeMap::new() };
-        if !has_tun(test) || !places.make("net") {
-            cannot_run(test, "network namespaces cannot be made");
-            return None;
-        }
+        (has_programs(test, programs) && has_tun(test)).then_some(())?;
+        let mut places = Self(BTreeMap::new());
+        places.add("net", or_skip(test, Namespace::new)?);
         places.sh(
             "net",
             "ip link add br0 type bridge; ip addr add 203.0.113.1/24 dev br0; ip link set br0 up",
@@ -59,10 +50,16 @@ impl Places {
         Some(places)
     }
 
-    pub(super) fn make(&mut self, host: &str) -> bool {
-        self.worlds.insert(host.to_owned(), World::new());
-        let add = Command::new("ip").args(["netns", "add", &self.name(host)]).status();
-        add.is_ok_and(|status| status.success()) && self.sh(host, "ip link set lo up").is_empty()
+    pub(super) fn make(&mut self, host: &str) {
+        self.add(host, Namespace::new().unwrap());
+    }
+
+    fn add(&mut self, host: &str, namespace: Arc<Namespace>) {
+        let mut place = Place::at(host, "/ip4/0.0.0.0/tcp/4001", Some(namespace));
+        let role =
+            if host == "net" { "--introducer".to_owned() } else { format!("--peer={INTRODUCER}") };
+        place.options.push(role);
+        self.0.insert(host.to_owned(), place);
     }
 
     /// Has both routers give each connection of TCP a random port, which defeats its hole punching.
@@ -78,7 +75,7 @@ impl Places {
     /// Leads what the sites send each other over a link with delay and loss.
     pub(super) fn impair(&self, how: Impairment) -> LossyLink {
         self.sh("net", "sysctl -qw net.ipv4.ip_forward=1");
-        let link = LossyLink::start(&self.name("net"), &["br0"], how).unwrap();
+        let link = LossyLink::start(&self.host("net").name, &["br0"], how).unwrap();
         for (site, other) in [("a", 3), ("b", 2)] {
             self.sh(site, &format!("ip route add 203.0.113.{other} via 203.0.113.1"));
             self.sh(&format!("{site}2"), "ip route change default via 192.168.1.1 congctl cubic");
@@ -88,47 +85,31 @@ impl Places {
 
     /// Connects a host with the bridge of another.
     pub(super) fn plug(&self, host: &str, interface: &str, switch: &str, address: &str) {
-        let (port, name) = (format!("{host}{interface}"), self.name(host));
-        self.sh(switch, &format!("ip link add {port} type veth peer name {interface} netns {name}; ip link set dev {port} master br0 up"));
-        self.sh(
-            host,
-            &format!("ip addr add {address}/24 brd + dev {interface}; ip link set {interface} up"),
-        );
+        let port = format!("{host}{interface}");
+        self.host(host).link(interface, self.host(switch), &port).unwrap();
+        self.host(switch).ip(&format!("link set dev {port} master br0")).unwrap();
+        self.host(host).ip(&format!("addr add {address}/24 brd + dev {interface}")).unwrap();
     }
 
-    fn name(&self, host: &str) -> String {
-        format!("{}{host}", self.prefix)
+    pub(super) fn host(&self, host: &str) -> &Namespace {
+        self.0[host].host.as_ref().unwrap()
     }
 
     pub(super) fn inside(&self, host: &str, program: &str) -> Command {
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.name(host), program]).stdin(Stdio::null());
-        command
+        self.host(host).command(program)
     }
 
-    /// Runs a script that has to succeed, and returns its output.
     pub(super) fn sh(&self, host: &str, script: &str) -> String {
-        let output = self.inside(host, "sh").args(["-ec", script]).output().unwrap();
-        assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
+        self.host(host).sh(script)
     }
 
-    /// Starts a script in the host's folder. All its processes end with it.
+    /// Starts a script in the host's folder.
     pub(super) fn script(&self, host: &str, text: &str) -> Process {
-        let mut command = self.inside(host, "unshare");
-        command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", text]);
-        command.current_dir(self.world(host).path()).env("HOST", host);
-        Process::start(command, true)
+        self.host(host).script(self.world(host).path(), ("HOST", host), text)
     }
 
-    /// Runs code in a host's namespace. Sockets that it opens stay there.
     pub(super) fn on<T: Send>(&self, host: &str, make: impl FnOnce() -> T + Send) -> T {
-        let namespace = File::open(format!("/run/netns/{}", self.name(host))).unwrap();
-        let there = move || {
-            rustix::thread::move_into_link_name_space(namespace.as_fd(), None).unwrap();
-            make()
-        };
-        std::thread::scope(|scope| scope.spawn(there).join().unwrap())
+        self.host(host).on(make)
     }
 
     /// A socket at a port of all addresses, which may broadcast, and is a member of a group if one is given.
@@ -144,31 +125,25 @@ impl Places {
     }
 
     pub(super) fn world(&self, host: &str) -> &World {
-        &self.worlds[host]
+        &self.0[host].world
     }
 
     pub(super) fn node(&self, host: &str) -> &Node {
-        &self.nodes[host]
+        self.0[host].node()
     }
 
     pub(super) fn take(&mut self, host: &str) -> Node {
-        self.nodes.remove(host).unwrap()
+        self.0.get_mut(host).unwrap().take()
     }
 
     pub(super) fn start(&mut self, host: &str) {
-        let (mut command, data) = (self.inside(host, SYNOD), &self.world(host).data);
-        command
-            .args(["up", "--node", host, "--no-mdns", "--listen", "/ip4/0.0.0.0/tcp/4001"])
-            .env("SYNOD_DATA", data);
-        command.args(if host == "net" { &["--introducer"][..] } else { &["--peer", INTRODUCER] });
-        self.nodes.insert(host.to_owned(), Node::start(command, data));
+        self.0.get_mut(host).unwrap().start();
     }
 
     /// Starts a host's node by a command of the caller.
     pub(super) fn start_by(&mut self, host: &str, mut command: Command) {
-        let data = &self.world(host).data;
-        command.env("SYNOD_DATA", data).env("SYNOD_NODE", host);
-        self.nodes.insert(host.to_owned(), Node::start(command, data));
+        command.env("SYNOD_NODE", host);
+        self.0.get_mut(host).unwrap().start_by(command, Node::start);
     }
 
     /// Runs a verb. Returns whether it succeeded, and all that it has printed.
@@ -191,11 +166,10 @@ impl Places {
         self.start("net");
         self.synod("net", "space create home");
         self.synod("net", "space voters home 1");
-        let ticket =
-            self.node("net").post("/v1/spaces/tickets?space=home", &json!({}))["ticket"].clone();
+        let ticket = self.node("net").ticket("home");
         for host in hosts {
             self.start(host);
-            self.node(host).post("/v1/spaces/join", &json!({ "ticket": ticket }));
+            self.node(host).join(&ticket);
         }
     }
 
@@ -244,9 +218,7 @@ impl Places {
 
 impl Drop for Places {
     fn drop(&mut self) {
-        self.nodes.clear();
-        for host in self.worlds.keys() {
-            drop(Command::new("ip").args(["netns", "del", &self.name(host)]).status());
-        }
+        // All nodes end while their routers are there.
+        self.0.values_mut().filter(|place| place.is_running()).for_each(|place| drop(place.take()));
     }
 }

@@ -52,8 +52,9 @@ fn wave() -> Vec<u8> {
 }
 
 #[test]
-fn services_and_media_are_found_and_fetched_and_a_device_is_woken() {
-    let test = "lans::stock::services_and_media_are_found_and_fetched_and_a_device_is_woken";
+#[ignore = "needs Avahi, MiniDLNA and GUPnP; tests/long/stock runs it"]
+fn services_and_media_are_found_and_fetched() {
+    let test = "lans::stock::services_and_media_are_found_and_fetched";
     let programs = [
         "avahi-daemon",
         "avahi-browse",
@@ -86,7 +87,14 @@ fn services_and_media_are_found_and_fetched_and_a_device_is_woken() {
         .script("b10", MEDIA_CLIENT)
         .until(&format!("fetched http://{}:8200/MediaItems/", places.alias("b2", 10)));
     assert!(std::fs::read(places.world("b10").path().join("fetched")).unwrap() == wave());
+}
 
+#[test]
+fn a_device_is_woken() {
+    let test = "lans::stock::a_device_is_woken";
+    let Some(mut places) = Places::new(test, &["a2", "a10", "b2", "b10"], &[]) else { return };
+    places.serve(&["a2", "b2"], "--preset swi,wol");
+    wait_heard(&places.socket("a10", 0, None), &[&places.socket("b10", 20005, MEMBER)]);
     let magic = [vec![0xff; 6], [2, 0, 0, 0, 0, 9].repeat(16)].concat();
     let sleeper = places.socket("b10", 9, None);
     places.socket("a10", 0, None).send_to(&magic, "255.255.255.255:9").unwrap();

@@ -118,4 +118,5 @@ def cast() -> None:
 threading.Thread(target=socketserver.ThreadingTCPServer(("", 8000), Handler).serve_forever, daemon=True).start()
 for step in sys.argv[1:]:
     {"store": store, "download": download, "cast": cast}[step]()
+    print("finished", step)
 threading.Event().wait()

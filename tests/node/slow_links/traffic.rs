@@ -35,12 +35,12 @@ fn large_term(n: usize) -> String {
 
 fn import(hosts: &Hosts, space: &str, bytes: usize) {
     let facts: String = (0..bytes / TERM_BYTES).map(|n| large_term(n) + ".\n").collect();
-    let file = hosts.worlds[0].program("facts.pl", &facts);
+    let file = hosts.places[0].world.program("facts.pl", &facts);
     hosts.synod(0, &format!("import {file} --space {space}"));
 }
 
 fn file(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
-    let [from, to] = [0, 1].map(|n| hosts.worlds[n].path().join("large"));
+    let [from, to] = [0, 1].map(|n| hosts.places[n].world.path().join("large"));
     std::fs::write(&from, pattern(bytes)).unwrap();
     hosts.synod(0, &format!("file share {} --space home", from.display()));
     Box::new(move || {
@@ -55,10 +55,10 @@ fn answers(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
          texts(Count, Text) :- between(1, Count, _), large(0, Text).\n",
         large_term(0)
     );
-    let program = hosts.worlds[0].program("texts.pl", &program);
+    let program = hosts.places[0].world.program("texts.pl", &program);
     hosts.synod(0, &format!("run --detach {program} --space home"));
     wait_for("the agent", || {
-        hosts.worlds[1].run(["call", "texts", "texts(1,_)", "--space", "home"]).code == 0
+        hosts.places[1].world.run(["call", "texts", "texts(1,_)", "--space", "home"]).code == 0
     });
     Box::new(move || {
         let call = format!("call texts texts({},Text) --space home", bytes / TERM_BYTES);
@@ -108,7 +108,8 @@ fn flood(piece: usize, send: impl Fn(), receive: impl FnOnce() + Send) {
 }
 
 fn gossip(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
-    let mut subscriber = Process::start(hosts.worlds[1].command(["subscribe", "news"]), false);
+    let mut subscriber =
+        Process::start(hosts.places[1].world.command(["subscribe", "news"]), false);
     let message = json!({"topic": "news", "term": large_term(0)});
     Box::new(move || {
         let publish = || drop(hosts.node(0).post("/v1/publish", &message));

@@ -2,7 +2,7 @@
 
 use super::Door;
 use crate::support::in_namespace;
-use crate::world::{World, wait_for};
+use crate::world::World;
 
 pub(super) fn replica(world: World, n: usize, more: &[&str]) -> Door {
     let (secret, at) = (world.program("secret", &"s".repeat(32)), format!("127.0.0.1:760{n}"));
@@ -21,7 +21,7 @@ impl Door {
     }
 
     pub(super) fn wait_ready(&self) {
-        wait_for("a ready replica", || self.world.run(["status", "--ready"]).code == 0);
+        self.world.wait_ready();
     }
 }
 

@@ -168,16 +168,14 @@ fn a_node_by_itself_starts_what_was_deployed_to_it() {
     door.world.run_ok(["agent", "stop", "app"]);
     door.world.run_ok(["deploy", "rollback", "app"]);
     has_edition(&door, 1);
-    #[cfg(feature = "backup")]
-    {
-        let (file, world) =
-            (door.world.path().join("backup").display().to_string(), World::on_loopback());
-        door.world.run_ok(["backup", &file]);
-        world.run_ok(["restore", &file]);
-        let restored = Door { node: world.up(&[]), world, at: String::new() };
-        restored.wait_ready();
-        has_edition(&restored, 1);
-    }
+    let (file, world) =
+        (door.world.path().join("backup").display().to_string(), World::on_loopback());
+    door.world.run_ok(["backup", &file]);
+    world.run_ok(["restore", &file]);
+    let restored = Door { node: world.up(&[]), world, at: String::new() };
+    restored.wait_ready();
+    has_edition(&restored, 1);
+    drop(restored);
     door.world.run_ok(["deploy", "remove", "app"]);
     assert_eq!(door.world.run(["facts", "'$synod_module'/7"]).code, 1);
     wait_for("its end", || door.node.agent_if_any("app").is_null());
@@ -186,7 +184,6 @@ fn a_node_by_itself_starts_what_was_deployed_to_it() {
     has_edition(&door, 5);
 }
 
-#[cfg(feature = "backup")]
 #[test]
 fn a_backup_has_the_deployed_version_of_an_agent_and_needs_no_earlier_file() {
     let world = World::on_loopback();

@@ -99,7 +99,6 @@ fn each_call_counts_once_and_each_error_has_its_place_however_it_came() {
     }
 }
 
-#[cfg(feature = "erasure")]
 #[test]
 fn failures_have_no_secret_inputs_and_no_values_of_the_forgotten() {
     let door = open();

@@ -4,7 +4,7 @@ use super::Door;
 use super::ending::{begin, expect_status, rest};
 use super::rpc::answers;
 use crate::world::{Node, World, wait_for};
-use data_encoding::{BASE64URL_NOPAD, HEXUPPER};
+use data_encoding::{BASE64, BASE64URL_NOPAD, HEXUPPER};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::process::Command;
@@ -47,6 +47,10 @@ fn jwt(world: &World, alg: &str, how: &str, changes: &Value) -> String {
 }
 
 fn open(source: impl FnOnce(&World) -> String) -> Door {
+    open_with(&[], source)
+}
+
+fn open_with(flags: &[&str], source: impl FnOnce(&World) -> String) -> Door {
     let world = World::on_loopback();
     sh(
         &world,
@@ -55,7 +59,7 @@ fn open(source: impl FnOnce(&World) -> String) -> Door {
     let mut up =
         world.command(["up", "--web=127.0.0.1:0", "--jwt-issuer=idp", "--jwt-audience=app"]);
     // Requests to loopback must not go to a proxy. This one cannot be used.
-    up.arg(source(&world)).env("http_proxy", "none://").env("no_proxy", "b.test");
+    up.args(flags).arg(source(&world)).env("http_proxy", "none://").env("no_proxy", "b.test");
     let node = Node::start(up, &world.data);
     node.run_agent(&world.program("app.pl", PROGRAM), "app", json!({}));
     let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
@@ -87,28 +91,13 @@ fn a_user_is_verified_and_reaches_only_what_is_open_to_users() {
             [token.rsplit_once('.').unwrap().0, other.rsplit_once('.').unwrap().1].join(".");
         assert_eq!(door.rpc(&mixed, "app/me", "", "").0, 401, "{alg}");
     }
-    for (args, said) in [
-        (&["up", "--web", "--jwt-issuer=a", "--jwt-issuer=b"][..], "--jwt-issuer takes one value"),
-        (
-            &["web", "jwt", "ada", "--claim=role=a", "--claim=role=b"],
-            "--claim gives role two values",
-        ),
-        (&["web", "jwt", "ada", "--claim=sub=bob"], "sets the claim sub itself"),
-        (&["query", "A = B", "--arg=A=a", "--arg=A=b"], "--arg gives A two values"),
-        (
-            &[
-                "run",
-                "--detach",
-                &door.world.program("b.pl", ""),
-                "--secret=a=@/a",
-                "--secret=a=@/b",
-            ],
-            "--secret gives a two",
-        ),
-    ] {
-        let ran = door.world.run(args);
-        assert!(ran.code == 2 && ran.stderr.contains(said), "{ran:?}");
-    }
+    let ran = door.world.run(["web", "jwt", "ada", "--claim=sub=bob"]);
+    assert!(ran.code == 2 && ran.stderr.contains("sets the claim sub itself"), "{ran:?}");
+    let ran = door.world.run(["query", "inner, B = A", "--arg=A=a", "--arg=A=b"]);
+    assert!(
+        ran.stdout.contains("B = \"b\"") && ran.stderr.contains("--arg gives A two values"),
+        "{ran:?}"
+    );
     let with = |changes| jwt(&door.world, "RS256", "-sign a", &changes);
     let ada = with(json!({}));
     assert_eq!(door.rpc(&ada, "app/me", "", ""), answers(r#"{"name":"ada","role":"cook"}"#));
@@ -188,7 +177,12 @@ fn the_keys_of_an_issuer_are_followed_through_an_outage_and_a_rotation() {
     for (key, good, bad) in [("a", &a, &b), ("b", &b, &a)] {
         let modulus =
             sh(&door.world, &format!("openssl rsa -in {key} -noout -modulus | cut -d= -f2"));
-        let n = BASE64URL_NOPAD.encode(&HEXUPPER.decode(modulus.trim_ascii()).unwrap());
+        let modulus = HEXUPPER.decode(modulus.trim_ascii()).unwrap();
+        let n = match key {
+            "a" => BASE64URL_NOPAD.encode(&modulus),
+            // As Java writes it.
+            _ => BASE64.encode(&[&[0], &modulus[..]].concat()),
+        };
         door.world.program(
             "jwks",
             &json!({"keys": [{"kty": "new"}, {"kty": "RSA", "kid": key, "alg": "RS256", "n": n, "e": "AQAB"}]})
@@ -198,5 +192,24 @@ fn the_keys_of_an_issuer_are_followed_through_an_outage_and_a_rotation() {
         assert_eq!(door.rpc(bad, "app/me", "", "").0, 401);
         let other_algorithm = jwt(&door.world, "RS512", &format!("-sign {key}"), &json!({}));
         assert_eq!(door.rpc(&other_algorithm, "app/me", "", "").0, 401);
+    }
+    door.world.program("jwks", r#"{"keys":[]}"#);
+    // A token of an unknown key has the keys read again.
+    wait_for("the withdrawal", || [&a, &b].map(|it| door.rpc(it, "app/me", "", "").0) == [401; 2]);
+    assert!(door.world.run_ok(["status"]).contains("it has no public key"));
+}
+
+#[test]
+fn another_claim_can_name_the_audience() {
+    let door = open_with(&["--jwt-audience-claim=azp"], |world| {
+        format!("--jwt-key={}/a.pub", world.path().display())
+    });
+    for (claims, status) in [
+        (json!({"aud": null, "azp": "app"}), 200),
+        (json!({"aud": null, "azp": "other"}), 401),
+        (json!({}), 401),
+    ] {
+        let token = jwt(&door.world, "RS256", "-sign a", &claims);
+        assert_eq!(door.rpc(&token, "app/me", "", "").0, status, "{claims}");
     }
 }

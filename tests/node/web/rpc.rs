@@ -1,7 +1,7 @@
 //! Tests of typed exports.
 
 use super::Door;
-use crate::support::has_swi;
+use crate::support::{has_programs, has_swi};
 use serde_json::json;
 
 const PROGRAM: &str = r#"
@@ -146,6 +146,9 @@ fn a_token_is_held_to_the_signature_on_every_route() {
 
 #[test]
 fn copies_of_a_request_commit_once_and_get_one_answer() {
+    if !has_programs("rpc::copies", &["curl"]) {
+        return;
+    }
     on_both_engines("rpc::copies", |door, token| {
         // In groups, alone, and one that fails because its copy has committed.
         for (route, n) in [("app/bump", 1), ("app/slow", 2), ("app/take", 2)] {
@@ -177,6 +180,26 @@ fn copies_of_a_request_commit_once_and_get_one_answer() {
         let other = door.token(&["--role", "write"]);
         assert_eq!(door.rpc(&other, "app/bump", "app/bump", r#"{"by":7}"#), answers(r#"{"n":7}"#));
     });
+}
+
+#[test]
+fn an_aborted_call_has_committed_or_never_does() {
+    let door = Door::open();
+    door.world.run_ok(["deploy", &door.world.program("app.pl", PROGRAM)]);
+    let [token, other] = [(); 2].map(|()| door.token(&["--role", "write"]));
+    let bump = |token: &str, key: &str| door.rpc(token, "app/bump", key, r#"{"by": 1}"#);
+    let abort = |key: &str| door.rpc(&token, "app/bump/abort", key, "{}").1;
+    assert_eq!(bump(&token, "early"), answers(r#"{"n":1}"#));
+    for _ in 0..2 {
+        assert!(
+            abort("early").contains(r#""committed""#) && abort("late").contains(r#""refused""#)
+        );
+    }
+    door.world.run_ok(["deploy", &door.world.program("app.pl", &format!("{PROGRAM}newer."))]);
+    assert_eq!(bump(&token, "early"), answers(r#"{"n":1}"#));
+    let late = bump(&token, "late");
+    assert!(late.0 == 400 && late.1.contains("aborted"), "{late:?}");
+    assert_eq!(bump(&other, "late"), answers(r#"{"n":2}"#));
 }
 
 #[test]

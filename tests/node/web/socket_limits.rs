@@ -1,7 +1,7 @@
 //! Tests of the limits on WebSockets.
 
 use super::{Door, Socket};
-use crate::world::{Node, SYNOD, World};
+use crate::world::{Node, SYNOD, World, wait_for};
 use serde_json::json;
 use std::io::{Read, Write};
 
@@ -14,15 +14,20 @@ fn sockets_count_as_connections_and_leave_files_to_the_node() {
     let door = Door { world, node, at };
     let token = door.token(&["--role", "read"]);
     let mut open: Vec<_> = (0..100).map(|_| Socket::open(&door, &token)).collect();
-    let mut waiting: Vec<_> = (0..100).map(|_| Socket::ask(&door.at, &token, "synod")).collect();
+    for _ in 0..100 {
+        let (status, why) = door.ask(&token, "GET /v1/status", &json!({}));
+        assert_eq!((status, why["code"].as_str()), (503, Some("busy")), "{why}");
+    }
+    let bearer = format!("Authorization: Bearer {token}");
+    for probe in ["GET /livez", "GET /readyz", "GET /metrics"] {
+        assert_eq!(door.send(probe, &[&bearer], "").0, 200, "{probe}");
+    }
+    assert!(door.world.run_ok(["status"]).contains("its limit of 100 connections"));
     open[0].send(&json!({"id": 1, "path": "/v1/status"}));
     assert_eq!(open[0].next()["status"], 200);
-    let second = waiting[1].0.get_ref();
-    second.set_nonblocking(true).unwrap();
-    assert!(second.peek(&mut [0]).is_err(), "it is answered beyond the limit");
     door.world.run_ok(["broadcast", "hello"]);
     open.pop();
-    waiting.remove(0).opened();
+    wait_for("a free connection", || door.ask(&token, "GET /v1/status", &json!({})).0 == 200);
 }
 
 #[test]

@@ -110,3 +110,50 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
     assert!(line.contains("type_error(evaluable,_)") && line.contains("app.pl:7"), "{line}");
     assert!(!line.contains("secret") && !line.contains("bob"), "{line}");
 }
+
+#[test]
+fn a_refusal_and_a_broken_constraint_are_no_errors() {
+    let program = r#":- use_module(library(synod)).
+        :- replicated(member(email:string) + unique(email)).
+        :- replicated(loan(by:string) + references(by, member(email))).
+        :- exported([join(+email:string), borrow(+email:string), deny/0], [to(users), to(members), writes]).
+        join(Email) :- assertz(member(Email)).
+        borrow(Email) :- assertz(loan(Email)).
+        deny :- refuse(on_loan(1))."#;
+    for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi("refusals")) {
+        let world = World::on_loopback();
+        let secret = format!("--jwt-secret={}", world.program("key", &"k".repeat(40)));
+        let node =
+            world.up(&["--web", "127.0.0.1:0", "--jwt-issuer=me", "--jwt-audience=app", &secret]);
+        node.run_agent(&world.program("club.pl", program), "club", json!({"engine": engine}));
+        let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
+        let door = Door { world, node, at };
+        let bob = door.world.run_ok(["web", "jwt", "bob"]).trim().to_owned();
+        assert_eq!(door.rpc(&bob, "club/join", "", r#"{"email":"hush"}"#).0, 200);
+        for (route, body, data) in [
+            (
+                "club/join",
+                r#"{"email":"hush"}"#,
+                json!({"constraint": "unique", "relation": "member", "columns": ["email"]}),
+            ),
+            (
+                "club/borrow",
+                r#"{"email":"hush2"}"#,
+                json!({"constraint": "references", "relation": "loan", "columns": ["by"]}),
+            ),
+        ] {
+            let (status, said) = door.rpc(&bob, route, "", body);
+            assert!(status == 409 && !said.contains("hush"), "{said}");
+            assert_eq!(serde_json::from_str::<Value>(&said).unwrap()["data"], data);
+        }
+
+        let ran = door.world.run(["transact", "deny"]);
+        assert_eq!((ran.code, &*ran.stdout), (1, "refused: on_loan(1)\n"), "{ran:?}");
+        let ran = door.world.run(["transact", "--json", "write(first), deny"]);
+        let said: Value = serde_json::from_str(&ran.stdout).unwrap();
+        assert_eq!(
+            (ran.code, &said["status"], &said["text"]),
+            (1, &json!("refused"), &json!("on_loan(1)"))
+        );
+    }
+}

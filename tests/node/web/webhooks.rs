@@ -3,9 +3,9 @@
 use super::Door;
 use super::cluster::replica;
 use crate::support::{has_swi, in_namespace};
-use crate::world::{World, wait_for};
+use crate::world::{Node, World, wait_for};
+use aws_lc_rs::hmac;
 use data_encoding::{BASE64, HEXLOWER};
-use ring::hmac;
 use serde_json::{Value, json};
 use synod_api::clock::unix_micros;
 
@@ -19,7 +19,11 @@ const PROGRAM: &str = r#":- use_module(library(synod)).
 take(bug) :- atom_length(f(private), _).
 take(own) :- throw(sold_out(private)).
 take(early) :- refuse(private).
-take(What) :- What \== dull, caller(webhook(By)), caller_claim(event, Event), assertz(got(By, Event, What)).
+take(stuck) :- got(nobody, _, _).
+take(tea) :- note(tea).
+take(jam) :- note(jam).
+take('a + b') :- note('a + b').
+note(What) :- caller(webhook(By)), caller_claim(event, Event), assertz(got(By, Event, What)).
 other(What) :- assertz(got(no, no, What)).
 "#;
 
@@ -75,7 +79,7 @@ fn secret() -> (World, String) {
 
 fn open(engine: &str, flag: &str) -> Door {
     let world = World::on_loopback();
-    let node = world.up(&["--web", "127.0.0.1:0"]);
+    let node = Node::run_with(world.command(["up", "--web", "127.0.0.1:0"]), &world.data);
     world.run_ok(["run", "--detach", "--engine", engine, flag, &world.program("app.pl", PROGRAM)]);
     let at = world.run_ok(["web", "url"]).trim().replace("http://", "");
     Door { world, node, at }
@@ -105,12 +109,19 @@ fn a_delivery_commits_once_and_its_call_can_be_rebuilt() {
         }
         let ping = signed("github", "d3", "{}", 0).replace("push", "ping");
         assert_eq!(door.hook("app/take", &ping, "{}"), "200 ignored");
-        for (what, status) in [("bug", "500"), ("own", "500"), ("early", "409"), ("jam", "200")] {
+        for (what, status) in
+            [("bug", "500"), ("own", "500"), ("stuck", "500"), ("early", "409"), ("jam", "200")]
+        {
             assert_eq!(&door.deliver("stripe", "", &event("e2", what))[..3], status, "{what}");
         }
         assert_eq!(&door.deliver("stripe", "", r#"{"what": ["private"]}"#)[..3], "400");
         let log = door.world.run_ok(["agent", "logs", "app"]);
         assert!(log.contains("app.pl:6") && log.contains("sold_out(private)"), "{log}");
+        for why in
+            ["a clause has matched it, and then failed", "the program has refused it", "its body"]
+        {
+            assert!(log.contains(&format!("to take is not committed: {why}")), "{log}");
+        }
         let facts = door.world.run_ok(["facts", "got/3"]);
         assert!(
             facts.lines().count() == 6 && facts.contains(r#"got(github,"push",'a + b')"#),
@@ -133,7 +144,9 @@ fn a_delivery_commits_once_and_its_call_can_be_rebuilt() {
 #[test]
 fn a_request_without_the_right_signature_reaches_no_engine_and_learns_nothing() {
     let (vault, flag) = secret();
-    let (door, body) = (open("scryer", &flag), event("e1", "tea"));
+    let (mut door, body) = (open("scryer", &flag), event("e1", "tea"));
+    assert_eq!(door.send("POST /v1/webhooks/app/take", &["Host: elsewhere"], &body).0, 421);
+    door.node.wait_output("/v1/webhooks/app/take is not delivered: its sender has got 421");
     let (right, token) = (signed("stripe", "", &body, 0), door.token(&["--role", "write"]));
     let refusal = "401 the request is not signed for this webhook";
     for (path, headers) in [

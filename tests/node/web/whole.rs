@@ -147,8 +147,32 @@ fn a_restricted_member_writes_but_changes_no_membership() {
         let ran = world.run(["space"].into_iter().chain(line.split(' ')));
         assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{line}: {ran:?}");
     }
-    let ran = guest.run(["deploy", &guest.program("app.pl", PROGRAM)]);
+    let (app, module) =
+        (guest.program("app.pl", PROGRAM), guest.program("m.pl", ":- module(m, [])."));
+    for line in [
+        &["deploy", &app][..],
+        &["module", "publish", "m", &module],
+        &["space", "correct-time", "s"],
+    ] {
+        let ran = guest.run(line);
+        assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{line:?}: {ran:?}");
+    }
+    let log = owner.run_ok(["log", "show"]);
+    assert!(!log.contains("module") && !log.contains("deployed"), "{log}");
+    let forger = ":- use_module(library(synod)).\n:- replicated(['$synod_module'/7, own/1]).";
+    let ran = owner.run(["run", "--detach", &owner.program("forger.pl", forger)]);
+    assert!(ran.code == 2 && ran.stderr.contains("reserved_predicate"), "{ran:?}");
+    guest.run_ok([
+        "run",
+        "--detach",
+        &guest.program("forger.pl", &forger.replace("synod_module", "unknown")),
+    ]);
+    guest.run_ok(["transact", "assertz(own(1))"]);
+    let ran = guest.run(["transact", "assertz('$unknown'(m, 1, a, b, c, 0, text))"]);
     assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{ran:?}");
+    guest.run_ok(["import", &guest.program("items.pl", "item(1).")]);
+    guest.run_ok(["import", "--replace", &guest.program("items.pl", "item(2).")]);
+    guest.run_ok(["agent", "stop", "forger"]);
     guest.run_ok(["space", "leave", "s"]);
     let log = json_lines(&owner.run_ok(["log", "show", "--json"]));
     assert_eq!(log.iter().rfind(|it| it["kind"] == "members").unwrap()["by"], "guest");

@@ -3,6 +3,9 @@
 use super::Door;
 use crate::world::{World, ask};
 use serde_json::json;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::channel;
 
 /// Its right PIN writes nothing, so that whoever can keep a call from writing could try for free.
 const LOCK: &str = "
@@ -36,16 +39,12 @@ fn a_predicate_that_writes_is_callable_only_as_a_transaction() {
                 is_refused(told(token, road, "lock", goal), "outside_transaction");
             }
         }
-        if cfg!(feature = "pengines") {
-            let lines =
-                [&*format!("Authorization: Bearer {token}"), "Content-Type: application/json"];
-            let asked =
-                json!({"ask": "unlock(1234, R)", "application": "lock", "format": "prolog"});
-            is_refused(
-                door.send("POST /pengine/create", &lines, &asked.to_string()).2.replace('\'', ""),
-                "outside_transaction",
-            );
-        }
+        let lines = [&*format!("Authorization: Bearer {token}"), "Content-Type: application/json"];
+        let asked = json!({"ask": "unlock(1234, R)", "application": "lock", "format": "prolog"});
+        is_refused(
+            door.send("POST /pengine/create", &lines, &asked.to_string()).2.replace('\'', ""),
+            "outside_transaction",
+        );
     }
     for road in ["query", "transact"] {
         is_refused(told(&admin, road, "bank", "lock::unlock(1234, R)"), "outside_transaction");
@@ -113,4 +112,49 @@ fn a_transaction_that_a_shutdown_overtakes_is_told_so() {
     node.down();
     let (status, why) = asked.join().unwrap().unwrap();
     assert!(status == 503 && why["code"] == "stopping", "{why}");
+}
+
+#[test]
+fn a_delayed_copy_of_a_transaction_that_has_failed_does_not_commit() {
+    let door = Door::open();
+    let (relay, (sender, held)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+    let (urls, node) =
+        (format!("http://{},http://{}", relay.local_addr().unwrap(), door.at), door.at.clone());
+    // It keeps the transaction for later, and breaks its connection.
+    std::thread::spawn(move || {
+        for mut client in relay.incoming().flatten() {
+            let (mut far, sender) = (TcpStream::connect(&node).unwrap(), sender.clone());
+            let (mut from, mut to) = (far.try_clone().unwrap(), client.try_clone().unwrap());
+            std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+            std::thread::spawn(move || {
+                let (mut buffer, mut kept) = ([0; 4096], Vec::new());
+                while let Ok(len @ 1..) = client.read(&mut buffer) {
+                    if kept.is_empty() && !buffer.starts_with(b"POST /v1/transact") {
+                        far.write_all(&buffer[..len]).unwrap();
+                        continue;
+                    }
+                    kept.extend(&buffer[..len]);
+                    if kept.ends_with(b"}") {
+                        client.shutdown(std::net::Shutdown::Both).unwrap();
+                        return sender.send(kept).unwrap();
+                    }
+                }
+            });
+        }
+    });
+    let goal = "account(bob, _), assertz(account(late, 1))";
+    let mut transact = door.world.command(["--node", &urls, "transact", goal]);
+    let ran = transact.env("SYNOD_TOKEN", door.token(&["--role", "admin"])).output().unwrap();
+    assert_eq!(ran.status.code(), Some(1), "{ran:?}");
+    door.world.run_ok(["broadcast", "--wait", "set(bob, 5)"]);
+    let mut late = TcpStream::connect(&door.at).unwrap();
+    late.write_all(&held.recv().unwrap()).unwrap();
+    let mut said = String::new();
+    while !said.contains("aborted") && !said.contains("succeeded") {
+        let mut buffer = [0; 4096];
+        let len = late.read(&mut buffer).unwrap();
+        assert!(len > 0, "{said}");
+        said += &String::from_utf8_lossy(&buffer[..len]);
+    }
+    assert_eq!(door.node.query("bank", "account(late, _)"), [""; 0], "{said}");
 }

@@ -61,6 +61,8 @@ case(private, secret(X), ok(X == 42), []).
 case(activity_error, await_activity(throw(no), [retries(0)], _), error(no), []).
 case(signals, ( signal_workflow(signals, s(1)), signal_workflow(signals, t), signal_workflow(signals, s(2)),
                 await_signal(t, []), await_signal(s(A), []), await_signal(s(B), [timeout(600)]) ), ok(A-B == 1-2), []).
+case(past, ( \+ await_signal(never, [timeout(-1.5)]), \+ await_signal(never, [deadline("2001-01-01T00:00:00Z")]) ), ok(true), []).
+case(deadline, ( signal_workflow(deadline, s(1)), await_signal(s(A), [deadline(4102444800)]) ), ok(A == 1), []).
 case(all, await_all([factorial(3, A), doubled(1, B), C = 3, await_all([]), await_all([doubled(2, D)])]), ok([A, B, C, D] == [6, 2, 3, 4]), []).
 case(first, await_first([( A = 1, never ), late, factorial(3, B), await_time(after(600))]), ok(( var(A), B == 6 )), []).
 case(first_fails, await_first([late, fail]), error(failed), []).

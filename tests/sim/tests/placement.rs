@@ -1,6 +1,5 @@
 //! What runs where, simulated. Nodes follow the real decisions on a model of their space, with records that may be stale,
 //! while an operator deploys, removes, restarts and wipes. `SEED=n` repeats a run.
-#![allow(clippy::panic, clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use synod_agent_core::placement::{
     Chore, Host, Local, Origin, Owner, Phase, Placing, Record, Retry, Source, Step, Trust, decide,

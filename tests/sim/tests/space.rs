@@ -8,52 +8,26 @@
 //! are paused while single links are slow. In one, an agent handles the events of the clients.
 //!
 //! `SEED=n` runs that seed alone and prints what happens. `SEEDS=n` runs that many.
-#![allow(
-    clippy::panic,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on has failed"
-)]
 
-#[path = "space/agents/mod.rs"]
 mod agents;
-#[path = "space/branch.rs"]
 mod branch;
-#[path = "space/check.rs"]
 mod check;
-#[path = "space/clients.rs"]
 mod clients;
-#[path = "space/corruption.rs"]
 mod corruption;
-#[path = "space/costs.rs"]
 mod costs;
-#[path = "space/data_loss.rs"]
 mod data_loss;
-#[path = "space/faults.rs"]
 mod faults;
-#[path = "space/final_checks.rs"]
 mod final_checks;
-#[path = "space/network.rs"]
 mod network;
-#[path = "space/node.rs"]
 mod node;
-#[path = "space/observers.rs"]
 mod observers;
-#[path = "space/open.rs"]
 mod open;
-#[path = "space/pauses.rs"]
 mod pauses;
-#[path = "space/recovery.rs"]
 mod recovery;
-#[path = "space/requests.rs"]
 mod requests;
-#[path = "space/serving.rs"]
 mod serving;
-#[path = "space/shell.rs"]
 mod shell;
-#[path = "space/snapshots.rs"]
 mod snapshots;
-#[path = "space/world.rs"]
 mod world;
 
 use check::Counts;
@@ -260,7 +234,7 @@ fn the_same_seed_gives_the_same_trace() {
     }
 }
 
-/// Compares what 200 observers cost the leader with what three cost. `cargo test --release -p synod-sim --test space --
+/// Compares what 200 observers cost the leader with what three cost. `cargo test --release -p synod-sim --test sim --
 /// a_leaders_work --nocapture` prints the figures.
 #[test]
 fn a_leaders_work_does_not_grow_with_those_who_follow() {

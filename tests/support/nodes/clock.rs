@@ -1,6 +1,7 @@
 //! Wrong wall clocks: libfaketime adds an offset from a file to a node's wall clock, and leaves its monotonic clock
 //! alone.
 
+use crate::support::skip;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,11 +14,15 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Returns `None` if the library is not installed.
-    pub(crate) fn new() -> Option<Self> {
+    /// Skips the test if the library is not installed.
+    pub(crate) fn new(test: &str) -> Option<Self> {
         let folders = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
         let mut libraries = folders.map(|folder| folder.path().join(LIBRARY));
-        libraries.find(|path| path.exists()).map(|library| Self { library })
+        let library = libraries.find(|path| path.exists());
+        if library.is_none() {
+            skip(test, "libfaketime is not installed");
+        }
+        library.map(|library| Self { library })
     }
 
     /// Makes a command use the clock of this folder.

@@ -1,6 +1,7 @@
 //! Random faults, one at a time, each of which is repaired.
 
-use super::Cluster;
+use super::cluster::Cluster;
+use super::sites::Sites;
 use rustix::process::Signal;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
@@ -41,21 +42,21 @@ impl<'a> Nemesis<'a> {
             }
             3 => {
                 for n in (0..count).filter(|n| *n != victim) {
-                    cluster.net.cut(victim, n);
-                    cluster.net.cut(n, victim);
+                    cut(&cluster.sites, victim, n);
+                    cut(&cluster.sites, n, victim);
                 }
                 self.pause();
                 format!("n{victim} was cut off")
             }
             4 => {
-                cluster.net.cut(victim, other);
+                cut(&cluster.sites, victim, other);
                 self.pause();
                 format!("nothing went from n{victim} to n{other}")
             }
             5 => {
                 // 25 % to 3 % of its packets.
                 let of = 4 << self.random.below(4);
-                let lost = (0..count).try_for_each(|n| cluster.net.lose(n, of));
+                let lost = (0..count).try_for_each(|n| lose(&cluster.sites, n, of));
                 self.pause();
                 match lost {
                     Ok(()) => format!("one packet of {of} was lost"),
@@ -69,12 +70,12 @@ impl<'a> Nemesis<'a> {
                 format!("n{victim} was killed and its log torn: {torn}")
             }
             7 => {
-                let filler = cluster.own_disk().join("filler");
-                cluster.limit_disk(Some(128 << 20));
+                let filler = cluster.disk.folder.join("filler");
+                cluster.disk.limit(Some(128 << 20));
                 let filled = fill(&filler);
                 self.pause();
                 let removed = std::fs::remove_file(&filler);
-                cluster.limit_disk(None);
+                cluster.disk.limit(None);
                 format!("the disk of n{} was filled: {filled:?}, {removed:?}", count - 1)
             }
             8 | 9 => {
@@ -98,7 +99,7 @@ impl<'a> Nemesis<'a> {
                 format!("n{victim} and n{other} were killed")
             }
         };
-        cluster.net.heal();
+        heal(&cluster.sites);
         (0..count).for_each(|n| cluster.start(n));
         // The nodes also run without faults for a while.
         self.pause();
@@ -129,6 +130,36 @@ impl<'a> Nemesis<'a> {
             Ok(()) => format!("{} bytes behind {}", garbage.len(), last.display()),
             Err(e) => e.to_string(),
         }
+    }
+}
+
+/// Cuts one direction between two nodes.
+fn cut(sites: &Sites, from: usize, to: usize) {
+    drop(sites.hosts[from].ip(&format!("route replace blackhole {}", sites.ip(to))));
+}
+
+/// Loses one of `of` packets that a node sends, chosen by their IP identification. netem is not needed: they go to a
+/// traffic class whose queue takes none.
+fn lose(sites: &Sites, from: usize, of: u16) -> Result<(), String> {
+    debug_assert!(of.is_power_of_two());
+    let script = format!(
+        "tc qdisc replace dev eth root handle 1: htb default 1 r2q 1000
+         tc class replace dev eth parent 1: classid 1:1 htb rate 1gbit
+         tc class replace dev eth parent 1: classid 1:2 htb rate 1gbit
+         tc qdisc replace dev eth parent 1:2 handle 2: bfifo limit 1
+         tc filter replace dev eth parent 1: protocol ip prio 1 u32 match u16 0x0001 0x{:04x} at 4 flowid 1:2",
+        of - 1
+    );
+    sites.hosts[from].try_sh(&script).map(drop)
+}
+
+/// Repairs the network.
+fn heal(sites: &Sites) {
+    for host in &sites.hosts {
+        for other in 0..sites.hosts.len() {
+            drop(host.ip(&format!("route del blackhole {}", sites.ip(other))));
+        }
+        drop(host.try_sh("tc qdisc del dev eth root"));
     }
 }
 

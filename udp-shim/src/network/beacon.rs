@@ -43,6 +43,7 @@ impl BeaconSocket {
             join => join,
         };
         let join = match mode {
+            Mode::Lo => return Ok(None),
             Mode::Join => Some(join(interface)?),
             Mode::Mirror if is_source_specific(group.into()) => None,
             // These need no port of their own to work.

@@ -113,9 +113,9 @@ impl Capture {
     }
 
     /// Wraps a socket that is a member of the group.
-    pub(super) fn joined(to: SocketAddrV4, socket: UdpSocket) -> io::Result<Self> {
+    pub(super) fn joined(to: SocketAddrV4, mode: Mode, socket: UdpSocket) -> io::Result<Self> {
         sys::enable_ttl(socket.as_fd(), false)?;
-        Ok(Self::new(Some(to), Mode::Join, socket))
+        Ok(Self::new(Some(to), mode, socket))
     }
 
     /// Opens a socket that receives copies of what is sent to all groups of a family, with their original addresses.

@@ -139,6 +139,7 @@ impl LocalSegment {
                 routes.retain(|_, index| *index != LO && !is_device(*index));
                 (routes.values().next().copied(), routes)
             }
+            false if !self.mode.has_segment() => (None, BTreeMap::new()),
             false => {
                 (MulticastInterface::of(&self.groups).ok().map(|it| it.index), BTreeMap::new())
             }

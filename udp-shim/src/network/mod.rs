@@ -289,7 +289,9 @@ impl Network {
         };
         let mut remarks: Vec<String> = self.remarks.iter().map(current).collect();
         remarks.extend(obstacles::loopback_down());
-        if !remarks.iter().any(|remark| remark.starts_with(obstacles::NO_ROUTE_LED)) {
+        if self.mode.has_segment()
+            && !remarks.iter().any(|remark| remark.starts_with(obstacles::NO_ROUTE_LED))
+        {
             remarks.extend(obstacles::missing_route(&groups));
         }
         remarks.extend(self.firewall.as_ref().and_then(|firewall| firewall.blocked()));

@@ -7,6 +7,8 @@ use std::str::FromStr;
 /// A mode of capturing datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
+    /// By membership of the groups on `lo` alone, so that the host's networks hear nothing of the tunnel.
+    Lo,
     /// By membership of the groups.
     Join,
     /// By redirecting what applications send.
@@ -17,11 +19,12 @@ pub enum Mode {
 
 impl Mode {
     /// All modes, the best last.
-    pub(super) const ALL: [Self; 3] = [Self::Join, Self::Redirect, Self::Mirror];
+    pub(super) const ALL: [Self; 4] = [Self::Lo, Self::Join, Self::Redirect, Self::Mirror];
 
     /// Its name.
     pub fn name(self) -> &'static str {
         match self {
+            Self::Lo => "lo",
             Self::Join => "join",
             Self::Redirect => "redirect",
             Self::Mirror => "mirror",
@@ -31,7 +34,7 @@ impl Mode {
     /// The fallback if this mode does not work.
     pub(super) fn fallback(self) -> Option<Self> {
         match self {
-            Self::Join => None,
+            Self::Lo | Self::Join => None,
             Self::Redirect => Some(Self::Join),
             Self::Mirror => Some(Self::Redirect),
         }
@@ -40,7 +43,7 @@ impl Mode {
     /// Whether captured datagrams are withheld from the applications here, and have to be sent again.
     pub fn withholds(self) -> bool {
         match self {
-            Self::Join | Self::Mirror => false,
+            Self::Lo | Self::Join | Self::Mirror => false,
             Self::Redirect => true,
         }
     }
@@ -49,7 +52,7 @@ impl Mode {
     /// reachable.
     pub fn delivers_on_interface(self) -> bool {
         match self {
-            Self::Join | Self::Redirect => false,
+            Self::Lo | Self::Join | Self::Redirect => false,
             Self::Mirror => true,
         }
     }
@@ -57,7 +60,7 @@ impl Mode {
     /// Whether one socket captures all groups and ports of a family.
     pub(super) fn has_one_socket(self) -> bool {
         match self {
-            Self::Join | Self::Redirect => false,
+            Self::Lo | Self::Join | Self::Redirect => false,
             Self::Mirror => true,
         }
     }
@@ -66,14 +69,22 @@ impl Mode {
     pub(super) fn listens(self) -> bool {
         match self {
             Self::Join => true,
-            Self::Redirect | Self::Mirror => false,
+            Self::Lo | Self::Redirect | Self::Mirror => false,
+        }
+    }
+
+    /// Whether the tunnel takes part in the network segment to which the host's routes lead its groups.
+    pub(super) fn has_segment(self) -> bool {
+        match self {
+            Self::Lo => false,
+            Self::Join | Self::Redirect | Self::Mirror => true,
         }
     }
 
     /// Whether the tunnel adds routes that lead the groups to `lo`.
     pub(super) fn routes_to_lo(self) -> bool {
         match self {
-            Self::Join | Self::Mirror => false,
+            Self::Lo | Self::Join | Self::Mirror => false,
             Self::Redirect => true,
         }
     }
@@ -90,8 +101,8 @@ impl FromStr for Mode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|mode| mode.name() == text).ok_or_else(|| {
-            let [first, second, last] = Self::ALL.map(Self::name);
-            let known = format!("{first}, {second} and {last}");
+            let [first, second, third, last] = Self::ALL.map(Self::name);
+            let known = format!("{first}, {second}, {third} and {last}");
             match text {
                 "tun" => format!("`tun` is not in this version; the capture modes are {known}"),
                 _ => format!("`{text}` is not a capture mode; the modes are {known}"),
@@ -112,11 +123,11 @@ mod tests {
         let error = |text: &str| text.parse::<Mode>().unwrap_err();
         assert_eq!(
             error("sniff"),
-            "`sniff` is not a capture mode; the modes are join, redirect and mirror"
+            "`sniff` is not a capture mode; the modes are lo, join, redirect and mirror"
         );
         assert_eq!(
             error("tun"),
-            "`tun` is not in this version; the capture modes are join, redirect and mirror"
+            "`tun` is not in this version; the capture modes are lo, join, redirect and mirror"
         );
     }
 }

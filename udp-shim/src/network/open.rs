@@ -115,9 +115,12 @@ impl Opened {
     /// Opens a mode.
     pub(super) fn by(mode: Mode, spec: &NetworkSpec) -> Result<Self, NetworkError> {
         match mode {
-            Mode::Join if spec.tcp.is_some() => {
-                let why = "TCP needs the firewall rules of `mirror` or `redirect`, and `join` has \
-                    none: leave `--tcp` out";
+            Mode::Lo | Mode::Join if spec.tcp.is_some() => Err(NetworkError::Cannot(format!(
+                "TCP needs the firewall rules of `mirror` or `redirect`, and `{mode}` has none: \
+                 leave `--tcp` out"
+            ))),
+            Mode::Lo if spec.groups.has_broadcast() => {
+                let why = "`lo` captures only groups: broadcast needs `mirror` or `join`";
                 Err(NetworkError::Cannot(why.to_owned()))
             }
             Mode::Redirect if spec.groups.groups().is_empty() => {
@@ -125,6 +128,7 @@ impl Opened {
                     `mirror` or `join`";
                 Err(NetworkError::Cannot(format!("`redirect` is of no use here: {why}")))
             }
+            Mode::Lo => Self::lo(spec),
             Mode::Join => Self::join(spec),
             Mode::Redirect => Self::redirect(spec),
             Mode::Mirror => Self::mirror(spec).map_err(|why| match why {
@@ -138,6 +142,16 @@ impl Opened {
                 why => why,
             }),
         }
+    }
+
+    fn lo(spec: &NetworkSpec) -> Result<Self, NetworkError> {
+        let mut captures = Vec::new();
+        for to in destinations(spec)? {
+            let join = Join::open(&JoinSpec::new(to, Interface::Name("lo".into())))?;
+            let capture = Capture::joined(to, Mode::Lo, join.into_socket());
+            captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
+        }
+        Ok(Self { captures, ..Self::empty(Mode::Lo) })
     }
 
     fn join(spec: &NetworkSpec) -> Result<Self, NetworkError> {
@@ -156,7 +170,7 @@ impl Opened {
                 join => join?,
             };
             remarks.extend(join.warnings().iter().map(|warning| format!("{to}: {warning}")));
-            let capture = Capture::joined(to, join.into_socket());
+            let capture = Capture::joined(to, Mode::Join, join.into_socket());
             captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
         }
         remarks.dedup();
@@ -175,7 +189,7 @@ impl Opened {
         for to in destinations(spec)? {
             if !to.ip().is_multicast() {
                 let join = Join::open(&JoinSpec::new(actual(spec, to)?, Interface::ByRoute))?;
-                let capture = Capture::joined(to, join.into_socket());
+                let capture = Capture::joined(to, Mode::Join, join.into_socket());
                 captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
                 continue;
             }

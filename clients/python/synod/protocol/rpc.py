@@ -6,6 +6,7 @@ import json
 import math
 import time
 import uuid
+from collections import deque
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
@@ -23,6 +24,8 @@ Inputs = Mapping[str, Any] | None
 VERDICTS = frozenset({"refused", "threw", "exists", "bad_request"})
 # For how many seconds one request waits for a result. Proxies end those that are silent for long.
 MAX_WAIT = 20
+# The newest keys whose outcomes were reported as unknown. Callers send such calls again.
+_unknown_keys: deque[str] = deque(maxlen=1000)
 
 
 def _route(agent: str, name: str, inputs: Inputs, suffix: str = "") -> Request:
@@ -74,6 +77,7 @@ def wait(
 
 def _send(link: Link, request: Request, key: str | None) -> Steps[Any]:
     """Sends a call until its outcome is known or the time is up."""
+    in_doubt = key is not None and key in _unknown_keys
     key = str(uuid.uuid4()) if key is None else key
     if not (key and key.isascii() and key.isprintable()):
         raise ValueError("a key is to be printable ASCII, such as a UUID")
@@ -81,11 +85,11 @@ def _send(link: Link, request: Request, key: str | None) -> Steps[Any]:
     request = replace(request, key=key, is_repeatable=False)
     waits = request.wait or 0
     end = None if link.timeout is None else time.monotonic() + link.timeout + waits
-    in_doubt = False
     for pause in pauses(1.0):
         try:
             left = None if end is None else max(end - time.monotonic(), 0.1)
-            return (yield from link.fetch(request, left))
+            steps = _settle(link, request, left) if in_doubt else link.fetch(request, left)
+            return (yield from steps)
         except SynodError as error:
             in_doubt |= is_passing(error) and not is_unbegun(error)
             if not is_passing(error) or (end is not None and time.monotonic() + pause > end):
@@ -94,12 +98,32 @@ def _send(link: Link, request: Request, key: str | None) -> Steps[Any]:
                     raise
                 unknown = OutcomeUnknown(f"the outcome for the key {key} is unknown: {error}")
                 unknown.key = key
+                _unknown_keys.append(key)
                 raise unknown from error
         yield Sleep(pause)
         if waits:
             # The repeat only has to settle the call, in the time that is left.
             request = replace(request, wait=0)
     raise AssertionError("the pauses do not end")
+
+
+def _settle(link: Link, request: Request, timeout: float | None) -> Steps[Any]:
+    """Sends a call of which an earlier copy may be on its way. That is aborted after a no."""
+    failure = None
+    try:
+        answer = yield from link.fetch(request, timeout)
+        if answer["answers"] or "pending" in answer:
+            return answer
+    except SynodError as error:
+        if error.code not in VERDICTS:
+            raise
+        failure = error
+    abort = Request("POST", request.path + "/abort", {}, key=request.key)
+    if (yield from link.fetch(abort, timeout))["outcome"] == "committed":
+        return (yield from link.fetch(request, timeout))
+    if failure is not None:
+        raise failure
+    return answer
 
 
 def follow(link: Link, agent: str, name: str, inputs: Inputs) -> Flow[RpcChange]:

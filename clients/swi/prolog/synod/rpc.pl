@@ -38,7 +38,7 @@ synod_rpc(Agent, Name, Inputs, Answers, Options) :-
     connection(Options, connection(URLs, Bearer, Own)),
     Connection = connection(URLs, Bearer, [key(Key)|Own]),
     deadline(Connection, End),
-    send(fetch(Connection, post, Path, Inputs, Answer), Key, sure, End, 0.02),
+    send(fetch(Connection, post, Path, Inputs), Connection-Path, Key, End, Answer),
     ( option(index(Index), Options) -> Index = Answer.index ; true ),
     Answers = Answer.answers.
 
@@ -89,9 +89,12 @@ ask(connection(URLs, Bearer, Own), Agent, Key, End, Name, Inputs, Answer) :-
     seconds_to_wait(End, Seconds),
     deadline(connection(URLs, Bearer, Own), Deadline0),
     ( Deadline0 =:= inf -> Deadline = Deadline0 ; Deadline is Deadline0 + Seconds ),
-    Fetch = ( seconds_to_wait(End, Left),
-              fetch(connection(URLs, Bearer, [key(Key), prefer_wait(Left)|Own]), post, Path, Inputs, Answer) ),
-    send(Fetch, Key, sure, Deadline, 0.02).
+    Connection = connection(URLs, Bearer, [key(Key)|Own]),
+    send(fetch_waiting(Connection, End, Path, Inputs), Connection-Path, Key, Deadline, Answer).
+
+fetch_waiting(connection(URLs, Bearer, Own), End, Path, Inputs, Answer) :-
+    seconds_to_wait(End, Left),
+    fetch(connection(URLs, Bearer, [prefer_wait(Left)|Own]), post, Path, Inputs, Answer).
 
 last_answer(Answer, Ask, End, Pause, Last) :-
     get_dict(pending, Answer, Pending), !,
@@ -130,19 +133,46 @@ key(Options, Key) :-
 % Those of library(random) would repeat in programs that set a seed.
 key(_, Key) :- crypto_n_random_bytes(16, Bytes), hex_bytes(Key, Bytes).
 
-send(Fetch, Key, Doubt0, End, Pause) :-
+% Callers send a call again whose outcome was reported as unknown.
+:- dynamic unknown_key/1.
+
+send(Fetch, Route, Key, End, Answer) :-
+    atom_string(Known, Key),
+    ( retract(unknown_key(Known)) -> Doubt = in_doubt ; Doubt = sure ),
+    send(Fetch, Route, Key, Doubt, End, 0.02, Answer).
+
+send(Fetch, Route, Key, Doubt0, End, Pause, Answer) :-
     Error = error(synod(Code, Message), _),
-    catch(Fetch, Error, true),
+    catch(attempt(Doubt0, Fetch, Route, Answer), Error, true),
     (   var(Code)
     ->  true
     ;   ( is_passing(Error), \+ is_unbegun(Error) -> Doubt = in_doubt ; Doubt = Doubt0 ),
         (   is_passing(Error), pause(End, Pause, Next)
-        ->  send(Fetch, Key, Doubt, End, Next)
+        ->  send(Fetch, Route, Key, Doubt, End, Next, Answer)
         ;   ( Doubt == sure ; is_verdict(Code) )
         ->  throw(Error)
         ;   format(string(Why), "the outcome for the key ~w is unknown: ~w", [Key, Message]),
+            atom_string(Known, Key),
+            assertz(unknown_key(Known)),
             throw(error(synod(unknown, Why), _{key:Key}))
         )
+    ).
+
+% After a no, an earlier copy that may be on its way is aborted.
+attempt(sure, Fetch, _, Answer) :-
+    call(Fetch, Answer).
+attempt(in_doubt, Fetch, Connection-Path, Answer) :-
+    Error = error(synod(Code, _), _),
+    catch(call(Fetch, First), Error, ( is_verdict(Code) -> true ; throw(Error) )),
+    (   var(Code), ( get_dict(answers, First, [_|_]) ; get_dict(pending, First, _) )
+    ->  Answer = First
+    ;   atom_concat(Path, '/abort', Abort),
+        fetch(Connection, post, Abort, _{}, Final),
+        get_dict(outcome, Final, "committed")
+    ->  call(Fetch, Answer)
+    ;   var(Code)
+    ->  Answer = First
+    ;   throw(Error)
     ).
 
 % It settles a call, whatever has become of earlier attempts.

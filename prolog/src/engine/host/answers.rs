@@ -130,7 +130,12 @@ impl Host {
 
     /// Notes what the goal has thrown.
     pub(crate) fn goal_threw(&mut self, mut text: String, ball: Option<&Term>) {
-        let term = ball.and_then(|ball| ball.encode().ok());
+        let mut term = ball.and_then(|ball| ball.encode().ok());
+        if self.goals.is_call && !self.goals.secrets.is_empty() {
+            let scrubbed;
+            (text, scrubbed) = self.without_secrets(text, ball);
+            term = scrubbed.and_then(|ball| ball.encode().ok());
+        }
         if ball.is_some_and(|ball| {
             *ball == errors::permission("perform", "effect", Term::atom("goal"))
         }) {

@@ -84,7 +84,7 @@ pub(super) struct Batch {
     since: Option<Instant>,
     /// Whether the running handler has passed a limit.
     has_passed_limit: bool,
-    /// Whether a call of the running handler has not reached its agent, or got no answer.
+    /// Whether a call of the running handler has not reached its agent or predicate, or got no answer.
     pub(super) has_lost_call: bool,
     /// Whether a handler of the list has called another agent.
     pub(super) has_called: bool,
@@ -191,6 +191,9 @@ impl Host {
         let failed = self.settle_refusal(self.batch.mark, failed);
         self.end_forked_call(failed.as_ref());
         let failed = failed.or_else(|| self.violation().map(|ball| ball.to_string()));
+        // A new version of a module may have dropped it.
+        self.batch.has_lost_call |= !self.loading.modules.is_empty()
+            && failed.as_ref().is_some_and(|it| it.starts_with("error(existence_error(procedure,"));
         let printed = self.output.drain();
         let failed = failed.map(shortened);
         let fits = (printed.is_empty()

@@ -91,8 +91,12 @@ impl Host {
                 let call = self.next_call;
                 self.goals.note_action(&self.link);
                 self.explaining.parts.open(call, &agent, &goal);
-                let as_of = self.facts.past_index();
-                self.link.send(&FromEngine::Call { call, agent, goal, chunk, timeout_ms, as_of });
+                self.note_call_outside(&agent, &goal);
+                let (as_of, secrets) =
+                    (self.facts.past_index(), self.goals.secrets.passed_in(&goal));
+                let frame =
+                    FromEngine::Call { call, agent, goal, chunk, timeout_ms, as_of, secrets };
+                self.link.send(&frame);
                 call
             }
             Question::More(call) => {
@@ -174,8 +178,10 @@ impl Host {
         wanted: Wanted,
         timeout_ms: u64,
     ) -> Vec<CallResult> {
+        calls.iter().for_each(|it| self.note_call_outside(&it.agent, &it.goal));
         let as_of = self.facts.past_index();
-        self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms, as_of });
+        let secrets = calls.iter().map(|it| self.goals.secrets.passed_in(&it.goal)).collect();
+        self.link.send(&FromEngine::CallAll { calls, wanted, timeout_ms, as_of, secrets });
         match self.link.receive() {
             ToEngine::AllAnswers { results } => results,
             other => unexpected("answers of calls", &other),
@@ -217,7 +223,15 @@ impl Host {
                 (None, Some(error)) => Term::structure("lost", [decoded(&error)?]),
                 (None, None) => Term::atom("end"),
             };
-            let goal = goals.next().flatten().filter(|_| self.has_spellings);
+            let goal = goals.next().flatten();
+            let is_missing = |ball| {
+                let goal = goal.and_then(|it| it.encode().ok()).unwrap_or_default();
+                errors::is_of_missing_export(ball, &goal)
+            };
+            self.batch.has_lost_call |= arguments(&end)
+                .first()
+                .is_some_and(|it| errors::is_of_lost_call(it) || is_missing(it));
+            let goal = goal.filter(|_| self.has_spellings);
             let answers = Term::list(answers_of(&answers, goal, &mut variables)?);
             terms.push(Term::structure("r", [answers, end]));
         }

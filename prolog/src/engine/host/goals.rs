@@ -8,6 +8,7 @@ use crate::activity::attempt_in;
 use crate::engine::descriptors::Descriptors;
 use crate::engine::exports::CallLimits;
 use crate::engine::link::Link;
+use crate::engine::secrets::Secrets;
 use crate::engine::values::{Shape, of_variables};
 use crate::frame::{Caller, End, FromEngine, GoalKind, GoalText, Member, Problem};
 use crate::terms::arguments::indicators;
@@ -28,7 +29,7 @@ pub(super) struct Goals {
     /// Whether answers that follow each other quickly share a frame, since another program takes them.
     pub(super) gathers: bool,
     /// Whether another agent has called it.
-    is_call: bool,
+    pub(super) is_call: bool,
     /// Whether such a call has not waited for a request of more answers yet.
     pub(super) is_first_call_chunk: bool,
     is_transaction: bool,
@@ -52,6 +53,7 @@ pub(super) struct Goals {
     pub(super) acted: Option<Caller>,
     /// `Who-Claims`, while a test pretends that somebody calls.
     pub(super) tested_caller: Option<Term>,
+    pub(super) secrets: Secrets,
     /// What its note says of it, and the note that its fork has made.
     pub(super) work: Option<(Work, Input)>,
     pub(super) note_of_fork: Option<Note>,
@@ -126,6 +128,7 @@ impl Host {
                 // An export that writes may be run again to locate its error.
                 is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
                 gathers: matches!(kind, GoalKind::Call | GoalKind::Terms),
+                secrets: Secrets::of_caller(&context.secrets),
                 acted: context.caller.clone().filter(|it| it.is_acted),
                 caller: context.caller.filter(|it| it.role != Caller::ADMIN),
                 to_explain: matches!(
@@ -176,7 +179,9 @@ impl Host {
         }
         // Whoever imports something asks whether it is there.
         if matches!(&goal, Term::Compound(name, args) if &**name == "$exports" && args.len() == 1) {
-            let exports = Term::structure("$exports", [self.loading.access.indicators()]);
+            let told = goal.parts().find_map(|it| self.secrets_asked_by(it));
+            let told = told.unwrap_or_else(|| self.loading.access.indicators());
+            let exports = Term::structure("$exports", [told]);
             self.answered_term(false, &Term::structure("answer", [exports, Term::EMPTY]))?;
             return Ok(None);
         }

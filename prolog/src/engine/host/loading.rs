@@ -20,6 +20,7 @@ use std::path::Path;
 use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::kb::Indicator;
 use synod_core::migration::{MAX_MIGRATIONS, Migration};
+use synod_core::restricted::is_of_nodes;
 use synod_term::Term;
 
 /// The most problems that are reported.
@@ -200,6 +201,15 @@ impl Host {
 
     /// Declares a replicated predicate.
     pub(super) fn declare(&mut self, predicate: Indicator, keys: &Term) -> Result<(), Ball> {
+        // A node may run the program of a member that has fewer rights than itself. The program for goals about a past
+        // state declares all predicates, and runs no agent.
+        if is_of_nodes(&predicate.name) && matches!(self.start.role, Role::Agent { .. }) {
+            let name = Term::structure(
+                "/",
+                [Term::atom(&*predicate.name), Term::integer(predicate.arity)],
+            );
+            return Err(errors::permission("declare", "reserved_predicate", name));
+        }
         let keys = keys_of(keys)?;
         let is_new = self.facts.replica.declare(predicate, keys);
         // The check pass has not seen it: it comes from a term expansion, or from a module of the space.

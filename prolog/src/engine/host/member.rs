@@ -102,7 +102,7 @@ impl Host {
         match &result {
             MemberResult::Ended { .. } if !is_transactional => {}
             MemberResult::Ended { answers, .. } if !answers.is_empty() => {
-                self.run.add_answer(&answers[0]);
+                self.run.add_answer(answers.first().filter(|it| self.may_keep(it)));
                 self.group.note_kept(self.goals.must_commit);
             }
             _ => self.run.roll_back_all(&mut self.facts, mark),

@@ -64,7 +64,7 @@ impl Kinds {
 }
 
 impl Host {
-    /// Takes the principal functor of the running goal. Replies whether the note needs the whole goal.
+    /// Takes the principal functor of the running goal. Replies whether the whole goal is needed, for its note or for its secrets.
     pub(super) fn name_goal(&mut self, name: &str, arity: u32) -> Reply {
         let access = &self.loading.access;
         let is_call = self.group.is_transactional && access.is_of_program(name, arity);
@@ -77,13 +77,14 @@ impl Host {
         self.taking.is_recorded = input == Input::TooLarge;
         let of = Indicator::new(&name[..name.floor_char_boundary(MAX_NAME_BYTES)], arity);
         self.goals.work = Some((if is_call { Work::Call(of) } else { Work::Goal(of) }, input));
-        self.taking.is_recorded.into()
+        (self.taking.is_recorded || access.has_any_secret()).into()
     }
 
     /// Takes the running goal, before it has bound anything.
     pub(super) fn take_goal(&mut self, goal: &Term) {
         let (name, arity) = goal.predicate().unwrap_or(("call", 1));
         self.name_goal(name, arity as u32);
+        self.take_secrets(goal);
         if let (Some((_, input)), true) = (&mut self.goals.work, self.taking.is_recorded) {
             *input = Input::Recorded(renumber_variables(goal.clone(), INPUT_VARIABLES));
         }

@@ -74,7 +74,9 @@ impl Host {
             ("call_more", [call]) => self.more_answers(number(call)?),
             ("call_all", [calls, wanted, timeout]) => self.call_all(calls, wanted, timeout),
             ("udp_request", [scope, term, time]) => self.udp_request(chars(scope), term, time),
-            ("http", [url, options]) => self.http_request(url, options),
+            ("http", [url, options, wanted @ ..]) => {
+                self.http_request(url, options, !wanted.is_empty())
+            }
             ("addresses", [host]) => self.addresses(host).map(Reply::Term),
             ("outside", [key]) => self.begin_outside(key).map(Reply::Term),
             ("capability", [goal]) => self.ask_capability(goal, None),
@@ -97,6 +99,7 @@ impl Host {
             ("test_caller", []) => {
                 Ok(Reply::Term(self.goals.tested_caller.clone().unwrap_or(Term::EMPTY)))
             }
+            ("test_call", []) => Ok(self.begin_tested_call()),
             ("test_violation", []) => {
                 Ok(Reply::Term(self.run.test_violation.take().unwrap_or(Term::EMPTY)))
             }
@@ -185,6 +188,7 @@ impl Host {
             // Its last answer has ended it.
             ("goal_end", []) => {}
             ("call_close", [call]) => self.close_call(number(call)?),
+            ("outside_goal", [goal]) => self.announce_outside(goal),
             ("outside", [key, goal]) => self.end_outside(key, goal)?,
             ("other_outside", []) => {
                 self.lack_outside();
@@ -220,7 +224,9 @@ impl Host {
             ("export", [name, arity, to, limits, head]) => {
                 self.export(chars(name), arity_of(arity)?, to, limits, head)?
             }
-            ("test_caller", [who]) => self.goals.tested_caller = Some(take(who)),
+            ("test_caller", [who]) => self.set_tested_caller(who),
+            ("test_call", [goal]) => self.take_secrets(goal),
+            ("test_return", [who]) => self.end_tested_run(who),
             ("mode", [mode]) => self.loading.is_each = chars(mode) == "each",
             ("engine", [name]) if (chars(name) == "swi") != self.start.swi.is_some() => {
                 let why = "another engine runs the program: the first agent(engine(Name)) of its main file decides";

@@ -13,7 +13,6 @@ use crate::terms::arguments::{arguments, chars, items};
 use crate::terms::errors::Ball;
 pub(super) use chance::seed;
 use std::collections::{BTreeMap, BTreeSet};
-use synod_core::transaction::Savepoint;
 use synod_term::Term;
 
 /// The most calls of an activity's goal that are kept for its run after a conflict, however large their answers are.
@@ -38,7 +37,9 @@ pub(super) struct Taking {
     /// The calls with further answers, by the numbers that the program knows.
     open: BTreeMap<u64, calls::OpenCall>,
     /// The goals of `once_outside/2` that run. A later run passes them over, so nothing that they take is kept.
-    outside: Vec<(Key, Savepoint)>,
+    outside: Vec<outside::Running>,
+    /// The goal of the next one, as it is before it runs.
+    outside_goal: Option<Term>,
     /// Whether the machine's random numbers follow from a seed on the tape, or from the program's own.
     is_seeded: bool,
 }
@@ -72,7 +73,7 @@ fn key_of(name: &str, args: &[Term]) -> Option<Key> {
         // The machine has read the value itself.
         ("observed", [what, _]) => vec![what],
         // The error of a malformed request shows its options, and another run finds it again.
-        ("http", [url, options]) if synod_http::Request::read(url, options).is_ok() => {
+        ("http", [url, options, ..]) if synod_http::Request::read(url, options).is_ok() => {
             let is_sent = |it: &&Term| it.predicate() != Some(("timeout", 1));
             items(options).iter().filter(is_sent).chain([url]).collect()
         }
@@ -146,6 +147,7 @@ impl Host {
 
     /// Does the work of [`Host::request`].
     pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
+        self.check_unstored(name, args)?;
         // A handler never has claims.
         let is_known = name == "caller_claim" && !self.has_claims();
         let Some(key) = key_of(name, args).filter(|_| !is_known) else {
@@ -167,9 +169,21 @@ impl Host {
             }
         };
         let is_call = matches!(name, "http" | "call_all");
-        self.taking.has_called_agent |= name == "call_all";
+        if let ("call_all", [calls, ..]) = (name, &*args) {
+            self.taking.has_called_agent = true;
+            self.note_asked(|| {
+                items(calls).iter().filter_map(|it| it.parts().nth(1).cloned()).collect()
+            });
+        }
         self.keep_taken(key, is_call, || Value::Reply(reply.clone()));
         reply.map(Reply::Term)
+    }
+
+    /// Precedes the reply to a call of other agents.
+    fn note_asked(&mut self, goals: impl FnOnce() -> Vec<Term>) {
+        if self.taking.is_recorded && self.taking.keeps() && !self.taking.tape.is_full() {
+            self.taking.tape.note_asked(goals());
+        }
     }
 
     /// Puts a reply on the tape. `is_call` if making its request again would repeat what another agent or system has done.

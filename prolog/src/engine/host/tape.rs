@@ -85,6 +85,8 @@ impl Value {
 #[derive(Debug, Default)]
 pub(super) struct Tape {
     taken: Vec<(Key, Value)>,
+    /// The goals of calls to other agents, by their places in `taken`. Only a tape for the log has them.
+    asked: BTreeMap<usize, Vec<Term>>,
     ids: Vec<Range<u64>>,
     bytes: usize,
     has_gaps: bool,
@@ -137,20 +139,40 @@ impl Tape {
         self.ids.iter().map(item).collect()
     }
 
+    /// Notes the goals of a call, whose arguments its answers repeat.
+    pub(super) fn note_asked(&mut self, goals: Vec<Term>) {
+        self.asked.insert(self.taken.len(), goals);
+    }
+
     /// Returns the items for all that the run has taken. `None` if that was too much to keep.
     pub(super) fn record(&self) -> Option<Vec<Term>> {
         let decoded = |bytes: &Vec<u8>| Term::decode_spelled(bytes).ok();
         let mut all = (!self.has_gaps).then(|| self.record_of_ids())?;
-        for (key, value) in &self.taken {
+        for (n, (key, value)) in self.taken.iter().enumerate() {
+            let asked = self.asked.get(&n).map_or(&[][..], Vec::as_slice);
             all.push(match value {
-                Value::Reply(Ok(term)) => Term::structure("got", [key.term(), term.clone()]),
+                Value::Reply(Ok(term)) => {
+                    // Those of several agents are a list of `r(Answers, End)`.
+                    let mut term = term.clone();
+                    let lists = term.parts_mut().zip(asked);
+                    for (answers, goal) in
+                        lists.filter_map(|it| Some((it.0.parts_mut().next()?, it.1)))
+                    {
+                        answers.parts_mut().for_each(|it| leave_out_inputs(it, goal));
+                    }
+                    Term::structure("got", [key.term(), term])
+                }
                 Value::Reply(Err(ball)) => Term::structure("threw", [key.term(), ball.clone()]),
                 Value::Answers(found) => {
                     let end = match &found.error {
                         Some(ball) => Term::structure("threw", [decoded(ball)?]),
                         None => Term::atom(if found.more { "more" } else { "end" }),
                     };
-                    let answers = found.answers.iter().map(decoded).collect::<Option<_>>()?;
+                    let mut answers: Vec<_> =
+                        found.answers.iter().map(decoded).collect::<Option<_>>()?;
+                    for goal in asked {
+                        answers.iter_mut().for_each(|it| leave_out_inputs(it, goal));
+                    }
                     Term::structure("answers", [key.term(), Term::list(answers), end])
                 }
             });
@@ -226,7 +248,33 @@ impl Tape {
             self.earlier.entry(key).or_default().push_front(value);
         }
         self.ids.drain(..).rev().for_each(|ids| self.earlier_ids.push_front(ids));
+        self.asked.clear();
         (self.bytes, self.has_gaps) = (0, false);
+    }
+}
+
+/// Puts a variable into `answer(Goal, Residuals)` for each value that the caller has given, and that a repeated run has too.
+/// Only the callee knows which of them are secrets.
+fn leave_out_inputs(answer: &mut Term, asked: &Term) {
+    let (mut next, mut all) = (0, vec![&*answer]);
+    while let Some(term) = all.pop() {
+        if let Term::Var(n) = term {
+            next = next.max(n.wrapping_add(1));
+        }
+        all.extend(term.parts());
+    }
+    let solved = answer.parts_mut().next();
+    let mut open: Vec<_> =
+        solved.into_iter().flat_map(Term::parts_mut).zip(asked.parts()).collect();
+    while let Some((value, asked)) = open.pop() {
+        if asked.is_ground() {
+            *value = Term::Var(next);
+            next = next.wrapping_add(1);
+        } else if value.functor() == asked.functor() && !matches!(asked, Term::Var(_)) {
+            // The tail of a partial list is not one item of the answer.
+            let known = if let Term::Partial(items, _) = asked { items.len() } else { usize::MAX };
+            open.extend(value.parts_mut().zip(asked.parts()).take(known));
+        }
     }
 }
 

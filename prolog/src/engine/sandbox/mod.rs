@@ -11,7 +11,7 @@ mod decision;
 mod filter;
 mod limits;
 mod memory_files;
-mod paths;
+pub(crate) mod paths;
 mod permissions;
 mod processes;
 mod stopped;

@@ -17,6 +17,16 @@ static RULESET: AtomicI32 = AtomicI32::new(-1);
 static RESULT: AtomicI32 = AtomicI32::new(PENDING);
 const PENDING: i32 = -1;
 
+/// Returns a warning for the operator if this kernel cannot restrict paths.
+pub fn landlock_warning() -> Option<&'static str> {
+    let ruleset = Ruleset::default().handle_access(AccessFs::Execute).and_then(Ruleset::create);
+    let has_landlock = ruleset.is_ok_and(|it| Option::<OwnedFd>::from(it).is_some());
+    (!has_landlock).then_some(
+        "this kernel has no Landlock, so an agent can read every file that the node can, its keys and secrets too: \
+         run only programs that you trust, or use Linux 5.13 or later with landlock in its lsm= list",
+    )
+}
+
 /// Restricts paths. Returns whether the kernel can. No thread may be started meanwhile.
 pub(super) fn restrict(permissions: &Permissions) -> io::Result<bool> {
     let abi = ABI::V3;

@@ -76,16 +76,27 @@ mod tests {
 
     #[test]
     fn the_answer_is_what_the_environment_says_at_every_size_and_after_meddling() {
+        // Other tests may be threads of this process, and read its environment.
+        if std::env::var_os("SYNODT").is_none() {
+            let name = std::thread::current().name().unwrap().to_owned();
+            let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+            let ran = alone.args(["--exact", &name]).env("SYNODT", "k").output().unwrap();
+            let printed = String::from_utf8_lossy(&ran.stdout);
+            assert!(printed.contains("ok. 1 passed"), "{printed}");
+            return;
+        }
         let mut reply = ReplyVariable::new("SYNODT");
         for len in [1, 10, 100_000, 3, 3_000_000, 5, 1] {
             let text = "x".repeat(len);
             reply.set(&text);
             assert_eq!(std::env::var("SYNODT").unwrap(), text);
             reply.set("k");
-            // SAFETY: nextest runs each test in a process of its own; nothing else reads it here.
+            // SAFETY: the test has this process to itself.
             unsafe { std::env::set_var("SYNODT", "meddled") };
             reply.set("again");
             assert_eq!(std::env::var("SYNODT").unwrap(), "again");
         }
+        // The environment points to its buffer.
+        std::mem::forget(reply);
     }
 }

@@ -19,6 +19,11 @@ const MAX_ERROR_BYTES: usize = 400;
 /// The longest pause that the other system can ask for.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(86_400);
 
+/// After a conflict that may be with its own earlier attempt, a request is repeated so often, with a pause that doubles. That
+/// makes two minutes, and providers give up a request sooner.
+const CONFLICT_REPEATS: u64 = 9;
+const FIRST_CONFLICT_PAUSE: Duration = Duration::from_millis(250);
+
 /// When an entry is due, and its number. Each retry has another.
 pub type Slot = (u64, i64);
 
@@ -136,6 +141,19 @@ impl Activity {
             hasher.update(&part.encode().unwrap_or_default());
         }
         u128::from_be_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// Whether an attempt has failed.
+    pub fn has_failed(&self) -> bool {
+        self.progress.failed > 0
+    }
+
+    /// Returns the pauses after which a request that has got a bare 409 is sent again, if an earlier attempt may still run at
+    /// the server.
+    pub fn conflict_pauses(&self) -> impl Iterator<Item = Duration> + use<> {
+        let left = self.policy.retries.saturating_sub(self.progress.failed);
+        let repeats = if self.policy.retry_on.is_none() { left.min(CONFLICT_REPEATS) } else { 0 };
+        (0..repeats).map(|n| FIRST_CONFLICT_PAUSE * (1 << n))
     }
 
     /// Returns what is committed after an attempt, in a space with this level: the result, or the next attempt.

@@ -106,11 +106,15 @@ pub struct Work {
 
 impl Work {
     /// Reads an entry of the agenda. `None` if it is about a forgotten subject, or if its result is in the log.
-    pub fn of_entry(stored: &Bytes, keys: Option<&Arc<Subjects>>) -> Option<Self> {
+    pub fn of_entry(
+        space: &[u8; 32],
+        stored: &Bytes,
+        keys: Option<&Arc<Subjects>>,
+    ) -> Option<Self> {
         let entry = Entry::decode(stored).filter(|_| ended_in(stored).is_none())?;
         let (kind, term, origin) = if entry.owner == SCHEDULES {
             let opened = keys.map_or(Some(stored.clone()), |it| it.open(stored).of(stored))?;
-            let origin = origin_of(stored, &entry.key.encode().ok()?, &entry).unwrap_or(0);
+            let origin = origin_of(space, stored, &entry.key.encode().ok()?, &entry).unwrap_or(0);
             (PendingKind::Schedule, Term::decode(shape::argument(&opened, 2)?).ok()?, origin)
         } else {
             let activity = Activity::open(0, stored, keys.cloned()).ok()?;

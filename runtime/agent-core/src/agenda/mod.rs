@@ -2,6 +2,7 @@
 //! done, so a driver need not know what became of a command: it looks again.
 
 mod activities;
+mod answered;
 pub mod declared;
 pub mod in_flight;
 mod pace;
@@ -10,6 +11,7 @@ mod schedules;
 mod tests;
 
 pub use activities::{Activity, Due, Failed, Slot, due_activities};
+pub use answered::Answered;
 pub use pace::Pace;
 pub use schedules::{due_schedules, fire, next_occurrence};
 

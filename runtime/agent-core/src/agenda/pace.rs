@@ -1,7 +1,8 @@
 //! How quickly requests may follow each other: at a stated rate, or at one that is learned from a server's refusals.
 //!
 //! The learned rate is controlled as a TCP window is. It is cut once for each round of refusals, and grows with each request
-//! that is accepted. Times are in microseconds.
+//! that is accepted. It takes the refusals of two different requests to learn one, since servers also answer 429 about one
+//! locked object. Times are in microseconds.
 
 const SECOND: u64 = 1_000_000;
 /// What is left of the rate after a round of refusals.
@@ -14,6 +15,8 @@ const MIN_RATE: f64 = 1.0 / 60.0;
 const MAX_PAUSE: u64 = 60 * SECOND;
 /// For how long after the last refusal, at least, a learned rate holds.
 const MEMORY: u64 = 30 * SECOND;
+/// How closely the refusals of two requests follow each other if the server limits their rate.
+const ROUND: u64 = 5 * SECOND;
 /// How late a timer may be. At high rates, the requests that it has delayed catch up.
 const TIMER_SLACK: u64 = 2_000;
 
@@ -26,6 +29,9 @@ pub struct Pace {
     /// The second in which the last request began, and how many began in that one and in the one before.
     recent: (u64, u32, u32),
     learned: Option<Learned>,
+    /// The last request that was refused, and when the pause ends that any has asked for.
+    refused: Option<u64>,
+    paused_until: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +40,6 @@ struct Learned {
     rate: f64,
     /// When the rate was last cut. Requests from before say nothing about the new rate.
     cut_at: u64,
-    paused_until: u64,
 }
 
 impl Learned {
@@ -51,8 +56,7 @@ impl Pace {
 
     /// Returns when the next request may begin.
     pub fn next_start(&self, now: u64) -> u64 {
-        let paused_until = self.learned_at(now).map_or(0, |it| it.paused_until);
-        self.last_start.map_or(0, |last| last + self.interval_at(now)).max(paused_until)
+        self.last_start.map_or(0, |last| last + self.interval_at(now)).max(self.paused_until)
     }
 
     /// Notes that a request begins.
@@ -67,20 +71,26 @@ impl Pace {
         };
     }
 
-    /// Notes that the server has refused a request that began at `began`, and has asked for a pause.
-    pub fn refused(&mut self, began: u64, now: u64, pause: u64) {
-        let (rate, cut_at, paused_until) = match self.learned_at(now) {
-            Some(it) if began < it.cut_at => (it.rate, it.cut_at, it.paused_until),
-            Some(it) => ((it.rate * DECREASE).max(MIN_RATE), now, it.paused_until),
-            None => ((f64::from(self.recent.1 + self.recent.2) / 2.0).max(1.0), now, 0),
+    /// Notes that the server has refused a request that began at `began`, and has asked for a pause. All attempts of a request
+    /// have the same number.
+    pub fn refused(&mut self, request: u64, began: u64, now: u64, pause: u64) {
+        let is_second =
+            self.refused.is_some_and(|it| it != request) && now < self.paused_until + ROUND;
+        self.learned = match self.learned_at(now) {
+            Some(it) if began < it.cut_at => Some(it),
+            Some(it) => Some(Learned { rate: (it.rate * DECREASE).max(MIN_RATE), cut_at: now }),
+            None => {
+                let rate = (f64::from(self.recent.1 + self.recent.2) / 2.0).max(1.0);
+                is_second.then_some(Learned { rate, cut_at: now })
+            }
         };
-        let paused_until = paused_until.max(now + pause.min(MAX_PAUSE));
-        self.learned = Some(Learned { rate, cut_at, paused_until });
+        self.refused = Some(request);
+        self.paused_until = self.paused_until.max(now + pause.min(MAX_PAUSE));
     }
 
     /// Notes that the server has accepted a request that began at `began`.
     pub fn accepted(&mut self, began: u64) {
-        if let Some(it) = self.learned.as_mut().filter(|it| began >= it.paused_until) {
+        if let Some(it) = self.learned.as_mut().filter(|_| began >= self.paused_until) {
             it.rate += INCREASE;
         }
     }
@@ -95,7 +105,7 @@ impl Pace {
     }
 
     fn learned_at(&self, now: u64) -> Option<Learned> {
-        self.learned.filter(|it| now < it.paused_until + MEMORY.max(4 * it.interval()))
+        self.learned.filter(|it| now < self.paused_until + MEMORY.max(4 * it.interval()))
     }
 }
 
@@ -108,7 +118,7 @@ mod tests {
     /// were sent, and how many seconds that took.
     fn send(mut pace: Pace, count: u32, allowed: u32, pause: u64) -> (u32, u64) {
         let (mut accepted, mut under_way) = (BTreeMap::<u64, u32>::new(), Vec::new());
-        let (mut now, mut sent, mut done) = (0, 0, 0);
+        let (mut now, mut sent, mut done, mut refusals) = (0, 0, 0, 0);
         while done < count {
             while under_way.len() < 100.min(count - done) as usize && pace.next_start(now) <= now {
                 pace.start(now);
@@ -119,7 +129,12 @@ mod tests {
             now += 1000;
             for (began, is_accepted) in under_way.extract_if(.., |it| it.0 + 20_000 <= now) {
                 done += u32::from(is_accepted);
-                if is_accepted { pace.accepted(began) } else { pace.refused(began, now, pause) }
+                if is_accepted {
+                    pace.accepted(began)
+                } else {
+                    refusals += 1;
+                    pace.refused(refusals, began, now, pause)
+                }
             }
         }
         (sent, now / SECOND)
@@ -141,10 +156,22 @@ mod tests {
     }
 
     #[test]
-    fn one_refusal_is_forgotten() {
+    fn a_locked_object_slows_no_other_request() {
+        let mut pace = Pace::default();
+        for now in [0, SECOND, 3 * SECOND] {
+            pace.start(now);
+            pace.refused(7, now, now + 1000, 0);
+        }
+        pace.refused(8, 9 * SECOND, 9 * SECOND, 0);
+        assert_eq!(pace.interval_at(9 * SECOND), 0);
+    }
+
+    #[test]
+    fn refusals_are_forgotten() {
         let mut pace = Pace::default();
         pace.start(0);
-        pace.refused(0, 1000, 3600 * SECOND);
+        pace.refused(7, 0, 1000, 3600 * SECOND);
+        pace.refused(8, 0, 1000, 0);
         assert_eq!(pace.next_start(2000), 1000 + MAX_PAUSE);
         assert!(!pace.is_idle(MAX_PAUSE + SECOND) && pace.is_idle(MAX_PAUSE + MEMORY + SECOND));
     }

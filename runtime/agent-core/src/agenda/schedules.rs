@@ -4,7 +4,8 @@ use super::{MAX_TAKEN_BYTES, note};
 use bytes::Bytes;
 use synod_calendar::When;
 use synod_core::agenda::{
-    Entry, ONCE, SCHEDULES, derive_origin, origin as origin_note, schedule_cause, taken,
+    Entry, ONCE, SCHEDULES, derive_origin, is_marked_for_space, marked_for_space,
+    origin as origin_note, schedule_cause, taken,
 };
 use synod_core::apply::State;
 use synod_core::command::Op;
@@ -25,7 +26,12 @@ pub fn due_schedules(state: &State, now: u64, max: usize) -> Vec<(i64, Bytes)> {
 
 /// Returns what emits their events, and plans the next occurrences. Events stay sealed as they are, so that a subject that is
 /// forgotten meanwhile does not come back. With `keys`, the schedules about forgotten subjects end.
-pub fn fire(due: Vec<(i64, Bytes)>, now: u64, keys: Option<&Subjects>) -> Vec<Op> {
+pub fn fire(
+    space: &[u8; 32],
+    due: Vec<(i64, Bytes)>,
+    now: u64,
+    keys: Option<&Subjects>,
+) -> Vec<Op> {
     let mut ops = Vec::new();
     for (number, stored) in due {
         ops.extend(note(&taken(number)));
@@ -34,10 +40,11 @@ pub fn fire(due: Vec<(i64, Bytes)>, now: u64, keys: Option<&Subjects>) -> Vec<Op
         if keys.is_some_and(|keys| keys.open_event(&event) == Opened::Forgotten) {
             continue;
         }
-        let origin = origin_of(&stored, &event, &entry);
+        let origin = origin_of(space, &stored, &event, &entry);
         ops.push(Op::Emit { event: event.into() });
         ops.extend(origin.and_then(|it| note(&origin_note(it))));
         let next = next_occurrence(&entry, now);
+        let entry = Entry { progress: marked_for_space(entry.progress), ..entry };
         ops.extend(next.and_then(|due| note(&Entry { due, ..entry }.note())));
     }
     ops
@@ -49,10 +56,16 @@ pub fn next_occurrence(entry: &Entry, now: u64) -> Option<u64> {
 }
 
 /// Returns the origin of a schedule's event. The due time tells the occurrences of a recurring schedule apart. It is left out
-/// where it follows from the time of a trigger that a restored space would repeat.
-pub(super) fn origin_of(stored: &[u8], event: &[u8], entry: &Entry) -> Option<u64> {
+/// where it follows from the time of a trigger that a restored space would repeat. A restored space keeps its id.
+pub(super) fn origin_of(
+    space: &[u8; 32],
+    stored: &[u8],
+    event: &[u8],
+    entry: &Entry,
+) -> Option<u64> {
     let repeats = entry.rule.predicate() != Some((ONCE, 0));
     let cause = schedule_cause(stored).or(repeats.then_some(&[][..]))?;
     let due = if repeats || !is_origin(cause) { entry.due } else { 0 };
-    Some(derive_origin(&[event, cause, &due.to_be_bytes()]))
+    let parts = [event, cause, &due.to_be_bytes(), space];
+    Some(derive_origin(&parts[..if is_marked_for_space(stored) { 4 } else { 3 }]))
 }

@@ -47,6 +47,8 @@ pub struct GoalContext<R> {
     pub deadline: Option<Time>,
     /// How many calls between agents led to the goal.
     pub depth: u32,
+    /// The secret inputs that a calling agent passes on, as its engine has encoded them.
+    pub secrets: Vec<u8>,
 }
 
 impl<R> GoalContext<R> {
@@ -70,6 +72,7 @@ impl<R: Clone> GoalContext<R> {
             at_least: 0,
             deadline: None,
             depth: 0,
+            secrets: Vec::new(),
         }
     }
 
@@ -88,6 +91,7 @@ impl<R: Clone> GoalContext<R> {
             at_least: 0,
             deadline: Some(deadline),
             depth: self.depth + 1,
+            secrets: Vec::new(),
         }
     }
 }

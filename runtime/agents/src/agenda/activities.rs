@@ -34,6 +34,7 @@ async fn run(attempts: Arc<Attempts>, name: String) {
     // Each attempt sends once, so the channel is bounded as they are.
     let (mut agenda, (report, mut reports)) = (space.agenda(), mpsc::unbounded_channel());
     let (mut begun, mut ended) = (BTreeMap::<Slot, Running>::new(), BTreeMap::<Slot, Ended>::new());
+    let mut is_inherited = true;
     loop {
         let (seen, now) = (agenda.borrow().get(&name).copied(), space.time());
         let (agent, node) = (name.clone(), attempts.context.node.clone());
@@ -51,13 +52,14 @@ async fn run(attempts: Arc<Attempts>, name: String) {
             let (attempts, report) = (Arc::clone(&attempts), report.clone());
             let task = tokio::spawn(async move {
                 let ended = match Activity::open(slot.1, &stored, keys) {
-                    Ok(activity) => attempts.make(activity).await,
+                    Ok(activity) => attempts.make(activity, is_inherited).await,
                     Err(removal) => (removal, None),
                 };
                 drop(report.send((slot, ended)));
             });
             begun.insert(slot, Running(task));
         }
+        is_inherited &= has_to_wait;
         ended.extend(std::iter::from_fn(|| reports.try_recv().ok()));
         ended.retain(|slot, _| begun.contains_key(slot));
         if ended.is_empty() {

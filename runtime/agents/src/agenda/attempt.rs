@@ -8,17 +8,17 @@ use crate::goal::{Goal, GoalContext, SideEvent};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use synod_agent_core::agenda::{Activity, Failed};
+use synod_agent_core::agenda::{Activity, Answered, Failed};
 use synod_agent_core::goals::Share;
 use synod_api::{ErrorBody, Scope, lock};
 use synod_core::agenda::{Entry, WORKFLOW};
 use synod_core::command::Op;
-use synod_http::{Answer, Request};
+use synod_http::{Answer, Failure, Request};
 use synod_net::Rights;
-use synod_prolog::activity::{MAX_GOALS, attempt_goal, http_in};
+use synod_prolog::activity::{Commit, MAX_GOALS, attempt_goal, exceeds_transaction, http_in};
 use synod_term::{Term, shape};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How often the agent's log tells of a failed attempt, at most.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -28,17 +28,24 @@ pub(super) struct Attempts {
     pub(super) context: Arc<Context>,
     pub(super) agent: AgentHandle,
     goals: Semaphore,
+    answered: Mutex<Answered>,
     quiet_until: Mutex<Instant>,
 }
 
 impl Attempts {
     pub(super) fn new(context: &Arc<Context>, agent: &AgentHandle) -> Self {
         let (goals, quiet_until) = (Semaphore::new(MAX_GOALS as usize), Mutex::new(Instant::now()));
-        Self { context: Arc::clone(context), agent: agent.clone(), goals, quiet_until }
+        let answered = Mutex::default();
+        Self { context: Arc::clone(context), agent: agent.clone(), goals, answered, quiet_until }
     }
 
     /// Makes an attempt when it is its turn. Returns what is to be committed, and what keeps an orderly stop waiting for that.
-    pub(super) async fn make(&self, activity: Activity) -> (Vec<Op>, Option<CallUnderWay>) {
+    /// `is_inherited` says that the activity was pending when this node took the agent over.
+    pub(super) async fn make(
+        &self,
+        activity: Activity,
+        is_inherited: bool,
+    ) -> (Vec<Op>, Option<CallUnderWay>) {
         let (activity, options) = (Arc::new(activity), &self.agent.definition.options);
         let request =
             http_in(&activity.entry.work).map(|(url, options)| Request::read(url, options));
@@ -49,11 +56,7 @@ impl Attempts {
                 (Err(Failed::permanent(system_error(why))), None)
             }
             Some(Err(why)) => (Err(Failed::permanent(why)), None),
-            Some(Ok(request)) => {
-                let host = self.context.paces.of_host(request.place());
-                self.wait_for_rate(&activity, request.place(), host.take_turn(async {})).await;
-                self.attempt(&activity, self.request(&activity, request)).await
-            }
+            Some(Ok(request)) => self.request(&activity, request, is_inherited).await,
             None => {
                 let Entry { owner, key, .. } = &activity.entry;
                 let queue = format!(
@@ -98,24 +101,56 @@ impl Attempts {
         (outcome.unwrap_or_else(|_| Err(Failed::transient(Term::atom("timeout")))), Some(call))
     }
 
-    async fn request(&self, activity: &Activity, request: Request) -> Result<Term, Failed> {
+    async fn request(
+        &self,
+        activity: &Activity,
+        request: Request,
+        is_inherited: bool,
+    ) -> (Result<Term, Failed>, Option<CallUnderWay>) {
         let request = request.with_idempotency_key(&format!("{:032x}", activity.id()));
-        let answer = crate::http::send(&self.context, &self.agent, &request).await;
-        answer.and_then(Answer::success).map_err(|it| {
-            let may_pass = match (it.status, &activity.policy.retry_on) {
-                (Some(status), Some(retried)) => retried.contains(&status),
-                // A standby may lack a grant, which its owner can add, or the next node has.
-                _ => it.is_transient || it.why.predicate() == Some(("not_allowed", 1)),
+        let may_run = lock(&self.answered).may_run(activity, is_inherited);
+        let mut pauses = activity.conflict_pauses().filter(|_| may_run);
+        loop {
+            let host = self.context.paces.of_host(request.place());
+            self.wait_for_rate(activity, request.place(), host.take_turn(async {})).await;
+            let (mut is_open_conflict, mut status) = (false, None);
+            let send = async {
+                let answer = crate::http::send(&self.context, &self.agent, &request).await;
+                answer.and_then(Answer::success).map_err(|it| {
+                    (is_open_conflict, status) = (it.is_open_conflict, it.status);
+                    failed(activity, it)
+                })
             };
-            let retry_after = may_pass.then(|| it.retry_after.unwrap_or_default());
-            Failed { why: it.why, retry_after }
-        })
+            let ended = self.attempt(activity, send).await;
+            let Some(pause) = pauses.next().filter(|_| is_open_conflict) else {
+                if ended.0.as_ref().is_err_and(|it| it.retry_after.is_some()) {
+                    lock(&self.answered).note(activity, may_run, status);
+                }
+                return ended;
+            };
+            // An orderly stop need not wait for the pause.
+            drop(ended);
+            sleep(pause).await;
+        }
     }
 
+    /// Goals of 0.3.0 have committed each write by itself. One that cannot be a transaction has written nothing, and still does.
     async fn solve(&self, activity: &Arc<Activity>) -> Result<Term, Failed> {
+        let commit = activity.policy.commit;
+        match self.solve_as(activity, commit != Commit::Each).await {
+            Err(failed) if commit == Commit::Unsaid && exceeds_transaction(&failed.why) => {
+                let line = "the goal of an activity cannot be one transaction, so its writes commit \
+                     one by one: add commit(each) to its options, or commit(result) to forbid that";
+                self.agent.log.line("warning", line);
+                self.solve_as(activity, false).await
+            }
+            ended => ended,
+        }
+    }
+
+    async fn solve_as(&self, activity: &Arc<Activity>, is_atomic: bool) -> Result<Term, Failed> {
         let broken = |why: ErrorBody| Failed::transient(system_error(why.message));
-        let (work, is_atomic) = (activity.entry.work.clone(), !activity.policy.commits_each);
-        let work = attempt_goal(work, activity.origin_of_work(), is_atomic);
+        let work = attempt_goal(activity.entry.work.clone(), activity.origin_of_work(), is_atomic);
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
         let rights = Rights::Own.within(Some(Scope { space, agent: None }));
@@ -166,6 +201,16 @@ impl Attempts {
             self.agent.log.line("warning", &line);
         }
     }
+}
+
+fn failed(activity: &Activity, failure: Failure) -> Failed {
+    let may_pass = match (failure.status, &activity.policy.retry_on) {
+        (Some(status), Some(retried)) => retried.contains(&status),
+        // A standby may lack a grant, which its owner can add, or the next node has.
+        _ => failure.is_transient || failure.why.predicate() == Some(("not_allowed", 1)),
+    };
+    let retry_after = may_pass.then(|| failure.retry_after.unwrap_or_default());
+    Failed { why: failure.why, retry_after }
 }
 
 /// Returns the workflow and the wait that the key of an activity names, if it does.

@@ -4,7 +4,6 @@
 //! each claim. The leader looks again every few seconds, for what an interrupted holder or a removed agent has left.
 
 use super::writer::RETRY_INTERVAL;
-use crate::draft::{Committed, commit_draft};
 use crate::program::deployment::is_retired;
 use crate::program::marks::schedule_in;
 use crate::stopping;
@@ -17,7 +16,7 @@ use synod_core::agenda::{BY_DECLARATION, SCHEDULES, author_by};
 use synod_core::apply::{Agent, State};
 use synod_core::command::{Draft, split_name};
 use synod_core::subject::{SealError, Subjects};
-use synod_space::{Space, proposal_error, unknown_outcome};
+use synod_space::{Committed, Space, commit_draft, proposal_error, unknown_outcome};
 use tokio::time::{Instant, sleep};
 
 /// How often a change is proposed, and after how many attempts it no longer waits for a schedule to stand still.

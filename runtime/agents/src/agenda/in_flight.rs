@@ -84,7 +84,8 @@ pub(crate) async fn unhandled(
     let entries = each_entry(space, |stored| {
         let is_for_agent =
             owner_in(stored).is_some_and(|it| it == SCHEDULES || is_same_agent(it, agent));
-        let work = is_for_agent.then(|| Work::of_entry(stored, keys.as_ref())).flatten();
+        let work =
+            is_for_agent.then(|| Work::of_entry(&space.id(), stored, keys.as_ref())).flatten();
         // The schedules that the program no longer declares are removed with their clauses.
         let stays = |work: &Work| {
             author_by(stored, BY_DECLARATION) != Some(agent)
@@ -233,7 +234,7 @@ async fn find_work(
     let keys = space.subjects().is_used().then(|| space.subjects().get());
     let entries = each_entry(space, |stored| {
         if owner_in(stored).is_some_and(|it| it == SCHEDULES || it == agent)
-            && let Some(work) = Work::of_entry(stored, keys.as_ref())
+            && let Some(work) = Work::of_entry(&space.id(), stored, keys.as_ref())
         {
             open.iter_mut().for_each(|it| it.add(&work));
         }

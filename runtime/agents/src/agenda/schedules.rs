@@ -46,7 +46,11 @@ async fn fire_while_open(space: Space) {
             if let Some(due) = due.filter(|due| !due.is_empty()) {
                 let keys = space.subjects().has_keys().then(|| space.subjects().get());
                 writer
-                    .commit(&space, space.schedule_session(), fire(due, now, keys.as_deref()))
+                    .commit(
+                        &space,
+                        space.schedule_session(),
+                        fire(&space.id(), due, now, keys.as_deref()),
+                    )
                     .await;
                 continue;
             }

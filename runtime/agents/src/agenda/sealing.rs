@@ -2,14 +2,13 @@
 //! sealed keys, so the space refuses those keys until this is done.
 
 use super::writer::RETRY_INTERVAL;
-use crate::draft::{Committed, commit_draft};
 use crate::stopping;
 use std::collections::BTreeSet;
 use synod_agent_core::agenda::{MAX_TAKEN, note};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::agenda;
 use synod_core::command::{Draft, Op};
-use synod_space::{NotProposed, Space};
+use synod_space::{Committed, NotProposed, Space, commit_draft};
 use tokio::time::sleep;
 
 /// Seals the entries that were written up to an index.

@@ -1,10 +1,9 @@
 //! Commits what came of entries of the agenda.
 
-use crate::draft::{Committed, commit_draft};
 use std::time::Duration;
 use synod_agent_core::agenda::MAX_TAKEN;
 use synod_core::command::{Draft, Op};
-use synod_space::{NodeSession, NotProposed, Space};
+use synod_space::{Committed, NodeSession, NotProposed, Space, commit_draft};
 use tokio::time::sleep;
 
 /// How long to wait for a space that takes no writes, or for this node's turn.

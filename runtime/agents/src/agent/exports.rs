@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use synod_api::{Credential, ExportInfo, FieldInfo, Visitor};
 use synod_json::{Field, Signature};
 use synod_prolog::frame::Export;
+use synod_prolog::lint::uses::Heads;
 use synod_term::Term;
 
 /// The most exports of one agent whose calls are measured. Each adds 25 series to the metrics.
@@ -28,11 +29,13 @@ pub(crate) struct Exports {
     pub(crate) locating: tokio::sync::Mutex<()>,
     /// Where errors were last found, by the export's name and the error without its values.
     pub(crate) places: Mutex<BTreeMap<(String, String), String>>,
+    /// The heads of the webhooks that have failed, by name.
+    pub(crate) heads: Mutex<BTreeMap<String, Arc<Heads>>>,
 }
 
 impl Exports {
     /// `before` are the exports of the program that this one replaces.
-    pub(super) fn of(exports: Vec<Export>, before: &Self) -> Self {
+    pub(crate) fn of(exports: Vec<Export>, before: &Self) -> Self {
         let field = |it: &Field| FieldInfo {
             name: it.column.name.clone(),
             input: it.is_input,

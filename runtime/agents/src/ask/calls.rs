@@ -36,6 +36,8 @@ pub(crate) struct Request {
     pub(crate) timeout_ms: u64,
     /// The index of `as_of/2`, if the call is made within that.
     pub(crate) as_of: Option<u64>,
+    /// The secret inputs in the goal.
+    pub(crate) secrets: Vec<u8>,
 }
 
 /// Has an agent solve a goal for another one, in the context of the goal that calls.
@@ -45,7 +47,7 @@ pub(crate) async fn open_call(
     agent: &str,
     request: Request,
 ) -> Result<OpenCall, Term> {
-    let Request { mut callee, kind, goal, chunk, timeout_ms, as_of } = request;
+    let Request { mut callee, kind, goal, chunk, timeout_ms, as_of, secrets } = request;
     if engine.calls.len() >= MAX_CALLS {
         return Err(limit_error("open_calls"));
     }
@@ -66,7 +68,7 @@ pub(crate) async fn open_call(
         claims: String::new(),
     };
     let mut goal = Goal::call(goal, chunk, engine.context.for_call(caller(""), now() + timeout));
-    (goal.kind, goal.step) = (kind, Some(Arc::default()));
+    (goal.kind, goal.step, goal.context.secrets) = (kind, Some(Arc::default()), secrets);
     if goal.asks_for_exports() {
         // That runs nothing of the program, and reads no facts.
         (goal.context.as_of, goal.context.is_read_only) = (None, false);

@@ -27,7 +27,7 @@ pub(crate) async fn all(
     context: &Arc<Context>,
     engine: &Engine,
     agent: &str,
-    calls: Vec<Called>,
+    calls: Vec<(Called, Vec<u8>)>,
     wanted: &Wanted,
     timeout_ms: u64,
     as_of: Option<u64>,
@@ -41,13 +41,13 @@ pub(crate) async fn all(
     let stopped = result(Vec::new(), None, limit_error("call_time").encode().ok());
     let mut results = vec![stopped; calls.len()];
     let most = MAX_BYTES / calls.len().max(1);
-    let solve = |(n, Called { agent: callee, goal }): (usize, Called)| async move {
+    let solve = |(n, (Called { agent: callee, goal }, secrets)): (usize, (Called, Vec<u8>))| async move {
         let kind = match wanted.clone() {
             Wanted::Proof { max_steps, reader } => GoalKind::Part { max_steps, reader },
             Wanted::All | Wanted::One | Wanted::First => GoalKind::Call,
         };
         let chunk = u32::from(!matches!(wanted, Wanted::All));
-        let request = Request { callee, kind, goal, chunk, timeout_ms, as_of };
+        let request = Request { callee, kind, goal, chunk, timeout_ms, as_of, secrets };
         let opened = open_call(context, engine, agent, request).await;
         let result = match opened {
             Ok(open) => one(open, engine, deadline, wanted, most).await,
@@ -142,7 +142,7 @@ pub(crate) async fn exports(
     agent: &str,
     of: String,
 ) -> Term {
-    let calls = vec![Called { agent: of, goal: Goal::exports_term() }];
+    let calls = vec![(Called { agent: of, goal: Goal::exports_term() }, Vec::new())];
     let time = u64::try_from(EXPORTS_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
     let found = all(context, engine, agent, calls, &Wanted::One, time, None).await;
     let answer = found.first().and_then(|result| result.answers.first());

@@ -1,12 +1,11 @@
 //! The ids of `new_id/1`. A node reserves a block of them by a command that reads and writes nothing, and so cannot conflict:
 //! the index of that command names the block, and no other command has that index.
 
-use crate::draft::{Committed, commit_draft};
 use crate::errors::{not_newest, resource_error_term};
 use std::ops::Range;
 use synod_core::runs::FIRST_UNSTORED_ID;
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{Committed, Space, commit_draft};
 use synod_term::Term;
 
 /// The ids of one block.

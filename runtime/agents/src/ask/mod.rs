@@ -49,12 +49,14 @@ pub(crate) async fn answer(
             let result = resolve(context, space, agent, engine, ask).await;
             engine.send(&reply(result)).await
         }
-        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms, as_of } => {
-            let request = Request { callee, kind: GoalKind::Call, goal, chunk, timeout_ms, as_of };
+        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms, as_of, secrets } => {
+            let request =
+                Request { callee, kind: GoalKind::Call, goal, chunk, timeout_ms, as_of, secrets };
             let opened = open_call(context, engine, agent, request).await;
             begin_call(engine, call, opened).await
         }
-        FromEngine::CallAll { calls, wanted, timeout_ms, as_of } => {
+        FromEngine::CallAll { calls, wanted, timeout_ms, as_of, secrets } => {
+            let calls = calls.into_iter().zip(secrets).collect();
             let results =
                 gather::all(context, engine, agent, calls, &wanted, timeout_ms, as_of).await;
             engine.send(&ToEngine::AllAnswers { results }).await

@@ -2,7 +2,6 @@
 //! with the handler's transaction, which may run again.
 
 use crate::context::Context;
-use crate::draft::{Committed, commit_or_find};
 use crate::engine::Engine;
 use crate::engine::outside_lock::OutsideLock;
 use crate::errors::{no_outside, not_newest, resource_error_term, system_error};
@@ -12,7 +11,7 @@ use synod_core::apply::{Goal, State};
 use synod_core::command::{OnCommit, Op};
 use synod_core::kb::{End, Indicator};
 use synod_core::transaction::Draft;
-use synod_space::{NotProposed, Space, Unavailable};
+use synod_space::{Committed, NotProposed, Space, Unavailable, commit_or_find};
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
 

@@ -312,10 +312,9 @@ fn goal_events(event: SideEvent, of: &Circumstances) -> Vec<GoalEvent> {
             );
             GoalEvent::Error(error(Code::Threw, text))
         }
-        SideEvent::Threw { text, term } => GoalEvent::Error(
-            error(Code::Threw, text)
-                .because(term.as_deref().and_then(crate::goal::frames::reason_of)),
-        ),
+        SideEvent::Threw { text, term } => {
+            GoalEvent::Error(crate::refusals::of_goal(text, term.as_deref()))
+        }
         SideEvent::Failed(body) => GoalEvent::Error(body),
     };
     events.push(last);

@@ -4,6 +4,7 @@ use super::goals::Goals;
 use crate::goal::frames::argument;
 use crate::goal::{Goal, GoalContext, SideEvent};
 use crate::stopping;
+use futures_util::future::BoxFuture;
 use synod_api::{Code, ErrorBody, PredicateInfo, error};
 use synod_prolog::frame::Answer;
 use synod_term::Term;
@@ -11,24 +12,29 @@ use synod_term::Term;
 impl Goals {
     /// Returns the predicates that an agent's program sees: its own, those of the space and of the libraries that
     /// it uses, and the built-in ones.
-    pub async fn predicates(&self, name: &str) -> Result<Vec<PredicateInfo>, ErrorBody> {
-        let agent = self.context.find(name)?;
-        let goal = Term::structure("visible_predicates", [Term::Var(0)]);
-        let goal = Term::structure(":", [Term::atom("synod_names"), goal]);
-        let term = goal.encode().map_err(|e| error(Code::Engine, e.to_string()))?;
-        let goal = Goal { limit: Some(1), ..Goal::call(term, 1, GoalContext::default()) };
-        let mut events = agent.solve(&self.context, goal)?;
-        while let Some(event) = events.recv().await {
-            match event {
-                SideEvent::Answers(answers) | SideEvent::End { answers, .. } => {
-                    return Ok(answers.first().map(listed).unwrap_or_default());
+    pub fn predicates<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<PredicateInfo>, ErrorBody>> {
+        Box::pin(async move {
+            let agent = self.context.find(name)?;
+            let goal = Term::structure("visible_predicates", [Term::Var(0)]);
+            let goal = Term::structure(":", [Term::atom("synod_names"), goal]);
+            let term = goal.encode().map_err(|e| error(Code::Engine, e.to_string()))?;
+            let goal = Goal { limit: Some(1), ..Goal::call(term, 1, GoalContext::default()) };
+            let mut events = agent.solve(&self.context, goal)?;
+            while let Some(event) = events.recv().await {
+                match event {
+                    SideEvent::Answers(answers) | SideEvent::End { answers, .. } => {
+                        return Ok(answers.first().map(listed).unwrap_or_default());
+                    }
+                    SideEvent::Failed(body) => return Err(body),
+                    SideEvent::Threw { text, .. } => return Err(error(Code::Threw, text)),
+                    SideEvent::Output(_) | SideEvent::More => {}
                 }
-                SideEvent::Failed(body) => return Err(body),
-                SideEvent::Threw { text, .. } => return Err(error(Code::Threw, text)),
-                SideEvent::Output(_) | SideEvent::More => {}
             }
-        }
-        Err(stopping())
+            Err(stopping())
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The two halves of a typed call whose caller waits: the call itself, and the wait for the first answer of a read.
 
+use super::call::{Answered, Rpc};
 use super::goals::Goals;
-use super::rpc::{Answered, Rpc};
 use crate::live;
 use crate::subscriptions::goal::Asked;
 use std::time::Instant;

@@ -1,19 +1,21 @@
 //! Calls of typed exports.
 
+use super::call::{Answered, Rpc, route_for};
 use super::goals::Goals;
+use super::heads::has_clause_for;
+use super::receipts::{receipt, replayed};
 use crate::agent::exports::is_open_to;
 use crate::agent::meter::{Outcome, Via};
 use crate::context::AgentHandle;
 use crate::goal::{Goal, GoalContext, SideEvent, context_of, scope_of};
 use crate::side::swapped;
-use crate::side::{kept, switch};
+use crate::side::switch;
 use crate::subscriptions::goal::Asked;
 use crate::thrown::Thrown;
 use crate::{live, metering, stopping};
-use data_encoding::BASE64_NOPAD;
 use std::time::Instant;
-use synod_api::{Code, Credential, ErrorBody, ExportInfo, LiveEvent, Reason, Visitor, error};
-use synod_core::receipt::{Kind, Receipt};
+use synod_api::{Code, ErrorBody, ExportInfo, LiveEvent, Visitor, error};
+use synod_core::receipt::Kind;
 use synod_prolog::frame::{GoalKind, GoalText};
 use synod_space::{Reading, Space};
 use tokio::sync::mpsc;
@@ -23,40 +25,8 @@ const MAX_BYTES: usize = 16 << 20;
 /// The answers that an engine finds without being asked for more.
 const CHUNK: u32 = 1024;
 
-/// A call of a typed export.
-#[derive(Clone, Debug)]
-pub struct Rpc {
-    /// The agent.
-    pub agent: String,
-    /// The export.
-    pub name: String,
-    /// Its inputs, as a JSON object.
-    pub body: String,
-    /// Its idempotency key.
-    pub key: Option<Vec<u8>>,
-    /// Who calls, if it is not the node's own user.
-    pub visitor: Option<Visitor>,
-}
-
-impl Rpc {
-    fn is_webhook(&self) -> bool {
-        self.visitor.as_ref().is_some_and(|it| matches!(it.credential, Credential::Webhook(_)))
-    }
-}
-
 /// Whether a call writes and its encoded goal, or what is wrong with the call.
 type Checked = Result<(bool, Vec<u8>), ErrorBody>;
-
-/// What a call has come to.
-#[derive(Debug, Default)]
-pub struct Answered {
-    /// JSON objects.
-    pub answers: Vec<String>,
-    /// The index of the facts that were read, or of the commit.
-    pub index: u64,
-    /// Whether they are those of an earlier request with the same key.
-    pub is_replayed: bool,
-}
 
 /// A typed export, as one client may call it.
 #[derive(Debug)]
@@ -105,7 +75,15 @@ impl Goals {
     ) -> Result<Answered, ErrorBody> {
         let via = if rpc.is_webhook() { Via::Webhook } else { Via::Route };
         let call = metering::begin_route(agent, &rpc.name, via, began);
+        let delivered = checked.as_ref().ok().filter(|_| rpc.is_webhook()).map(|it| it.1.clone());
         match self.answer(agent, rpc, checked).await {
+            Ok(done)
+                if done.answers.is_empty() && Box::pin(has_clause_for(agent, delivered)).await =>
+            {
+                let why = "a clause has matched the delivery, and then failed";
+                metering::fail_export(agent, &call, why);
+                Err(error(Code::Threw, why))
+            }
             Ok(done) => {
                 call.end(if done.answers.is_empty() { Outcome::NoAnswer } else { Outcome::Ok });
                 Ok(done)
@@ -247,29 +225,19 @@ impl Goals {
 }
 
 fn check(agent: &AgentHandle, rpc: &Rpc) -> Checked {
-    let (exports, Rpc { agent: of, name, visitor, .. }) = (agent.status.routes(), rpc);
-    let Some((signature, route)) = exports.route(name) else {
-        let text =
-            format!("{of} has no typed export {name}: GET /v1/rpc/{of}/openapi.json lists them");
-        return Err(error(Code::NotFound, text));
-    };
-    if !is_open_to(route, visitor.as_ref()) {
-        let text = format!(
-            "{name} is not exported to this caller: to(users) opens it to JWTs, to(members) to tokens"
-        );
-        return Err(error(Code::Forbidden, text));
-    }
-    if route.writes && visitor.as_ref().is_some_and(|it| !it.may_write) {
-        let text = format!("{name} writes, so it needs a token with the role write");
-        return Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)));
-    }
+    let exports = agent.status.routes();
+    let (signature, route) = route_for(&exports, rpc)?;
     if rpc.is_webhook() && agent.space.level() < Kind::Delivery.level() {
         return Err(error(
             Code::Busy,
             "webhooks need feature level 3: upgrade all members of the space",
         ));
     }
-    let goal = signature.goal(&rpc.body).map_err(|why| error(Code::BadRequest, why))?;
+    let goal = match rpc.is_webhook() {
+        true => signature.goal(&rpc.body),
+        false => signature.goal_unless_misspelt(&rpc.body),
+    };
+    let goal = goal.map_err(|why| error(Code::BadRequest, why))?;
     Ok((route.writes, goal.encode().map_err(|e| error(Code::TooLarge, e.to_string()))?))
 }
 
@@ -278,66 +246,6 @@ async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     let text = "no leader has answered in time, so this node may lack recent writes: try again, \
          or use another member";
     space.read_index().await.map(drop).ok_or_else(|| error(Code::NoQuorum, text))
-}
-
-/// Keys are those of one caller, who can so neither read the answers of others nor keep their requests out.
-fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
-    let (kind, name) = match &rpc.visitor {
-        Some(Visitor { credential: Credential::Acted(_), name, .. }) => ("acted", name.as_str()),
-        Some(Visitor { credential: Credential::User(_), name, .. }) => ("user", name.as_str()),
-        Some(Visitor { credential: Credential::Token, name, .. }) => ("token", name.as_str()),
-        Some(Visitor { credential: Credential::Webhook(_), name, .. }) => {
-            ("webhook", name.as_str())
-        }
-        _ => ("admin", ""),
-    };
-    let mut hasher = blake3::Hasher::new();
-    for part in [rpc.agent.as_bytes(), kind.as_bytes(), name.as_bytes(), key] {
-        hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
-    }
-    let key = BASE64_NOPAD.encode(&hasher.finalize().as_bytes()[..18]);
-    if rpc.is_webhook() {
-        // The key alone tells a repeat: Stripe's retries have other bodies.
-        return Receipt { kind: Kind::Delivery, key, request: 0, answer: String::new() };
-    }
-    // A repeat has the same inputs or, if a new version takes others, the same text.
-    let halves = [
-        hasher.clone().update(goal).finalize(),
-        hasher.update(rpc.name.as_bytes()).update(rpc.body.as_bytes()).finalize(),
-    ];
-    Receipt {
-        kind: Kind::Call,
-        key,
-        request: i64::from_be_bytes(std::array::from_fn(|n| halves[n / 4].as_bytes()[n])),
-        answer: String::new(),
-    }
-}
-
-/// Returns what a caller is told whose key was committed before.
-async fn replayed(space: &Space, asked: Option<&Receipt>) -> Option<Result<Answered, ErrorBody>> {
-    let (kind, key) = (asked?.kind, asked?.key.clone());
-    let (receipt, index) = space.read_state_mut(move |state| state.receipt(kind, &key)).await??;
-    if kind == Kind::Delivery {
-        return Some(Ok(Answered { answers: vec!["{}".to_owned()], index, is_replayed: true }));
-    }
-    if !(receipt.request ^ asked?.request).to_be_bytes().chunks(4).any(|half| half == [0; 4]) {
-        return Some(Err(error(
-            Code::BadRequest,
-            "this Idempotency-Key was used for another request: use a new key",
-        )));
-    }
-    let answered = kept::answer_in(space, &receipt).map(|it| Answered {
-        answers: vec![it.text],
-        index,
-        is_replayed: true,
-    });
-    let lost = || {
-        format!(
-            "the call was committed before, at index {index}; its answer was too large to keep, \
-             or a subject was forgotten since"
-        )
-    };
-    Some(answered.ok_or_else(|| error(Code::Exists, lost())))
 }
 
 async fn collect(

@@ -4,6 +4,7 @@ use super::goals::{Goals, SolveKind, check_elsewhere};
 use crate::goal::step::Step;
 use crate::goal::{Goal, SideEvent, scope_of};
 use crate::remote::{self, RemoteGoal, locate};
+use futures_util::future::BoxFuture;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, GoalRequest, Solved, error};
@@ -20,31 +21,33 @@ pub struct TermGoal {
 
 impl Goals {
     /// Solves a query where its agent runs, on this node or another one. It waits after each `chunk` of answers.
-    pub async fn solve_in_chunks(
+    pub fn solve_in_chunks(
         &self,
         request: GoalRequest,
         chunk: u32,
-    ) -> Result<TermGoal, ErrorBody> {
-        let (agent, space) = (request.agent.clone(), request.space.clone());
-        let scope = scope_of(request.visitor.as_ref());
-        let here = self.agent_for_goal(agent.as_deref(), space.as_deref(), scope);
-        if here.is_err() {
-            check_elsewhere(&request)?;
-        }
-        let (goal, step) = (self.prepare(SolveKind::Query, request)?, Arc::default());
-        let (kind, chunk) = (GoalKind::Terms, chunk.max(1));
-        let goal = Goal { kind, chunk, step: Some(Arc::clone(&step)), ..goal };
-        let events = match (here, agent) {
-            (Ok(here), _) => here.solve(&self.context, goal)?,
-            (Err(unknown), None) => return Err(unknown),
-            (Err(unknown), Some(agent)) => {
-                let found =
-                    locate(&self.context, &agent, space.as_deref(), &goal.context.rights).await;
-                let remote = RemoteGoal { agent, space, goal };
-                remote::solve(&self.context, found.ok_or(unknown)?, remote)
+    ) -> BoxFuture<'_, Result<TermGoal, ErrorBody>> {
+        Box::pin(async move {
+            let (agent, space) = (request.agent.clone(), request.space.clone());
+            let scope = scope_of(request.visitor.as_ref());
+            let here = self.agent_for_goal(agent.as_deref(), space.as_deref(), scope);
+            if here.is_err() {
+                check_elsewhere(&request)?;
             }
-        };
-        Ok(TermGoal { events, step, waiting: VecDeque::new() })
+            let (goal, step) = (self.prepare(SolveKind::Query, request)?, Arc::default());
+            let (kind, chunk) = (GoalKind::Terms, chunk.max(1));
+            let goal = Goal { kind, chunk, step: Some(Arc::clone(&step)), ..goal };
+            let events = match (here, agent) {
+                (Ok(here), _) => here.solve(&self.context, goal)?,
+                (Err(unknown), None) => return Err(unknown),
+                (Err(unknown), Some(agent)) => {
+                    let found =
+                        locate(&self.context, &agent, space.as_deref(), &goal.context.rights).await;
+                    let remote = RemoteGoal { agent, space, goal };
+                    remote::solve(&self.context, found.ok_or(unknown)?, remote)
+                }
+            };
+            Ok(TermGoal { events, step, waiting: VecDeque::new() })
+        })
     }
 }
 

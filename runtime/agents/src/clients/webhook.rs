@@ -1,13 +1,15 @@
 //! Deliveries of webhooks. One whose signature is right becomes a typed call with an idempotency key.
 
+use super::call::{Answered, Rpc};
 use super::goals::Goals;
-use super::rpc::{Answered, Rpc};
 use crate::agent::meter::{Outcome, Via};
 use crate::agent::webhooks::{Sender, senders};
 use crate::context::AgentHandle;
 use crate::metering;
 use crate::side::{swapped, switch};
+use crate::thrown::place_of_export;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde_json::{Map, json};
 use std::time::Instant;
 use synod_api::clock::unix_micros;
@@ -56,24 +58,31 @@ pub enum Undelivered {
 
 impl Goals {
     /// Verifies a webhook, and calls its export unless the same delivery was committed before.
-    pub async fn deliver(&self, hook: Webhook) -> Result<WebhookOutcome, Undelivered> {
-        swapped::wait(&self.context, &hook.agent).await;
-        let agent = self
-            .loaded_agent(&hook.agent, hook.passed_by.as_ref())
-            .map_err(Undelivered::NoAgent)?;
-        // The version that is being loaded may have other senders.
-        switch::wait_for_program(&agent).await.map_err(Undelivered::NoAgent)?;
-        let (sender, delivery) = self.verify(&agent, &hook).await.ok_or(Undelivered::Unverified)?;
-        // GitHub tries each new webhook with this event, whose body has none of the inputs.
-        if sender.scheme == Scheme::GitHub && delivery.event.as_deref() == Some("ping") {
-            return Ok(WebhookOutcome::Ignored);
-        }
-        match self.rpc(call_of(hook, &sender, delivery)).await {
-            Ok(Answered { is_replayed: true, .. }) => Ok(WebhookOutcome::Repeated),
-            Ok(done) if done.answers.is_empty() => Ok(WebhookOutcome::Ignored),
-            Ok(_) => Ok(WebhookOutcome::Committed),
-            Err(why) => Err(Undelivered::Failed(for_sender(why))),
-        }
+    pub fn deliver(&self, hook: Webhook) -> BoxFuture<'_, Result<WebhookOutcome, Undelivered>> {
+        Box::pin(async move {
+            swapped::wait(&self.context, &hook.agent).await;
+            let agent = self
+                .loaded_agent(&hook.agent, hook.passed_by.as_ref())
+                .map_err(Undelivered::NoAgent)?;
+            // The version that is being loaded may have other senders.
+            switch::wait_for_program(&agent).await.map_err(Undelivered::NoAgent)?;
+            let (sender, delivery) =
+                self.verify(&agent, &hook).await.ok_or(Undelivered::Unverified)?;
+            // GitHub tries each new webhook with this event, whose body has none of the inputs.
+            if sender.scheme == Scheme::GitHub && delivery.event.as_deref() == Some("ping") {
+                return Ok(WebhookOutcome::Ignored);
+            }
+            let (name, id) = (hook.name.clone(), delivery.id.clone());
+            match self.rpc(call_of(hook, &sender, delivery)).await {
+                Ok(Answered { is_replayed: true, .. }) => Ok(WebhookOutcome::Repeated),
+                Ok(done) if done.answers.is_empty() => Ok(WebhookOutcome::Ignored),
+                Ok(_) => Ok(WebhookOutcome::Committed),
+                Err(why) => {
+                    log_undelivered(&agent, &name, id.as_deref(), &why);
+                    Err(Undelivered::Failed(for_sender(why)))
+                }
+            }
+        })
     }
 
     /// Returns who has signed a request. Otherwise the export's failures say why nobody has.
@@ -108,6 +117,26 @@ impl Goals {
             read_secret(file.ok_or(Rejection::NoSecret)?).await.map_err(|_| Rejection::NoSecret)?;
         sender.scheme.verify(&secret, &hook.headers, &hook.body, unix_micros() / 1_000_000)
     }
+}
+
+/// Names a delivery as its sender does, so that it can be sent again from there. The line has none of its values.
+fn log_undelivered(agent: &AgentHandle, name: &str, id: Option<&str>, why: &ErrorBody) {
+    let reason = match (&why.code, &why.id) {
+        (Code::Threw, Some(error)) => format!("see error {error}"),
+        (Code::Threw, None) => {
+            let place = place_of_export(agent, name).unwrap_or_default();
+            format!("a clause has matched it, and then failed {place}")
+        }
+        (Code::Refused, _) => "the program has refused it".to_owned(),
+        (Code::BadRequest, _) => "its body does not fit the inputs".to_owned(),
+        (code, _) => code.as_str().to_owned(),
+    };
+    let id = id.map(|it| format!(" {:?}", format!("{it:.100}"))).unwrap_or_default();
+    // The trunk would seal the line by the subjects of whichever event is being handled.
+    agent
+        .log
+        .branch()
+        .line("warning", &format!("the delivery{id} to {name} is not committed: {reason}"));
 }
 
 fn senders_of(agent: &AgentHandle, hook: &Webhook) -> Vec<Sender> {

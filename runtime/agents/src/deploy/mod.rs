@@ -200,6 +200,9 @@ fn switch<'a>(
 ) -> BoxFuture<'a, Result<Deployed, ErrorBody>> {
     Box::pin(async move {
         check_name(name)?;
+        if !dry_run {
+            space.check_unrestricted().map_err(|why| why.body())?;
+        }
         let expect = || agents.context.expected.add(name, Some(space), new.begun.unwrap_or(0));
         let _expected = (!dry_run).then(expect);
         let mut seen = Seen::read(space, name).await?;

@@ -105,8 +105,10 @@ async fn load_and_plan(
     let (space, name) = (&handle.space, &handle.definition.name);
     let role = Role::Side { agent: name.clone(), lasting: false };
     let hash = fixed(&version.hash).ok_or_else(stopping)?;
-    let (engine, loaded) =
+    let (engine, mut loaded) =
         load_known(context, handle, role, &[], hash).await.map_err(|e| e.body())?;
+    // The node takes a program for a deployed one only once the agent has loaded it.
+    loaded.columns.may_remove = true;
     let due = shapes::due(space, &loaded).await;
     let workflows =
         fit::problems(context, handle, engine, &loaded, due.as_deref().unwrap_or_default()).await?;
@@ -151,7 +153,7 @@ async fn load_and_plan(
         workflows,
         refusal,
         comparison,
-        ..left_behind::find(handle, &loaded).await?
+        ..left_behind::find(context, handle, &loaded).await?
     };
     let mut texts = plan.warnings();
     if loaded.exports.is_empty()

@@ -20,6 +20,7 @@ use crate::program::{LoadError, describe, warning};
 use crate::task::{self, HALTED};
 use crate::{Agents, MAX_QUEUED_EVENTS, StartReason};
 use drain::end_now;
+use futures_util::future::BoxFuture;
 use info::info;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -230,38 +231,43 @@ impl Agents {
 
     /// Loads an agent's program as it is now, and replaces the engine between two events. Timers, watches and
     /// subscriptions go on.
-    pub async fn reload(&self, name: &str) -> Result<Reloaded, ErrorBody> {
-        let agent = self.context.find(name)?;
-        let wanted_file = agent.side_engines.wants_file.swap(true, Ordering::Relaxed);
-        if let Some(mut result) = self.load(&agent, LoadReason::Reload).await {
-            agent
-                .side_engines
-                .wants_file
-                .fetch_and(wanted_file || result.is_ok(), Ordering::Relaxed);
-            // Instances of mode `each` have other names in the space.
-            let is_the_one = agent.status.held().is_some_and(|(held, _)| held == name);
-            if let Some(reloaded) = result.as_mut().ok().filter(|it| it.is_new_epoch && is_the_one)
-            {
-                let file = agent.definition.program.display().to_string();
-                reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
-            }
-            result.iter_mut().for_each(|it| it.warnings.extend(self.warn_of_deployment(&agent)));
-            return result.map_err(|e| {
-                if matches!(e.code, Code::Unknown | Code::Stopped) {
-                    return e;
+    pub fn reload<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Reloaded, ErrorBody>> {
+        Box::pin(async move {
+            let agent = self.context.find(name)?;
+            let wanted_file = agent.side_engines.wants_file.swap(true, Ordering::Relaxed);
+            if let Some(mut result) = self.load(&agent, LoadReason::Reload).await {
+                agent
+                    .side_engines
+                    .wants_file
+                    .fetch_and(wanted_file || result.is_ok(), Ordering::Relaxed);
+                // Instances of mode `each` have other names in the space.
+                let is_the_one = agent.status.held().is_some_and(|(held, _)| held == name);
+                if let Some(reloaded) =
+                    result.as_mut().ok().filter(|it| it.is_new_epoch && is_the_one)
+                {
+                    let file = agent.definition.program.display().to_string();
+                    reloaded.warnings.extend(self.warn_of_standbys(name, &file, &agent.space));
                 }
-                let message = format!(
-                    "{}; reload failed, and the previous version is still running",
-                    e.message
-                );
-                ErrorBody { message, ..e }
-            });
-        }
-        let text = format!(
-            "the agent {name} is not running: start it with `synod agent restart {name}`, which \
+                result
+                    .iter_mut()
+                    .for_each(|it| it.warnings.extend(self.warn_of_deployment(&agent)));
+                return result.map_err(|e| {
+                    if matches!(e.code, Code::Unknown | Code::Stopped) {
+                        return e;
+                    }
+                    let message = format!(
+                        "{}; reload failed, and the previous version is still running",
+                        e.message
+                    );
+                    ErrorBody { message, ..e }
+                });
+            }
+            let text = format!(
+                "the agent {name} is not running: start it with `synod agent restart {name}`, which \
              also reloads its program"
-        );
-        Err(error(Code::Stopped, text))
+            );
+            Err(error(Code::Stopped, text))
+        })
     }
 
     /// Has an agent's task load the program again. Returns `None` if the task has ended.
@@ -284,22 +290,25 @@ impl Agents {
     }
 
     /// Loads an agent's program as it is now, and begins a new epoch with it.
-    pub async fn restart(&self, name: &str) -> Result<Reloaded, ErrorBody> {
-        let agent = self.context.find(name)?;
-        if let Some(result) = self.load(&agent, LoadReason::Restart).await {
-            return result;
-        }
-        // Its task has ended: it is run again from its definition.
-        let definition = Arc::clone(&agent.definition);
-        if definition.program.as_os_str().is_empty() {
-            let why = agent.status.run_state().why.unwrap_or_default();
-            let text = format!("{why}; start the agent again with `synod run FILE --agent {name}`");
-            return Err(error(Code::Damaged, text));
-        }
-        let run = self.run_request(&definition);
-        let AgentInfo { name, epoch, warnings, .. } =
-            self.start_for(agent.space.clone(), run, StartReason::Restarted).await?;
-        Ok(Reloaded { agent: name, epoch, is_new_epoch: true, warnings })
+    pub fn restart<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Reloaded, ErrorBody>> {
+        Box::pin(async move {
+            let agent = self.context.find(name)?;
+            if let Some(result) = self.load(&agent, LoadReason::Restart).await {
+                return result;
+            }
+            // Its task has ended: it is run again from its definition.
+            let definition = Arc::clone(&agent.definition);
+            if definition.program.as_os_str().is_empty() {
+                let why = agent.status.run_state().why.unwrap_or_default();
+                let text =
+                    format!("{why}; start the agent again with `synod run FILE --agent {name}`");
+                return Err(error(Code::Damaged, text));
+            }
+            let run = self.run_request(&definition);
+            let AgentInfo { name, epoch, warnings, .. } =
+                self.start_for(agent.space.clone(), run, StartReason::Restarted).await?;
+            Ok(Reloaded { agent: name, epoch, is_new_epoch: true, warnings })
+        })
     }
 
     /// Returns the last `tail` lines of an agent's log and, with `follow`, those that are added later.

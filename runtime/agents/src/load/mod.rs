@@ -154,7 +154,7 @@ pub(crate) async fn load_agent(
                 sleep(BASE_RETRY_INTERVAL).await;
             }
             Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
-                left_behind::add_warnings(handle, &mut loaded).await;
+                left_behind::add_warnings(context, handle, &mut loaded).await;
                 return Ok((engine, loaded));
             }
             loaded => return loaded,

@@ -3,7 +3,6 @@
 use super::beginning::check_members;
 use crate::agenda::sealing::seal_agenda;
 use crate::context::Context;
-use crate::draft::{Committed, commit_draft};
 use crate::keys::{self, Holders};
 use crate::program::alias::prefix;
 use crate::program::definition::Definition;
@@ -18,7 +17,7 @@ use synod_core::kb::{End, Fact, Indicator};
 use synod_core::subject::{DECLARED, Declared, SealError};
 use synod_core::transaction::Draft;
 use synod_prolog::frame::{self, SealedFacts};
-use synod_space::{NotProposed, Space, SpaceSubjects};
+use synod_space::{Committed, NotProposed, Space, SpaceSubjects, commit_draft};
 use synod_term::Term;
 use tokio::time::sleep;
 

@@ -86,6 +86,14 @@ pub(crate) fn failed(agent: &AgentHandle, call: &Call, why: &ErrorBody) {
     }
 }
 
+/// Ends a call whose export has failed, where that is an error.
+pub(crate) fn fail_export(agent: &AgentHandle, call: &Call, outline: &str) {
+    if let Some(meter) = list(call, Outcome::Error, outline) {
+        let place = place_of_export(agent, &meter.name);
+        meter.set_sample(outline, Sample { place, ..Sample::default() });
+    }
+}
+
 /// Ends a call with an exception. Its place is looked for in the background, so that the caller does not wait for that.
 pub(crate) fn threw(
     context: &Arc<Context>,
@@ -94,8 +102,17 @@ pub(crate) fn threw(
     call: &Call,
     thrown: &Thrown,
 ) {
-    if thrown.refusal().is_some() {
-        return call.end(Outcome::Refused);
+    if thrown.refusal(goal).is_some() {
+        // The sender of a webhook is not told why.
+        let outline = "the program has refused the delivery";
+        let listed = (call.via == Via::Webhook).then(|| list(call, Outcome::Refused, outline));
+        return match listed {
+            Some(Some(meter)) => {
+                meter.set_sample(outline, sample(agent, call, meter, &thrown.text))
+            }
+            Some(None) => {}
+            None => call.end(Outcome::Refused),
+        };
     }
     let outline = thrown.summary();
     let outcome = if thrown.is_of_caller(goal) { Outcome::Rejected } else { Outcome::Error };

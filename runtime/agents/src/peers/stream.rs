@@ -16,8 +16,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 /// The protocols of calls, the newest first.
-pub(crate) const CALLS: [&str; 4] =
-    ["synod/call/4", "synod/call/3", "synod/call/2", "synod/call/1"];
+pub(crate) const CALLS: [&str; 5] =
+    ["synod/call/5", "synod/call/4", "synod/call/3", "synod/call/2", "synod/call/1"];
 /// How long a peer may take to send its request, or to receive one.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long an idle stream is kept. A server waits for twice as long.
@@ -47,6 +47,8 @@ pub(crate) struct CallStream {
     pub(crate) has_spellings: bool,
     /// Whether the peer keeps to the context of a goal, also in the calls that the goal makes.
     pub(crate) has_context: bool,
+    /// Whether the peer can be told which values of a goal are secret.
+    pub(crate) has_secrets: bool,
 }
 
 impl CallStream {
@@ -54,9 +56,10 @@ impl CallStream {
         Self {
             stream,
             received: BytesMut::new(),
-            is_lasting: protocol != CALLS[3],
-            has_spellings: CALLS[..2].contains(&protocol),
-            has_context: protocol == CALLS[0],
+            is_lasting: protocol != CALLS[4],
+            has_spellings: CALLS[..3].contains(&protocol),
+            has_context: CALLS[..2].contains(&protocol),
+            has_secrets: protocol == CALLS[0],
         }
     }
 
@@ -177,7 +180,7 @@ impl IdleStreams {
                 return Ok(stream);
             }
         }
-        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, &CALLS[..2], CALLS[2])).await;
+        let opened = timeout(PEER_TIMEOUT, open_newest(net, place, &CALLS[..3], CALLS[3])).await;
         let (stream, protocol) = opened.map_err(|_| "the connection timed out".to_owned())??;
         Ok(CallStream::new(stream, protocol))
     }

@@ -2,12 +2,13 @@
 //!
 //! ```text
 //! request  = [1, [* token: bstr .size 16], agent, space: bstr .size 32 / null, kind, goal, chunk, limit / null,
-//!             at_least, as_of / null, once / null, depth, ? caller, ? limits]
+//!             at_least, as_of / null, once / null, depth, ? caller, ? limits, ? secrets]
 //!   kind   = 0 query / 1 transact / 2 call / 3 terms / [max_steps, is_for_member] a part of a proof
 //!   goal   = tstr (Prolog text) / bstr (a term)
 //!   once   = [session, seq, acked]
 //!   limits = [is_visitor, is_for_agent, ? is_for_rebuild, ? (is_read_only, tells_reads)]
 //!            only if one is true; a node that does not know them refuses the goal
+//!   secrets = bstr                          the secret inputs in the goal, as a list; of the fifth version
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -71,6 +72,8 @@ pub(crate) struct CallRequest {
     pub(crate) is_read_only: bool,
     /// Whether a live goal has called it, which needs its sources.
     pub(crate) tells_reads: bool,
+    /// The secret inputs that the caller passes on; empty if there is none.
+    pub(crate) secrets: Vec<u8>,
 }
 
 impl CallRequest {
@@ -84,9 +87,10 @@ impl CallRequest {
             self.is_read_only,
             self.tells_reads,
         ];
-        let has_limits = limits.contains(&true);
+        let has_secrets = !self.secrets.is_empty();
+        let has_limits = has_secrets || limits.contains(&true);
         let has_caller = has_limits || !self.caller.is_empty();
-        w.array(12 + usize::from(has_caller) + usize::from(has_limits))
+        w.array(12 + usize::from(has_caller) + usize::from(has_limits) + usize::from(has_secrets))
             .uint(VERSION)
             .array(tokens.len());
         for token in tokens {
@@ -143,13 +147,16 @@ impl CallRequest {
                 w.bool(*limit);
             }
         }
+        if has_secrets {
+            w.bytes(&self.secrets);
+        }
         w.into_vec()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut r = Reader::new(bytes);
         let len = r.array()?;
-        if !matches!(len, 12..=14) || r.uint()? != VERSION {
+        if !matches!(len, 12..=15) || r.uint()? != VERSION {
             return Err(r.invalid("an unsupported request version"));
         }
         let of = array(&mut r, MAX_TOKENS, "tokens")?;
@@ -174,7 +181,7 @@ impl CallRequest {
         let depth = r.uint32()?;
         let caller = if len >= 13 { r.text()?.to_owned() } else { String::new() };
         let mut limits = [false; 5];
-        if len == 14 {
+        if len >= 14 {
             let len @ (2 | 3 | 5) = r.array()? else {
                 return Err(r.invalid("limits that this node does not know"));
             };
@@ -183,6 +190,7 @@ impl CallRequest {
             }
         }
         let [is_visitor, is_for_agent, is_for_rebuild, is_read_only, tells_reads] = limits;
+        let secrets = if len == 15 { r.bytes()?.to_vec() } else { Vec::new() };
         r.end()?;
         Ok(Self {
             tokens,
@@ -202,6 +210,7 @@ impl CallRequest {
             is_for_rebuild,
             is_read_only,
             tells_reads,
+            secrets,
         })
     }
 }
@@ -432,6 +441,7 @@ mod tests {
             is_for_rebuild: false,
             is_read_only: false,
             tells_reads: false,
+            secrets: Vec::new(),
         }
     }
 
@@ -492,6 +502,7 @@ mod tests {
                 CallRequest { is_for_rebuild: true, ..asked.clone() },
                 CallRequest { is_read_only: true, ..asked.clone() },
                 CallRequest { tells_reads: true, ..asked.clone() },
+                CallRequest { secrets: vec![0x80], ..asked.clone() },
                 CallRequest {
                     kind: GoalKind::Part { max_steps: 9, reader: ProofReader::Member },
                     ..asked.clone()

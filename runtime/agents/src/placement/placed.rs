@@ -17,7 +17,7 @@ use synod_space::Space;
 
 /// Returns the name under which the log has the program of a placed agent. No module can have it.
 pub(crate) fn text_name(agent: &str) -> String {
-    format!("agent:{agent}")
+    format!("{}{agent}", synod_core::restricted::PLACED_TEXT)
 }
 
 /// Writes the files of a placed agent. Returns the main one.

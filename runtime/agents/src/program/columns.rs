@@ -3,8 +3,9 @@
 use super::definition::Definition;
 use std::collections::BTreeSet;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::migration::{Migration, all_applied, applied, is_same_agent};
-use synod_json::{Column, Record, Relation};
+use synod_core::migration::{Migration, all_applied, applied, is_same_agent, within};
+use synod_core::subject::Declared;
+use synod_json::{Column, Difference, Record, Relation};
 use synod_prolog::invariant::relation::{among, in_space, predicate};
 use synod_term::Term;
 
@@ -19,6 +20,15 @@ pub(crate) struct Columns {
     pub(crate) may_remove: bool,
 }
 
+/// A declaration that takes over the facts of another one.
+#[derive(Debug)]
+pub(crate) struct Succession {
+    pub(crate) old: Relation,
+    pub(crate) new: Relation,
+    /// Whether the old one is of the same agent. Only then are facts converted without a rule.
+    is_own: bool,
+}
+
 impl Columns {
     /// Takes them from the invariants that an engine has reported.
     pub(crate) fn of(agent: &Definition, invariants: &[Vec<u8>], is_deployed: bool) -> Self {
@@ -30,77 +40,132 @@ impl Columns {
         }
     }
 
-    /// Returns the migrations that are due for the columns, or why the facts do not fit them. `written` are the program's own,
-    /// and `declared` all its predicates.
+    /// Returns the declarations that change, unless a migration of the program is due for their facts. `written` are the
+    /// program's migrations, and `declared` all its predicates.
+    pub(super) fn successions(
+        &self,
+        kb: &Kb,
+        written: &[Migration],
+        declared: &BTreeSet<Indicator>,
+    ) -> Vec<Succession> {
+        let stored = if self.relations.is_empty() { Vec::new() } else { in_space(kb) };
+        let is_own = |agent: &str| is_same_agent(agent, &self.agent);
+        let mut all = Vec::<Succession>::new();
+        for new in &self.relations {
+            let namesakes = || stored.iter().filter(|it| it.1.name() == new.name());
+            let own = || namesakes().filter(|it| is_own(&it.0));
+            if own().any(|it| it.1.record == new.record) {
+                continue;
+            }
+            let is_left = |of: &Indicator| {
+                !declared.contains(of)
+                    && !is_migrated(kb, written, of)
+                    && all.iter().all(|it| predicate(&it.old) != *of)
+            };
+            let left = own().rfind(|it| is_left(&predicate(&it.1)));
+            let left = left.filter(|_| own().all(|it| it.1.arity() != new.arity())).cloned();
+            // A stopped agent may still have the declaration from before a migration.
+            let in_place = namesakes().rfind(|it| it.1.arity() == new.arity());
+            let in_place = in_place.filter(|_| !is_migrated(kb, written, &predicate(new))).cloned();
+            all.extend(left.into_iter().chain(in_place).map(|(agent, old)| Succession {
+                old,
+                new: new.clone(),
+                is_own: is_own(&agent),
+            }));
+        }
+        all
+    }
+
+    /// Returns the migrations that are due for the columns, or why the facts do not fit them.
     pub(super) fn due(
         &self,
         kb: &Kb,
         written: &[Migration],
         declared: &BTreeSet<Indicator>,
     ) -> Result<Vec<Migration>, String> {
-        let stored = if self.relations.is_empty() { Vec::new() } else { in_space(kb) };
-        let has_facts = |of: &Indicator| kb.predicate(of).is_some_and(|it| !it.is_empty());
-        let is_migrated = |of: &Indicator| {
-            let is_due = |it: &Migration| !applied(kb, of).iter().any(|(done, _)| done.is(it));
-            written.iter().any(|it| it.from == *of && is_due(it))
-        };
-        let mut due = Vec::<Migration>::new();
-        for new in &self.relations {
-            let to = predicate(new);
-            if has_facts(&to) && !is_migrated(&to) {
-                check_order(new, stored.iter().map(|it| &it.1).filter(|it| predicate(it) == to))?;
-            }
-            let own = stored.iter().filter(|(agent, _)| is_same_agent(agent, &self.agent));
-            let own: Vec<_> = own.map(|it| &it.1).filter(|it| it.name() == new.name()).collect();
-            let is_left = |of: &Indicator| {
-                !declared.contains(of) && !is_migrated(of) && due.iter().all(|it| it.from != *of)
+        let mut due = Vec::new();
+        for it in self.successions(kb, written, declared) {
+            let (from, to) = (predicate(&it.old), predicate(&it.new));
+            let unfit = |why: String| match example(kb, &from) {
+                Some(fact) => Err(format!(
+                    "the facts of {from}, such as {fact}, {why}, or convert them with \
+                     `:- migration(Name, {from}, {to}).`"
+                )),
+                None => Ok(()),
             };
-            let old = own.iter().rfind(|it| is_left(&predicate(it)));
-            let Some(old) = old.filter(|_| own.iter().all(|it| predicate(it) != to)) else {
+            if let Some((column, at)) = it.old.record.moved_in(&it.new.record) {
+                unfit(format!("have {} as argument {}: keep that order", column.name, at + 1))?;
                 continue;
-            };
-            let from = predicate(old);
-            match self.rule(&old.record, &new.record) {
-                Ok(rule) => {
-                    let name = name(&old.record, &new.record, applied(kb, &from).len());
-                    let (module, to) = (String::new(), vec![to]);
-                    due.push(Migration { module, name, from, to, derived: Some(rule) });
-                }
-                Err(why) if has_facts(&from) => {
-                    return Err(format!(
-                        "the facts of {from} do not fit {to}, {why}, or convert them with \
-                         `:- migration(Name, {from}, {to}).`"
-                    ));
-                }
-                Err(_) => {}
+            }
+            let Difference { added, removed, .. } = it.difference();
+            // A mere order is not followed, since nothing would tell a program with the old one that it is outdated.
+            let is_reshaped = !added.is_empty() || !removed.is_empty();
+            if !it.is_own || !is_reshaped || from == to && example(kb, &from).is_none() {
+                continue;
+            }
+            match self.migration(kb, &it) {
+                Ok(migration) => due.extend(migration),
+                Err(why) => unfit(format!("do not fit {to}, {why}"))?,
             }
         }
         Ok(due)
     }
 
-    /// Returns the old fact and the new one, which share a variable for each column that stays.
-    fn rule(&self, old: &Record, new: &Record) -> Result<[Term; 2], String> {
-        let shared = |it: &Column| {
-            new.position(&it.name).and(old.position(&it.name)).map(|n| Term::Var(n as u32))
-        };
-        let before = old.columns.iter().map(|it| match (shared(it), it.when_missing()) {
-            (Some(variable), _) => Ok(variable),
-            (None, Some(unset)) if self.may_remove => Ok(unset),
-            (None, Some(_)) => Err(format!(
-                "which lacks the column {}: load the newer program, remove the column by `synod deploy`",
-                it.name
-            )),
-            (None, None) => Err(format!("which lacks the required column {}: keep it", it.name)),
+    fn migration(&self, kb: &Kb, it: &Succession) -> Result<Option<Migration>, String> {
+        let (from, to) = (predicate(&it.old), vec![predicate(&it.new)]);
+        let rule = self.rule(&it.old.record, &it.new.record, "").map_err(Unfit::text)?;
+        let name = name(&it.difference(), applied(kb, &from).len());
+        let is_needed = rule[0] != rule[1];
+        Ok(is_needed.then(|| Migration {
+            module: String::new(),
+            name,
+            from,
+            to,
+            derived: Some(rule),
+        }))
+    }
+
+    /// Returns the old value and the new one, which share a variable for each column that stays. `path` leads to the record.
+    fn rule(&self, old: &Record, new: &Record, path: &str) -> Result<[Term; 2], Unfit> {
+        let (sources, path_of) = (old.sources_of(new), |it: &Column| format!("{path}{}", it.name));
+        let before = old.columns.iter().enumerate().map(|(n, it)| match it.when_missing() {
+            _ if sources.contains(&Some(n)) => Ok(Term::Var(n as u32)),
+            Some(unset) if self.may_remove => Ok(unset),
+            Some(_) => Err(Unfit::Outdated(path_of(it))),
+            None => Err(Unfit::Lacks(path_of(it))),
         });
-        let after = new.columns.iter().map(|it| {
-            shared(it).or_else(|| it.when_missing()).ok_or_else(|| {
-                format!("whose column {} is new: make it optional, give it a default", it.name)
-            })
+        let after = new.columns.iter().zip(&sources).map(|(it, source)| {
+            let Some(n) = *source else {
+                return it.when_missing().ok_or_else(|| Unfit::Needs(path_of(it)));
+            };
+            let (value, records) =
+                (Term::Var(n as u32), old.columns[n].kind.record().zip(it.kind.record()));
+            let records = records.filter(|(old, new)| old.name == new.name);
+            match records.map(|(old, new)| self.rule(old, new, &(path_of(it) + "."))) {
+                Some(Ok(rule)) if rule[0] != rule[1] => Ok(within(value, rule)),
+                Some(Err(why @ Unfit::Outdated(_))) => Err(why),
+                // No fact may have such a record. The check of types names any that has.
+                _ => Ok(value),
+            }
         });
-        let fact = |values: Result<Vec<Term>, String>| {
+        let value = |values: Result<Vec<Term>, Unfit>| {
             values.map(|it| Term::Compound(new.name.as_str().into(), it).normalized())
         };
-        Ok([fact(before.collect())?, fact(after.collect())?])
+        Ok([value(before.collect())?, value(after.collect())?])
+    }
+
+    /// Returns the declarations that a rebuild changes, each with what converts the writes that it carries over. It makes its
+    /// other facts anew, so columns that the old facts do not fit are no obstacle.
+    pub(crate) fn of_rebuild(
+        &self,
+        kb: &Kb,
+        written: &[Migration],
+    ) -> Vec<(Succession, Option<Migration>)> {
+        let declared = self.relations.iter().map(predicate).collect();
+        let own = self.successions(kb, written, &declared).into_iter().filter(|it| it.is_own);
+        own.map(|it| (self.migration(kb, &it).ok().flatten(), it))
+            .map(|(by, it)| (it, by))
+            .collect()
     }
 
     /// Returns a program's own migrations together with the derived ones that lead to its columns, in their order. A rebuild
@@ -116,11 +181,7 @@ impl Columns {
                 rest = &rest[n + 1..];
             }
         }
-        // A rebuild makes its facts anew, so columns that the old facts do not fit are no obstacle.
-        for it in &self.relations {
-            let one = Self { relations: vec![it.clone()], agent: self.agent.clone(), ..*self };
-            all.extend(one.due(kb, written, &wanted).unwrap_or_default());
-        }
+        all.extend(self.of_rebuild(kb, written).into_iter().filter_map(|it| it.1));
         all.extend_from_slice(rest);
         all.reverse();
         all.retain(|it| {
@@ -133,38 +194,101 @@ impl Columns {
     }
 }
 
-/// Refuses a declaration that would take one stored column for another.
-fn check_order<'a>(
-    new: &Relation,
-    stored: impl Iterator<Item = &'a Relation>,
-) -> Result<(), String> {
-    let moved = |old: &Relation| {
-        let mut columns = new.record.columns.iter().enumerate();
-        columns.find_map(|(n, it)| Some((it, old.record.position(&it.name).filter(|at| *at != n)?)))
-    };
-    // A stopped agent may still have the order from before a migration.
-    match stored.map(moved).collect::<Option<Vec<_>>>().and_then(|mut all| all.pop()) {
-        None => Ok(()),
-        Some((column, at)) => Err(format!(
-            "the facts of {of} have {} as argument {}: keep that order, or convert them with \
-             `:- migration(Name, {of}, {of}).`",
-            column.name,
-            at + 1,
-            of = predicate(new)
-        )),
+impl Succession {
+    pub(crate) fn difference(&self) -> Difference {
+        Difference::of(&self.old.record, &self.new.record)
+    }
+
+    /// Returns a sentence for each column that keeps its values under another name. That may be meant as another column.
+    pub(crate) fn renames(&self) -> Vec<String> {
+        let of = predicate(&self.new);
+        let sentence = |(old, new): (String, String)| {
+            format!(
+                "{old} of {of} is renamed to {new}, and keeps its values. To start {new} without \
+                 them, remove {old} in one deployment and add {new} in the next, or write a migration"
+            )
+        };
+        self.difference().renamed.into_iter().map(sentence).collect()
+    }
+
+    /// Returns why a fact would mean something else afterwards, if it would. `shown` names the fact, unless it is sealed.
+    pub(crate) fn misreading(
+        &self,
+        due: &[Migration],
+        fact: &Term,
+        shown: Option<&Term>,
+    ) -> Option<String> {
+        let (from, to) = (predicate(&self.old), predicate(&self.new));
+        let converted = match due.iter().find(|it| it.from == from && it.derived.is_some()) {
+            // A value that would be lost stops the migration.
+            Some(migration) => Some(migration.convert(fact)?),
+            None => None,
+        };
+        let after = converted.as_ref().unwrap_or(fact);
+        let found = self.old.record.misread(&self.new.record, fact, after)?;
+        let (path, before, after) = (found.path, found.before, found.after);
+        let what = match shown.map(Term::to_string) {
+            Some(fact) => {
+                format!("{path} of {fact:.400} is {before:.100}, and would be {after:.100}")
+            }
+            None => format!("{path} of an encrypted fact of {from} would have another value"),
+        };
+        Some(format!(
+            "{what}: keep its type and place, or convert the facts with `:- migration(Name, {from}, {to}).`"
+        ))
     }
 }
 
+/// The path of a column for which no rule follows.
+enum Unfit {
+    /// It is gone from a program that may be an old one.
+    Outdated(String),
+    /// It is gone, and was required.
+    Lacks(String),
+    /// It is new, and required.
+    Needs(String),
+}
+
+impl Unfit {
+    fn text(self) -> String {
+        match self {
+            Self::Outdated(column) => format!(
+                "which lacks the column {column}: load the newer program, remove the column by `synod deploy`"
+            ),
+            Self::Lacks(column) => format!("which lacks the required column {column}: keep it"),
+            Self::Needs(column) => {
+                format!("whose column {column} is new: make it optional, give it a default")
+            }
+        }
+    }
+}
+
+fn is_migrated(kb: &Kb, written: &[Migration], of: &Indicator) -> bool {
+    let is_due = |it: &Migration| !applied(kb, of).iter().any(|(done, _)| done.is(it));
+    written.iter().any(|it| it.from == *of && is_due(it))
+}
+
+/// Names a fact of a predicate. A message goes where `synod forget` does not reach, so it shows no encrypted one.
+fn example(kb: &Kb, of: &Indicator) -> Option<String> {
+    let (_, fact) = kb.predicate(of)?.facts_after(None).next()?;
+    let shown =
+        Term::decode_spelled(&fact.bytes).ok().filter(|_| Declared::of(kb).arguments(of).is_none());
+    let by_index = || format!("that from index {}", fact.id.index);
+    Some(shown.map_or_else(by_index, |it| format!("{:.400}", it.to_string())))
+}
+
 /// Returns a name such as `add_due`. A column may come and go, so the name also counts the predicate's `earlier` migrations.
-fn name(old: &Record, new: &Record, earlier: usize) -> String {
-    let only_in = |one: &Record, other: &Record, verb: &str| -> Vec<String> {
-        let own = one.columns.iter().filter(|it| other.position(&it.name).is_none());
-        own.map(|it| format!("{verb}_{}", it.name)).collect()
-    };
-    let mut words = [only_in(new, old, "add"), only_in(old, new, "remove")].concat();
+fn name(difference: &Difference, earlier: usize) -> String {
+    let verbs = [("add", &difference.added), ("remove", &difference.removed)];
+    let words =
+        verbs.iter().flat_map(|(verb, all)| all.iter().map(move |it| format!("{verb}_{it}")));
+    let mut words: Vec<_> = words.map(|it| it.replace('.', "_")).collect();
+    words.extend(words.is_empty().then(|| "reorder".to_owned()));
     words.extend((earlier > 0).then(|| (earlier + 1).to_string()));
     words.join("_")
 }
 
+#[cfg(test)]
+mod generated_tests;
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,7 @@
 //! facts it leaves behind.
 
 use super::Loaded;
-use super::columns::Columns;
+use super::columns::{Columns, Succession};
 use std::collections::BTreeSet;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::agenda::WORKFLOW_FACTS;
@@ -63,6 +63,16 @@ impl Shapes {
     pub(crate) fn of(loaded: &Loaded) -> Self {
         let declared = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
         Self { declared, migrations: loaded.migrations.clone(), columns: loaded.columns.clone() }
+    }
+
+    /// Returns the declarations that take over the facts of other ones.
+    pub(crate) fn successions(&self, kb: &Kb) -> Vec<Succession> {
+        self.columns.successions(kb, &self.migrations, &self.declared)
+    }
+
+    /// Returns a sentence for each column that gets another name.
+    pub(crate) fn renames(&self, kb: &Kb) -> Vec<String> {
+        self.successions(kb).iter().flat_map(Succession::renames).collect()
     }
 
     fn due(&self, kb: &Kb) -> Result<Vec<Migration>, String> {

@@ -1,7 +1,6 @@
 //! The versions of a space's modules. Each publication is recorded in facts, so that its text lasts as long as the space,
 //! whatever is cut off the log.
 
-use crate::draft::{Committed, commit_draft};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::{Code, ErrorBody, error, rfc3339};
@@ -9,11 +8,11 @@ use synod_core::apply::{Change, Goal, State};
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator, Kb};
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{Committed, Space, commit_draft};
 use synod_term::{Term, shape};
 
 /// The predicate of the facts: `(Name, Index, Hash, Author, Time, Part, Text)`. Long texts have several parts.
-const PREDICATE: &str = "$synod_module";
+const PREDICATE: &str = synod_core::restricted::TEXTS;
 const ARITY: usize = 7;
 /// Bytes of one part. A term has less than twice as many.
 const PART_BYTES: usize = 512 << 10;

@@ -1,9 +1,11 @@
 //! Refuses a program that would read stored terms differently than the one before it, unless it says how to read them.
 //!
 //! That follows from another engine, and from a `read_as` rule or the flag `double_quotes` that the program has lost. The
-//! claims of agents say how their programs read, so nothing is scanned while that stays the same.
+//! claims of agents say how their programs read, so nothing is scanned while that stays the same. Other columns may have the same
+//! effect ([`declarations`]).
 
 mod changes;
+pub(crate) mod declarations;
 mod stored;
 
 use crate::context::{AgentHandle, Context};
@@ -53,6 +55,7 @@ async fn check_program(
     let mut predicates: Vec<_> = loaded.declared.iter().map(|it| it.predicate.clone()).collect();
     // Their rules read the old facts. Migrations that do not fit are refused elsewhere.
     let due = shapes::due(space, loaded).await.unwrap_or_default();
+    declarations::check(space, loaded, &due).await?;
     predicates.extend(due.into_iter().map(|it| it.from));
     let now = loaded.reading.clone();
     let look = space.read_state(move |state| {

@@ -21,10 +21,24 @@ const MAX_FEED_BYTES: usize = 4 << 20;
 /// Adds the facts of a predicate.
 pub(super) async fn facts(
     space: &Space,
-    mut changes: Changes,
+    changes: Changes,
     before: &Reading,
     of: Indicator,
 ) -> Result<Changes, ErrorBody> {
+    let all = each_fact(space, of, (changes, before.clone()), |(changes, before), fact| {
+        changes.add(before, Kind::Fact, fact);
+        Ok(())
+    });
+    Ok(all.await?.0)
+}
+
+/// Passes the facts of a predicate to `take`, until that fails. Returns what it has made of them.
+pub(super) async fn each_fact<T: Send + 'static>(
+    space: &Space,
+    of: Indicator,
+    mut made: T,
+    take: impl Fn(&mut T, &Term) -> Result<(), ErrorBody> + Copy + Send + 'static,
+) -> Result<T, ErrorBody> {
     space.subjects().check_readable([&of]).map_err(|why| why.body())?;
     let mut after = None;
     loop {
@@ -34,15 +48,13 @@ pub(super) async fn facts(
             all.take(MAX_FACTS).map(|(order, it)| (order, it.bytes)).collect::<Vec<_>>()
         });
         let facts = look.await.ok_or_else(stopping)?;
-        let Some((last, _)) = facts.last() else { return Ok(changes) };
+        let Some((last, _)) = facts.last() else { return Ok(made) };
         after = Some(*last);
-        let (space, before) = (space.clone(), before.clone());
-        changes = in_thread(changes, move |changes| {
+        let space = space.clone();
+        made = in_thread(made, move |made| {
             let opened = facts.iter().filter_map(|(_, stored)| open(&space, stored));
-            for fact in opened.filter_map(|it| Term::decode_spelled(&it).ok()) {
-                changes.add(&before, Kind::Fact, &fact);
-            }
-            Ok(())
+            let mut decoded = opened.filter_map(|it| Term::decode_spelled(&it).ok());
+            decoded.try_for_each(|fact| take(made, &fact))
         })
         .await?;
     }
@@ -132,9 +144,9 @@ fn open(space: &Space, stored: &Bytes) -> Option<Bytes> {
 }
 
 /// Decodes terms where that keeps no other task waiting.
-async fn in_thread(
-    mut changes: Changes,
-    add: impl FnOnce(&mut Changes) -> Result<(), ErrorBody> + Send + 'static,
-) -> Result<Changes, ErrorBody> {
-    spawn_blocking(move || add(&mut changes).map(|()| changes)).await.map_err(|_| stopping())?
+async fn in_thread<T: Send + 'static>(
+    mut made: T,
+    add: impl FnOnce(&mut T) -> Result<(), ErrorBody> + Send + 'static,
+) -> Result<T, ErrorBody> {
+    spawn_blocking(move || add(&mut made).map(|()| made)).await.map_err(|_| stopping())?
 }

@@ -9,7 +9,6 @@ use super::previous::save_previous;
 use super::standstill::{self, Standstill};
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
-use crate::draft::commit_draft;
 use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
@@ -25,7 +24,7 @@ use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error, lock};
 use synod_core::command::Exchange;
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{Space, commit_draft};
 use synod_store::folder::write_json;
 use tokio::time::sleep;
 

@@ -5,7 +5,6 @@ use super::deployed::VersionSwap;
 use super::exchange::Unfinished;
 use super::{check_level, rebuild_of, standstill, warnings};
 use crate::context::{AgentHandle, Context};
-use crate::draft::commit;
 use crate::errors::is_no_outside;
 use crate::letters::opened;
 use crate::{Agents, stopping};
@@ -13,6 +12,7 @@ use synod_agent_core::Release;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Command, Origin, Record, Transaction};
 use synod_core::kb::Position;
+use synod_space::commit_command;
 
 /// How often a rebuild ends for its exchange. A member that lags may write in spite of the hold, and a hold may lapse.
 const MAX_ATTEMPTS: usize = 5;
@@ -119,7 +119,7 @@ async fn pass_handled_changes(
     });
     let Some(origin) = look.await.ok_or_else(stopping)? else { return Ok(()) };
     let empty = Transaction::new(origin, 0, Vec::new(), Vec::new());
-    commit(&agent.space, &Command::Transact(empty)).await
+    commit_command(&agent.space, &Command::Transact(empty)).await
 }
 
 /// Drops the letters that a rebuild has because the agent has not called another system for the event, unless the agent has
@@ -140,7 +140,7 @@ async fn drop_unanswered(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(
         return Ok(());
     }
     let count = positions.len();
-    commit(space, &Command::DropLetters { agent: name, positions }).await?;
+    commit_command(space, &Command::DropLetters { agent: name, positions }).await?;
     let text = format!(
         "{count} dead letters of the rebuild were dropped: once_outside/2 was never called for \
          their events"

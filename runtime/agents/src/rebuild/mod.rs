@@ -29,7 +29,6 @@ mod unsent;
 mod warnings;
 
 use crate::context::{AgentHandle, Context};
-use crate::draft::Committed;
 use crate::lifecycle::info::info;
 use crate::load::{beginning, load_as};
 use crate::log::AgentLog;
@@ -53,7 +52,7 @@ use synod_api::{
 use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_prolog::frame::Role;
-use synod_space::Space;
+use synod_space::{Committed, Space};
 
 /// How engines name the clock among what a record lacks.
 const CLOCK: &str = "the clock";

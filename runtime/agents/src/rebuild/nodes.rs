@@ -2,12 +2,11 @@
 //! while it runs.
 
 use super::written;
-use crate::draft::commit_draft;
 use crate::program::rebuilder;
 use crate::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::transaction::Draft;
-use synod_space::Space;
+use synod_space::{Space, commit_draft};
 
 /// Returns an error if another member runs a rebuild of the agent.
 pub(crate) async fn check_no_other_rebuild(

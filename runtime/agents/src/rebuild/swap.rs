@@ -49,6 +49,7 @@ pub fn accept<'a>(
         // The program from before the last exchange gets back the facts that it has written itself.
         if !has_previous(&agents.context.folders.of(&rebuild.definition.name)) {
             reading::check_swap(&agent).await?;
+            reading::declarations::check_rebuilt(&agent, &rebuild).await?;
         }
         swap(agents, agent, rebuild, is_strict).await
     })

@@ -10,6 +10,7 @@ use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::program::definition::Definition;
 use crate::program::{NO_EXPORTS, warning};
+use crate::reading::declarations::changed_by;
 use crate::{Agents, stopping};
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::kb::Indicator;
@@ -25,6 +26,7 @@ pub(super) async fn of_exchange(
     rebuild: &AgentHandle,
 ) -> Result<Vec<Problem>, ErrorBody> {
     let mut texts = of_predicates(agent, rebuild).await?;
+    texts.extend(changed_by(rebuild).await?.iter().flat_map(|it| it.0.renames()));
     texts.extend(of_failures(rebuild));
     texts.extend(rebuild.status.doubts().unrepeated.skipped());
     texts.extend(rebuild.status.doubts().is_resumed.then(|| RESUMED.to_owned()));

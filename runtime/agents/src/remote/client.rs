@@ -273,6 +273,7 @@ impl Call<'_> {
             is_for_rebuild: reports.rebuild.is_some(),
             is_read_only: context.is_read_only && stream.has_context,
             tells_reads: context.tells_reads && stream.has_context,
+            secrets: if stream.has_secrets { context.secrets.clone() } else { Vec::new() },
             is_for_agent: rights.scope().is_some_and(|scope| scope.agent.is_some()),
         };
         let request = request.encode();

@@ -213,6 +213,7 @@ fn goal_of(
         is_read_only: request.is_read_only || matches!(kind, GoalKind::Part { .. }),
         as_of,
         depth,
+        secrets: request.secrets,
         ..GoalContext::of(Some(caller), rights)
     };
     let step = Some(Arc::default());

@@ -26,7 +26,7 @@ impl Service for Agents {
     }
 
     fn protocols(&self) -> &'static [&'static str] {
-        &[CALLS[0], CALLS[1], CALLS[2], CALLS[3], WATCH, PLACE, SEND[0], SEND[1]]
+        &[CALLS[0], CALLS[1], CALLS[2], CALLS[3], CALLS[4], WATCH, PLACE, SEND[0], SEND[1]]
     }
 
     fn serve(
@@ -37,7 +37,7 @@ impl Service for Agents {
         mut stream: Stream,
     ) -> Serving {
         Box::pin(async move {
-            if [CALLS[0], CALLS[1], SEND[0]].contains(&protocol) {
+            if [CALLS[0], CALLS[1], CALLS[2], SEND[0]].contains(&protocol) {
                 confirm(&mut stream).await?;
             }
             match protocol {

@@ -3,7 +3,6 @@
 use super::kept::Senders;
 use super::{swapped, switch};
 use crate::context::{AgentHandle, Context};
-use crate::draft::{Committed, commit_or_find};
 use crate::goal::Goal;
 use crate::goal::activity::add_result;
 use crate::run_notes::seal_goals;
@@ -13,7 +12,7 @@ use synod_api::ErrorBody;
 use synod_core::command::OnCommit;
 use synod_core::transaction::Draft;
 use synod_prolog::frame::Answer;
-use synod_space::{proposal_error, unknown_outcome};
+use synod_space::{Committed, commit_or_find, proposal_error, unknown_outcome};
 
 /// What a draft was made with.
 #[derive(Clone, Copy, Default)]

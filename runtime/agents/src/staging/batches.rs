@@ -1,14 +1,13 @@
 //! Reads and writes many facts in parts. Other writers get their turn in between, and agents stay within the feed.
 
 use super::watch::{Watch, disturbed};
-use crate::draft::{Committed, commit_draft};
 use crate::stopping;
 use bytes::Bytes;
 use std::time::Duration;
 use synod_api::ErrorBody;
 use synod_core::command::{Draft, Op};
 use synod_core::kb::Indicator;
-use synod_space::{NotProposed, Space, proposal_error, unknown_outcome};
+use synod_space::{Committed, NotProposed, Space, commit_draft, proposal_error, unknown_outcome};
 
 /// The most facts of a batch, and the bytes after which it takes no further one.
 pub(crate) const MAX_FACTS: usize = 4096;

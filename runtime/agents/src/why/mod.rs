@@ -7,6 +7,7 @@ mod trace;
 use crate::context::AgentHandle;
 use crate::goal::{SideEvent, scope_of};
 use crate::{Agents, SolveKind, acting, stopping};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_api::{
@@ -19,24 +20,32 @@ const DEFAULT_STEPS: u32 = 500;
 
 impl Agents {
     /// Explains a goal. Also returns the space in whose log the positions of the facts are.
-    pub async fn why(&self, request: WhyRequest) -> Result<(Explanation, Space), ErrorBody> {
-        let WhyRequest { goal, agent, space, min_index, as_of, max_steps, visitor, .. } = request;
-        let kind = GoalKind::Why { max_steps: checked(max_steps)? };
-        let (name, scope) = (agent.as_deref(), scope_of(visitor.as_ref()));
-        let agent =
-            self.goals.agent_for_goal(name, space.as_deref(), scope).map_err(|unknown| {
-                name.and_then(|name| self.elsewhere(name))
-                    .filter(|_| scope.is_none())
-                    .unwrap_or(unknown)
-            })?;
-        acting::log(&self.context, &agent, visitor.as_ref(), "why").await;
-        let could_act = visitor.is_none();
-        let request = GoalRequest { goal, min_index, as_of, visitor, ..GoalRequest::default() };
-        let mut explanation = self.explain(&agent, kind, request).await?;
-        if could_act && explanation.steps.iter().any(lacks_user) {
-            explanation.notes.push("no user calls this goal: name one with --as USER".to_owned());
-        }
-        Ok((explanation, agent.space))
+    pub fn why(
+        &self,
+        request: WhyRequest,
+    ) -> BoxFuture<'_, Result<(Explanation, Space), ErrorBody>> {
+        Box::pin(async move {
+            let WhyRequest { goal, agent, space, min_index, as_of, max_steps, visitor, .. } =
+                request;
+            let kind = GoalKind::Why { max_steps: checked(max_steps)? };
+            let (name, scope) = (agent.as_deref(), scope_of(visitor.as_ref()));
+            let agent =
+                self.goals.agent_for_goal(name, space.as_deref(), scope).map_err(|unknown| {
+                    name.and_then(|name| self.elsewhere(name))
+                        .filter(|_| scope.is_none())
+                        .unwrap_or(unknown)
+                })?;
+            acting::log(&self.context, &agent, visitor.as_ref(), "why").await;
+            let could_act = visitor.is_none();
+            let request = GoalRequest { goal, min_index, as_of, visitor, ..GoalRequest::default() };
+            let mut explanation = self.explain(&agent, kind, request).await?;
+            if could_act && explanation.steps.iter().any(lacks_user) {
+                explanation
+                    .notes
+                    .push("no user calls this goal: name one with --as USER".to_owned());
+            }
+            Ok((explanation, agent.space))
+        })
     }
 
     /// Returns the error for an agent whose program only other nodes have.

@@ -7,6 +7,7 @@ use super::words::short;
 use crate::agenda::declared::leading_claims;
 use crate::agenda::pending::catch_up;
 use crate::stopping;
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_api::workflows::WorkflowCommand::{
     self, Abort, Cancel, Drop, Resume, Signal, Skip, Start,
@@ -36,58 +37,63 @@ pub struct Prepared {
 
 impl Prepared {
     /// Finds the agent of a command, or says why the command does not apply.
-    pub async fn new(
-        space: &Space,
-        agent: Option<&str>,
+    pub fn new<'a>(
+        space: &'a Space,
+        agent: Option<&'a str>,
         key: Term,
         command: WorkflowCommand,
         term: Option<Term>,
-    ) -> Result<Self, ErrorBody> {
-        check_key(&key)?;
-        let quoted = |term: &Term| {
-            let mut text = String::new();
-            let options = WriteOptions {
-                short_rationals: space.wants_spellings(),
-                ..WriteOptions::CANONICAL
+    ) -> BoxFuture<'a, Result<Self, ErrorBody>> {
+        Box::pin(async move {
+            check_key(&key)?;
+            let quoted = |term: &Term| {
+                let mut text = String::new();
+                let options = WriteOptions {
+                    short_rationals: space.wants_spellings(),
+                    ..WriteOptions::CANONICAL
+                };
+                write(term, &mut text, options);
+                format!("({text})")
             };
-            write(term, &mut text, options);
-            format!("({text})")
-        };
-        let plain = |name: &str| ("command_workflow", Term::atom(name), name.to_owned());
-        let bad = |why: &str| Err(error(Code::BadRequest, why));
-        let (predicate, argument, mail) = match (command, term) {
-            (Start | Signal, None | Some(Term::Var(_))) => {
-                return bad(
-                    "the goal or signal is missing, or is a variable: quote a name that begins \
+            let plain = |name: &str| ("command_workflow", Term::atom(name), name.to_owned());
+            let bad = |why: &str| Err(error(Code::BadRequest, why));
+            let (predicate, argument, mail) = match (command, term) {
+                (Start | Signal, None | Some(Term::Var(_))) => {
+                    return bad(
+                        "the goal or signal is missing, or is a variable: quote a name that begins \
                      with a capital letter",
-                );
-            }
-            (Start, Some(goal)) => ("start_workflow", goal, "start".to_owned()),
-            (Signal, Some(it)) => {
-                ("signal_workflow", it.clone(), short(&Term::structure("signal", [it])))
-            }
-            (_, Some(_)) => return bad("only start and signal take a term"),
-            (Cancel, None) => plain("cancel"),
-            (Abort, None) => plain("abort"),
-            (Resume, None) => plain("resume"),
-            (Skip, None) => plain("skip"),
-            (Drop, None) => plain("drop"),
-        };
-        catch_up(space).await?;
-        let (agent, test) = if command == Start {
-            (starter(space, agent).await?, "\\+")
-        } else {
-            let found = find(space, agent, &key).await?;
-            if let Some(why) = objection(command, &found) {
-                return Err(error(Code::Refused, format!("the workflow {} {why}", short(&key))));
-            }
-            (found.agent, "\\+ \\+")
-        };
-        let [of, argument] = [&key, &argument].map(quoted);
-        let goal = format!(
-            "{test} (synod:workflow_status({of}, _Status), atom(_Status)), synod:{predicate}({of}, {argument})"
-        );
-        Ok(Self { agent, goal, key, command, mail })
+                    );
+                }
+                (Start, Some(goal)) => ("start_workflow", goal, "start".to_owned()),
+                (Signal, Some(it)) => {
+                    ("signal_workflow", it.clone(), short(&Term::structure("signal", [it])))
+                }
+                (_, Some(_)) => return bad("only start and signal take a term"),
+                (Cancel, None) => plain("cancel"),
+                (Abort, None) => plain("abort"),
+                (Resume, None) => plain("resume"),
+                (Skip, None) => plain("skip"),
+                (Drop, None) => plain("drop"),
+            };
+            catch_up(space).await?;
+            let (agent, test) = if command == Start {
+                (starter(space, agent).await?, "\\+")
+            } else {
+                let found = find(space, agent, &key).await?;
+                if let Some(why) = objection(command, &found) {
+                    return Err(error(
+                        Code::Refused,
+                        format!("the workflow {} {why}", short(&key)),
+                    ));
+                }
+                (found.agent, "\\+ \\+")
+            };
+            let [of, argument] = [&key, &argument].map(quoted);
+            let goal = format!(
+                "{test} (synod:workflow_status({of}, _Status), atom(_Status)), synod:{predicate}({of}, {argument})"
+            );
+            Ok(Self { agent, goal, key, command, mail })
+        })
     }
 
     /// Says why the goal has failed.

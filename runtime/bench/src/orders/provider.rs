@@ -25,7 +25,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
 
 pub(super) const HOST: &str = "127.0.0.1";
@@ -61,7 +61,7 @@ impl Provider {
         let certificate = folder.path().canonicalize().map_err(failed)?.join("provider.pem");
         std::fs::write(&certificate, made.cert.pem()).map_err(failed)?;
         let key = PrivatePkcs8KeyDer::from(made.key_pair.serialize_der());
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(failed)?
             .with_no_client_auth()
@@ -107,8 +107,11 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, ledger: Shared) -> Option<()
         let ledger = Rc::clone(&ledger);
         async move {
             let status = answer(request, ledger).await.unwrap_or(StatusCode::BAD_REQUEST);
-            let body = Bytes::from(json!({ "ok": status.is_success() }).to_string());
             let response = Response::builder().status(status);
+            if status == StatusCode::CONFLICT {
+                return response.header("stripe-should-retry", "false").body(Full::from("paid"));
+            }
+            let body = Bytes::from(json!({ "ok": status.is_success() }).to_string());
             response.header("content-type", "application/json").body(Full::new(body))
         }
     });

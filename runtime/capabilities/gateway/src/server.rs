@@ -93,7 +93,7 @@ async fn run(options: Options, global: &Global) -> Result<Verdict, Failure> {
     let (_stop, stopping) = watch::channel(false);
     let answer = |stream| serve_connection(stream, router.clone(), stopping.clone());
     tokio::select! {
-        () = accept(listener, stopping.clone(), answer) => {}
+        () = accept(listener, 0, stopping.clone(), answer) => {}
         () = signals.next() => {}
     }
     Ok(Verdict::Yes)

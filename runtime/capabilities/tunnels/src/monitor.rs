@@ -53,8 +53,8 @@ pub(super) fn open(
         return Network::open(spec).map_err(|e| refused(e.to_string()));
     };
     match monitor.ended() {
-        // Capturing by `join` takes no privileges.
-        Some(_) if spec.capture == Some(Mode::Join) => {
+        // Capturing by `join` or `lo` takes no privileges.
+        Some(_) if matches!(spec.capture, Some(Mode::Lo | Mode::Join)) => {
             Network::open(spec).map_err(|e| refused(e.to_string()))
         }
         Some(why) => Err(refused(monitor_ended(&why))),

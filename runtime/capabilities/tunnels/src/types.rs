@@ -23,7 +23,7 @@ pub struct TunnelRequest {
     /// Whether what programs send by the interface `lo` is carried, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lo: bool,
-    /// `mirror`, `redirect` or `join`. By default, the first of them that is possible.
+    /// `mirror`, `redirect`, `join` or `lo`. By default, the first of the former three that is possible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capture: Option<String>,
     /// The time-to-live of datagrams that are delivered here. With 0, the default, each has that of its sender.
@@ -80,7 +80,7 @@ pub struct TunnelInfo {
     /// The ports at which TCP is carried.
     #[serde(default)]
     pub tcp: Vec<String>,
-    /// How datagrams are captured: `mirror`, `redirect`, `join`, `lan`, or `none` if the tunnel could not be opened.
+    /// How datagrams are captured: `mirror`, `redirect`, `join`, `lo`, `lan`, or `none` if the tunnel could not be opened.
     pub capture: String,
     /// The space whose members alone may take part.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -158,7 +158,7 @@ pub(crate) struct Add {
     #[arg(long, env = "SYNOD_TUNNEL_LO", hide_env = true)]
     #[arg(hide_short_help = true)]
     lo: bool,
-    /// How to capture datagrams: mirror, redirect or join [default: the first that works]
+    /// How to capture datagrams: mirror, redirect, join or lo [default: the first that works]
     ///
     /// mirror and redirect need CAP_NET_ADMIN and CAP_NET_RAW.
     #[arg(long, env = "SYNOD_CAPTURE", hide_env = true, value_name = "HOW", default_value = "auto",
@@ -323,7 +323,7 @@ fn rules(excluded: Vec<String>, ports: Vec<String>) -> Vec<DeviceRule> {
 /// What a capture keeps from applications, which no counter shows.
 fn caveat(mode: Mode) -> Option<&'static str> {
     match mode {
-        Mode::Mirror => None,
+        Mode::Lo | Mode::Mirror => None,
         Mode::Redirect => Some(
             "while it redirects, what is sent to other ports of its groups stays on this host; other hosts are heard \
              on lo, and programs that answer there, as Avahi does, need --lo",

@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -74,7 +74,7 @@ fn acceptor(cert: &Path, key: &Path) -> Result<TlsAcceptor, ErrorBody> {
     let certs = CertificateDer::pem_file_iter(cert).map_err(|e| broken(cert, &e))?;
     let certs = certs.collect::<Result<Vec<_>, _>>().map_err(|e| broken(cert, &e))?;
     let private = PrivateKeyDer::from_pem_file(key).map_err(|e| broken(key, &e))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|e| error(Code::Internal, e.to_string()))?
         .with_no_client_auth()

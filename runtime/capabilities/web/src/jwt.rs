@@ -11,10 +11,13 @@ use synod_capability::Settings;
 
 /// By how many seconds the issuer's clock may be ahead. A token is not taken after its expiry.
 const MAX_SKEW_S: u64 = 60;
+const AUDIENCE: &str = "aud";
 
 pub(crate) struct Issuer {
     name: String,
     audiences: Vec<String>,
+    /// The claim that has to name one of the audiences.
+    audience_claim: String,
     pub(crate) keys: Keys,
 }
 
@@ -42,15 +45,17 @@ impl Issuer {
             one("jwt-url").map(Source::Url),
         ];
         let mut sources = sources.into_iter().flatten();
+        let audience_claim = one("jwt-audience-claim");
         match (
             one("jwt-issuer"),
             settings.get("jwt-audience").cloned(),
             sources.next(),
             sources.next(),
         ) {
-            (None, None, None, _) => Ok(None),
+            (None, None, None, _) if audience_claim.is_none() => Ok(None),
             (Some(name), Some(audiences), Some(source), None) => {
-                Ok(Some(Self { name, audiences, keys: Keys::new(source)? }))
+                let audience_claim = audience_claim.unwrap_or_else(|| AUDIENCE.to_owned());
+                Ok(Some(Self { name, audiences, audience_claim, keys: Keys::new(source)? }))
             }
             _ => {
                 Err("JWT authentication needs --jwt-issuer, --jwt-audience, and one of --jwt-url, \
@@ -70,7 +75,7 @@ impl Issuer {
         for is_second in [false, true] {
             let keys = self.keys.get(is_second).await?;
             if let Some(claims) = keys.iter().find_map(|key| token.claims_signed_by(key)) {
-                return self.user_of(Value::Object(claims.clone())).map_err(refused);
+                return self.user_of(Value::Object(claims.clone())).map_err(|why| refused(&why));
             }
         }
         let algorithm = token.algorithm();
@@ -78,7 +83,7 @@ impl Issuer {
     }
 
     /// Checks the claims of a signed token (RFC 7519, section 4.1). The error says why the token is refused.
-    fn user_of(&self, claims: Value) -> Result<User, &'static str> {
+    fn user_of(&self, claims: Value) -> Result<User, String> {
         let now = get_current_timestamp();
         let until = claims["exp"].as_f64().ok_or("its exp claim is missing or invalid")? as u64;
         let from = match &claims["nbf"] {
@@ -87,17 +92,20 @@ impl Issuer {
         };
         let name = claims["sub"].as_str().ok_or("its sub claim is missing or invalid")?;
         let issuers = texts(&claims["iss"]).ok_or("its iss claim is missing or invalid")?;
-        let audiences = texts(&claims["aud"]).ok_or("its aud claim is missing or invalid")?;
+        let claim = &self.audience_claim;
+        let audiences = texts(&claims[claim]).ok_or_else(|| {
+            format!("its {claim} claim is missing or invalid (--jwt-audience-claim names another claim to check)")
+        })?;
         if until <= now {
-            Err("it has expired")
+            Err("it has expired".to_owned())
         } else if from > now + MAX_SKEW_S {
-            Err("it is not valid yet")
+            Err("it is not valid yet".to_owned())
         } else if !issuers.contains(&self.name.as_str()) {
-            Err("its iss is not the node's --jwt-issuer")
+            Err("its iss is not the node's --jwt-issuer".to_owned())
         } else if !self.audiences.iter().any(|own| audiences.contains(&own.as_str())) {
-            Err("its aud is not the node's --jwt-audience")
+            Err(format!("its {claim} is not the node's --jwt-audience"))
         } else if name.is_empty() {
-            Err("its sub is empty")
+            Err("its sub is empty".to_owned())
         } else {
             Ok(User { name: name.to_owned(), claims: claims.to_string(), until })
         }
@@ -111,7 +119,7 @@ impl Issuer {
     ) -> Option<&'a str> {
         let is_replaced = |name: &str, value: &Value| match name {
             "iss" => *value != *self.name,
-            "aud" => {
+            _ if name == self.audience_claim => {
                 !self.audiences.iter().any(|own| value == own) && *value != json!(self.audiences)
             }
             "sub" => value != user,
@@ -129,7 +137,7 @@ impl Issuer {
     ) -> Option<Result<String, String>> {
         let Source::Secret(file) = self.keys.source() else { return None };
         let mut claims = Value::Object(claims);
-        (claims["iss"], claims["aud"], claims["sub"]) =
+        (claims["iss"], claims[&self.audience_claim], claims["sub"]) =
             (json!(self.name), json!(self.audiences), json!(user));
         claims["exp"] = get_current_timestamp().saturating_add(valid.as_secs()).into();
         let sign = |secret: Vec<u8>| {

@@ -1,6 +1,6 @@
 //! The keys of an issuer of JWTs. They are read again now and then, since issuers rotate them.
 
-use super::jwt_public_keys::public_keys;
+use super::jwt_public_keys::{no_keys, public_keys};
 use super::jwt_signature::Key;
 use jsonwebtoken::DecodingKey;
 use std::path::Path;
@@ -45,7 +45,11 @@ pub(crate) struct Keys {
 impl Keys {
     /// A file is read at once. An issuer that is down must not keep the node from starting. Blocks.
     pub(crate) fn new(source: Source) -> Result<Self, String> {
-        let known = Mutex::new(Known { keys: source.read()?.into(), ..Known::default() });
+        let keys = source.read()?;
+        if keys.is_empty() && matches!(source, Source::Public(_)) {
+            return Err(source.lack());
+        }
+        let known = Mutex::new(Known { keys: keys.into(), ..Known::default() });
         Ok(Self { source, known, reading: Default::default() })
     }
 
@@ -54,7 +58,8 @@ impl Keys {
     }
 
     pub(crate) fn trouble(&self) -> Option<String> {
-        lock(&self.known).trouble.clone()
+        let Known { keys, read_at, trouble } = lock(&self.known).clone();
+        trouble.or_else(|| (read_at.is_some() && keys.is_empty()).then(|| self.source.lack()))
     }
 
     /// Gets the first keys from a URL, so that `synod status` shows a wrong URL before a user is refused for it.
@@ -107,6 +112,15 @@ impl Keys {
 }
 
 impl Source {
+    /// Says that it has no keys.
+    fn lack(&self) -> String {
+        match self {
+            Self::Public(files) => format!("--jwt-key {}: {}", files.join(","), no_keys()),
+            Self::Secret(file) => format!("--jwt-secret {file}: {}", no_keys()),
+            Self::Url(url) => format!("--jwt-url {url}: {}", no_keys()),
+        }
+    }
+
     /// Returns the keys that are there without the network. Blocks.
     fn read(&self) -> Result<Vec<Key>, String> {
         match self {

@@ -1,6 +1,7 @@
 //! Public keys as issuers publish them: a JWKS, one JWK, or PEM.
 
 use super::jwt_signature::{Key, Scheme};
+use data_encoding::BASE64URL_NOPAD;
 use jsonwebtoken::{AlgorithmFamily, DecodingKey};
 use serde_json::Value;
 use synod_core::plain_text;
@@ -9,14 +10,14 @@ use x509_parser::pem::parse_x509_pem;
 const PEM_BEGIN: &str = "-----BEGIN ";
 const KINDS: &str = "public key for RSA, ECDSA or Ed25519";
 
-/// Returns all keys for signatures, and at least one.
+/// Returns all keys for signatures. Only a JWKS may have none: its issuer has withdrawn those that this node could use.
 pub(crate) fn public_keys(bytes: &[u8]) -> Result<Vec<Key>, String> {
     let text = plain_text::decode(bytes).map_err(|e| e.to_string())?;
     let keys = match serde_json::from_str::<Value>(&text) {
-        Ok(set) => {
-            let all = set["keys"].as_array().map_or(std::slice::from_ref(&set), Vec::as_slice);
-            all.iter().filter_map(of_jwk).collect()
-        }
+        Ok(json) => match json["keys"].as_array() {
+            Some(set) => return Ok(set.iter().filter_map(of_jwk).collect()),
+            None => of_jwk(&json).into_iter().collect(),
+        },
         Err(_) if text.contains("PRIVATE KEY") => {
             return Err(
                 "it is a private key: `openssl pkey -pubout` makes the public one".to_owned()
@@ -24,8 +25,27 @@ pub(crate) fn public_keys(bytes: &[u8]) -> Result<Vec<Key>, String> {
         }
         Err(_) => of_pem(&text)?,
     };
-    let none = || format!("it has no {KINDS}, as PEM or as a JWKS (the issuer's jwks_uri)");
-    Some(keys).filter(|it| !it.is_empty()).ok_or_else(none)
+    Some(keys).filter(|it| !it.is_empty()).ok_or_else(no_keys)
+}
+
+/// Says that a file or a document lacks keys.
+pub(crate) fn no_keys() -> String {
+    format!("it has no {KINDS}, as PEM or as a JWKS (the issuer's jwks_uri)")
+}
+
+/// Returns a JWK with its numbers as RFC 7518 has them. Issuers add padding, use the other alphabet of base64, or begin an
+/// RSA number with the zero byte that Java gives it for a sign.
+fn in_standard_form(jwk: &Value) -> Option<Value> {
+    let mut jwk = jwk.clone();
+    for name in ["n", "e", "x", "y"] {
+        let Some(text) = jwk[name].as_str() else { continue };
+        let text = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
+        let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).ok()?;
+        // The coordinates of a curve have a fixed length.
+        let zeros = bytes.iter().take_while(|it| **it == 0 && matches!(name, "n" | "e")).count();
+        jwk[name] = BASE64URL_NOPAD.encode(&bytes[zeros..]).into();
+    }
+    Some(jwk)
 }
 
 /// Keys of other kinds and uses are passed over, as RFC 7517 asks.
@@ -36,7 +56,7 @@ fn of_jwk(jwk: &Value) -> Option<Key> {
     };
     let signs = |all: &Vec<Value>| all.iter().any(|it| it == "verify" || it == "sign");
     let is_for_signatures = jwk["use"] != "enc" && jwk["key_ops"].as_array().is_none_or(signs);
-    let key = DecodingKey::from_jwk(&serde_json::from_value(jwk.clone()).ok()?).ok()?;
+    let key = DecodingKey::from_jwk(&serde_json::from_value(in_standard_form(jwk)?).ok()?).ok()?;
     let id = jwk["kid"].as_str().map(str::to_owned);
     (is_for_signatures && key.family() != AlgorithmFamily::Hmac).then_some(Key { id, scheme, key })
 }

@@ -7,6 +7,7 @@
 
 mod certificate;
 mod console;
+mod crowd;
 mod ending;
 mod files;
 mod guard;
@@ -25,6 +26,7 @@ mod shared_tokens;
 mod socket;
 mod token;
 mod tokens;
+mod undelivered;
 mod verbs;
 
 pub use part::CAPABILITY;

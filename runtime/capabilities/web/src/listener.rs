@@ -1,16 +1,19 @@
 //! Accepts connections from the network.
 
 use super::certificate::Certificate;
+use super::crowd::{self, Crowd, SPARE_CONNECTIONS, SPARE_TIMEOUT};
 use super::guard::{Gate, guard};
 use super::permissions::SOCKET;
 use super::settings::Opened;
 use super::socket;
 use super::tokens::Tokens;
-use super::{console, files, probes};
+use super::{console, files, probes, undelivered};
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
+use futures_util::FutureExt;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_capability::site::{Accepted, accept};
 use synod_capability::{HEAD_TIMEOUT, Routes, Tab, serve_connection};
 use tokio::net::TcpListener;
@@ -22,6 +25,7 @@ use tokio_rustls::TlsAcceptor;
 pub(crate) async fn serve(
     opened: Opened,
     tokens: Arc<Tokens>,
+    crowd: Arc<Crowd>,
     api: Routes,
     tabs: Vec<Tab>,
     stopping: watch::Receiver<bool>,
@@ -44,11 +48,19 @@ pub(crate) async fn serve(
             Arc::new(Gate { door, issuer, tokens, table, last_refusal: Default::default() }),
             guard,
         ))
+        .layer(from_fn_with_state(Arc::default(), undelivered::note))
         .merge(probes);
     let tls = tls.map(Certificate::follow);
     let newest = || tls.as_ref().map(|tls| tls.borrow().clone());
-    let answer = |stream| answer(stream, newest(), router.clone(), stopping.clone());
-    accept(listener, stopping.clone(), answer).await;
+    let when_crowded = router.clone().layer(from_fn_with_state(crowd, crowd::admit));
+    let answer = |stream: Accepted| {
+        let (router, limit) = match stream.is_spare {
+            true => (when_crowded.clone(), SPARE_TIMEOUT),
+            false => (router.clone(), Duration::MAX),
+        };
+        timeout(limit, answer(stream, newest(), router, stopping.clone())).map(drop)
+    };
+    accept(listener, SPARE_CONNECTIONS, stopping.clone(), answer).await;
 }
 
 async fn answer(

@@ -1,5 +1,6 @@
 //! The registration with the node.
 
+use super::crowd::Crowd;
 use super::jwt::Issuer;
 use super::settings::{FLAGS, Opened, open};
 use super::tokens::Tokens;
@@ -22,6 +23,7 @@ pub static CAPABILITY: Capability = Capability {
 
 struct Web {
     tokens: Arc<Tokens>,
+    crowd: Arc<Crowd>,
     /// Where the API is served, if it is.
     url: Arc<OnceLock<String>>,
     issuer: OnceLock<Arc<Issuer>>,
@@ -33,8 +35,8 @@ struct Web {
 
 impl Web {
     fn new(data: &Path) -> Self {
-        let (url, issuer, opened, is_stopping) = Default::default();
-        Self { tokens: Arc::new(Tokens::of(data)), url, issuer, opened, is_stopping }
+        let (crowd, url, issuer, opened, is_stopping) = Default::default();
+        Self { tokens: Arc::new(Tokens::of(data)), crowd, url, issuer, opened, is_stopping }
     }
 }
 
@@ -59,7 +61,8 @@ impl Part for Web {
             let stopping = self.is_stopping.subscribe();
             let issuer = opened.issuer.clone();
             let keys = issuer.map(|it| tokio::spawn(async move { it.keys.fetch_first().await }));
-            listener::serve(opened, Arc::clone(&self.tokens), api, tabs, stopping).await;
+            let (tokens, crowd) = (Arc::clone(&self.tokens), Arc::clone(&self.crowd));
+            listener::serve(opened, tokens, crowd, api, tabs, stopping).await;
             keys.inspect(|task| task.abort());
             self.is_stopping.closed().await;
         })
@@ -74,6 +77,7 @@ impl Part for Web {
         self.tokens
             .trouble()
             .into_iter()
+            .chain(self.crowd.warning())
             .chain(self.issuer.get().and_then(|it| it.keys.trouble()))
             .collect()
     }

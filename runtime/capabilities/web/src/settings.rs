@@ -106,6 +106,16 @@ pub(crate) const FLAGS: &[Flag] = &[
         is_common: false,
     },
     Flag {
+        name: "jwt-audience-claim",
+        env: "SYNOD_JWT_AUDIENCE_CLAIM",
+        value: Some("CLAIM"),
+        missing: None,
+        is_repeatable: false,
+        about: "Claim that has the audience, if the issuer sets no aud: azp for Clerk, client_id for Cognito",
+        heading: "User authentication (JWT)",
+        is_common: false,
+    },
+    Flag {
         name: "jwt-url",
         env: "SYNOD_JWT_URL",
         value: Some("URL"),

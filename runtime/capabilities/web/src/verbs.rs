@@ -131,7 +131,7 @@ async fn run(verb: Web, global: &Global) -> Result<Verdict, Failure> {
             }
         }
         Web::Jwt(MakeJwt { user, claim, valid }) => {
-            let claim = synod_cli::by_name("--claim", claim)?;
+            let claim = synod_cli::by_name("--claim", claim);
             let made: Value = client
                 .post(
                     "/v1/web/jwt",

@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::sleep;
 
-/// The maximum number of open connections. Further clients wait.
+/// The maximum number of open connections.
 const MAX_CONNECTIONS: usize = 4096;
 /// The pause before the next `accept` after one has failed, as without free file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -22,6 +22,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub struct Accepted {
     stream: TcpStream,
     _slot: OwnedSemaphorePermit,
+    /// Whether it is beyond [`max_connections`], and has to end soon.
+    pub is_spare: bool,
 }
 
 impl AsyncRead for Accepted {
@@ -64,24 +66,35 @@ impl AsyncWrite for Accepted {
     }
 }
 
-/// Has each connection answered on a task of its own, until `stopping` says so.
+/// Has each connection answered on a task of its own, until `stopping` says so. Beyond [`max_connections`] it takes
+/// `spare` more. Further clients wait.
 pub async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
+    spare: usize,
     mut stopping: watch::Receiver<bool>,
     answer: impl Fn(Accepted) -> F,
 ) {
-    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS.min(max_files() / 2)));
+    let [slots, spares] = [max_connections(), spare].map(|count| Arc::new(Semaphore::new(count)));
+    // The slot is taken after the connection has come, since a regular one may have become free meanwhile.
+    let next = async || {
+        let (stream, _) = listener.accept().await?;
+        let (slot, is_spare) = tokio::select! {
+            biased;
+            slot = Arc::clone(&slots).acquire_owned() => (slot, false),
+            slot = Arc::clone(&spares).acquire_owned() => (slot, true),
+        };
+        io::Result::Ok(Accepted { stream, _slot: slot.map_err(io::Error::other)?, is_spare })
+    };
     loop {
-        let Ok(slot) = Arc::clone(&slots).acquire_owned().await else { return };
         let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+            accepted = next() => accepted,
             _ = stopping.wait_for(|&is_stopping| is_stopping) => return,
         };
         match accepted {
-            Ok((stream, _)) => {
+            Ok(accepted) => {
                 // An answer is one write, which need not wait for the next.
-                drop(stream.set_nodelay(true));
-                tokio::spawn(answer(Accepted { stream, _slot: slot }));
+                drop(accepted.stream.set_nodelay(true));
+                tokio::spawn(answer(accepted));
             }
             Err(e) => {
                 tracing::warn!("web: {e}");
@@ -89,6 +102,11 @@ pub async fn accept<F: Future<Output = ()> + Send + 'static>(
             }
         }
     }
+}
+
+/// Returns how many connections a listener serves at once.
+pub fn max_connections() -> usize {
+    MAX_CONNECTIONS.min(max_files() / 2)
 }
 
 /// Returns how many files this process may have open: as many as its user allows. Half of them are left to the rest of the

@@ -7,7 +7,7 @@ mod secret;
 
 pub use files::{Files, content_type, find_folder};
 use futures_util::future::BoxFuture;
-pub use listener::{Accepted, accept, max_files, reachable};
+pub use listener::{Accepted, accept, max_connections, max_files, reachable};
 pub use origin::Door;
 pub use secret::{cookie_name, secret_of, secret_of_cookie};
 use std::process::{Command, Stdio};

@@ -25,8 +25,8 @@ pub use notes::{
 pub(crate) use notes::{Head, Instruction, PLANNED, RESULT, needs_third_level};
 pub(crate) use origins::origin_in;
 pub use origins::{
-    BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, origin,
-    schedule_cause, schedule_progress,
+    BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, is_marked_for_space,
+    marked_for_space, origin, schedule_cause, schedule_progress,
 };
 pub use workflows::{WORKFLOW, WORKFLOW_FACTS, workflow_about, workflow_in};
 

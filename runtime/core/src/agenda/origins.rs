@@ -8,6 +8,7 @@ use super::notes::{DISPLACED, ORIGIN, integer};
 use synod_term::{Term, shape};
 
 const SET_BY: &str = "$by";
+const OF_SPACE: &str = "space";
 /// The cause of a schedule that a program declares.
 pub const BY_DECLARATION: &str = "declared";
 /// The cause of a recurring schedule that `on(start)` has set.
@@ -36,7 +37,28 @@ pub(crate) fn origin_in(note: &[u8]) -> Option<u64> {
 
 /// Returns the progress of a schedule's entry: the agent that has set it, and the cause of that. Version 0.3.0 has none.
 pub fn schedule_progress(agent: &str, cause: Term) -> Term {
-    Term::structure(SET_BY, [Term::atom(agent), cause])
+    marked_for_space(Term::structure(SET_BY, [Term::atom(agent), cause]))
+}
+
+/// Returns the progress of a recurring schedule, marked if its cause may be the same in other spaces. The origins of its
+/// events then include the space. An occurrence that was planned up to version 0.4.0 has no mark, and so keeps its origin.
+pub fn marked_for_space(progress: Term) -> Term {
+    let is_common =
+        |cause: &Term| matches!(cause.predicate(), Some((BY_DECLARATION | BY_START, 0)));
+    match progress {
+        Term::Compound(name, mut args) if args.len() == 2 && is_common(&args[1]) => {
+            args.push(Term::atom(OF_SPACE));
+            Term::Compound(name, args)
+        }
+        Term::List(_) => Term::atom(OF_SPACE),
+        other => other,
+    }
+}
+
+/// Whether a stored schedule is [`marked_for_space`].
+pub fn is_marked_for_space(stored: &[u8]) -> bool {
+    let progress = shape::argument(stored, 6).and_then(shape::predicate);
+    matches!(progress, Some((SET_BY, 3) | (OF_SPACE, 0)))
 }
 
 /// Returns the agent that has set a stored schedule.
@@ -57,7 +79,8 @@ pub fn author_by<'a>(stored: &'a [u8], cause: &str) -> Option<&'a str> {
 
 fn part_of_progress(stored: &[u8], n: usize) -> Option<&[u8]> {
     let progress = shape::argument(stored, 6)?;
-    shape::argument(progress, n).filter(|_| shape::predicate(progress) == Some((SET_BY, 2)))
+    shape::argument(progress, n)
+        .filter(|_| matches!(shape::predicate(progress), Some((SET_BY, 2 | 3))))
 }
 
 /// A schedule of one agent that another agent has replaced. The state reports it as a note, which is not in the log.

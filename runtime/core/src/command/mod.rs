@@ -151,13 +151,6 @@ impl Command {
         matches!(command, [0x82..=0x86, kind, ..] if matches!(u64::from(*kind), ADMIT..=RECOVER | RAISE))
     }
 
-    /// Whether a restricted member may not propose these bytes: they change the membership or a registry.
-    pub fn is_administrative(command: &Bytes) -> bool {
-        let registers = |op: &Op| matches!(op, Op::Note { note } if synod_term::shape::predicate(note).is_some_and(|it| it.1 == 3 && REGISTRIES.contains(&it.0)));
-        Self::may_change_members(command)
-            || matches!(Self::decode(command), Ok(Self::Transact(it)) if it.ops.iter().any(registers))
-    }
-
     /// Whether these bytes are [`Command::CorrectTime`].
     #[inline]
     pub fn corrects_time(command: &[u8]) -> bool {

@@ -288,6 +288,23 @@ fn damaged() -> impl Strategy<Value = Bytes> {
 }
 
 proptest! {
+    /// What is in transactions and exchanges is tested beside the list.
+    #[test]
+    fn a_restricted_member_proposes_only_data_and_the_work_of_agents(
+        command in prop_oneof![
+            8 => command(),
+            1 => history(),
+            1 => Just(Command::CorrectTime),
+            1 => Just(Command::Raise { level: Level::SECOND, last_id: 1 }),
+        ],
+    ) {
+        let kind = format!("{command:?}");
+        let kind = kind.split([' ', '(']).next().unwrap();
+        prop_assume!(!matches!(kind, "Transact" | "Exchange"));
+        let open = ["OpenSession", "Reserve", "Unreserve", "Claim", "Letter", "Release", "DropLetters", "Rewind"];
+        prop_assert_eq!(crate::restricted::may_propose(&command.encode()), open.contains(&kind), "{}", kind);
+    }
+
     #[test]
     fn a_command_comes_back_and_its_terms_are_canonical(command in command()) {
         let bytes = command.encode();

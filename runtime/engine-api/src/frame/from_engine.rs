@@ -116,6 +116,8 @@ wire_enum! {
             timeout_ms: u64,
             /// The index of the past facts, within `as_of/2`.
             as_of: Option<u64>,
+            /// The encoded list of the secret inputs in the goal; empty if it has none.
+            secrets: Vec<u8>,
         },
         /// Requests further answers of a call.
         8 => CallMore {
@@ -185,6 +187,8 @@ wire_enum! {
             timeout_ms: u64,
             /// The index of the past facts, within `as_of/2`.
             as_of: Option<u64>,
+            /// For each call, as in `Call`.
+            secrets: Vec<Vec<u8>>,
         },
         /// All that a live goal, or a call for one, has read: before its last `Answers`, and before those that end the first
         /// chunk of a call. There is no reply.

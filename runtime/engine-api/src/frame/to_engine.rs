@@ -131,13 +131,21 @@ wire_struct! {
         pub is_read_only: bool,
         /// Whether a live goal has called it, so that it tells what it reads as a live goal does.
         pub tells_reads: bool,
+        /// The secret inputs that a calling agent passes on, as it has encoded them.
+        pub secrets: Vec<u8>,
     }
 }
 
 impl GoalContext {
     /// Returns the context of a goal of this node, on facts that are at least as new as `at_least`.
     pub const fn at(at_least: u64) -> Self {
-        Self { caller: None, at_least, is_read_only: false, tells_reads: false }
+        Self {
+            caller: None,
+            at_least,
+            is_read_only: false,
+            tells_reads: false,
+            secrets: Vec::new(),
+        }
     }
 }
 

@@ -101,6 +101,8 @@ fn may_be_equal(one: &Type, other: &Type) -> bool {
         (Type::Term | Type::Json, _)
         | (_, Type::Term | Type::Json)
         | (Type::Integer | Type::Number, Type::Integer | Type::Number)
+        | (Type::Time | Type::Number, Type::Time | Type::Number)
+        | (Type::Date | Type::String, Type::Date | Type::String)
         | (Type::Atom | Type::OneOf(_), Type::Atom | Type::OneOf(_)) => true,
         _ => std::mem::discriminant(one) == std::mem::discriminant(other),
     }

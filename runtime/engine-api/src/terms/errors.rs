@@ -27,6 +27,21 @@ pub fn resource(what: &str) -> Ball {
     error(Term::structure("resource_error", [Term::atom(what)]))
 }
 
+/// The error of a predicate that would put a secret input into the log. It has no value of the call.
+pub fn stored_secret(by: &str) -> Ball {
+    let formal = Term::structure("permission_error", ["store", "secret_input", by].map(Term::atom));
+    let hint = "the log would keep it: use a secret input within its call, or give the value to the node and write secret(Name)";
+    Term::structure("error", [formal, Term::atom(hint)])
+}
+
+/// Returns whether the error of a call says that the agent has no such predicate for its caller. It may have had one.
+pub fn is_of_missing_export(ball: &Ball, goal: &[u8]) -> bool {
+    let Some((name, arity)) = synod_term::shape::predicate(goal) else { return false };
+    let called = Term::structure("/", [Term::atom(name), Term::integer(arity as u64)]);
+    let errors = [existence("procedure", called.clone()), permission("call", "remote", called)];
+    errors.iter().any(|it| it.parts().next() == ball.parts().next())
+}
+
 /// Returns whether the error of a call is the node's, which has not found or reached the agent or got no answer in time.
 pub fn is_of_lost_call(ball: &Ball) -> bool {
     let Term::Compound(_, args) = ball else { return false };

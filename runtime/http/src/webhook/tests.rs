@@ -114,3 +114,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_secret_with_spare_bits_and_a_body_with_half_an_emoji_are_taken() {
+    let [.., mut example] = examples();
+    example.body = br#"{"type":"cut","note":"a\ud83d"}"#.to_vec();
+    let signed = [b"msg_p5jXN8AQM9LWM0D4loKWxJek.1614265330.", &example.body[..]].concat();
+    let mac = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, b"a"), &signed);
+    example.headers[0].1 = format!("v1,{}", BASE64_NOPAD.encode(mac.as_ref()));
+    for secret in ["whsec_YQ==", "whsec_YR==", "whsec_Yf"] {
+        example.secret = secret.to_owned();
+        assert_eq!(example.at(1_614_265_330).unwrap().event.as_deref(), Some("cut"));
+    }
+}

@@ -1,5 +1,6 @@
 //! How a type makes a term of JSON, and the same JSON of that term again.
 
+use super::dates::{HOW_DATE, HOW_TIME, is_date, read_time, write_time};
 use super::values::is_null;
 use super::{Column, Record, Type};
 use crate::dicts::from_dicts;
@@ -31,6 +32,11 @@ impl Type {
                 Ok(_) => Err(format!(": expected a term without variables, found {text:.60}")),
                 Err(why) => Err(format!(": expected the text of a term: {why}")),
             },
+            (Self::Date, Term::String(text)) if is_date(text) => Ok(json.clone()),
+            (Self::Date, Term::String(text)) => Err(format!(": {text:.60} is no date: {HOW_DATE}")),
+            (Self::Time, Term::String(text)) => read_time(text)
+                .map(Term::Float)
+                .ok_or_else(|| format!(": {text:.60} is no time: {HOW_TIME}")),
             (_, Term::String(text)) if self.has_atom(text) => Ok(Term::Atom(text.clone())),
             (Self::List(of), Term::Compound(name, args)) if &**name == "array" => {
                 let read = |(n, item)| of.read(item).map_err(|why| format!("[{n}]{why}"));
@@ -57,6 +63,8 @@ impl Type {
             // Sent back, it would be a string and match nothing.
             (Self::String, Term::Atom(_)) => None,
             (Self::String, _) => Some(Term::String(value.as_text()?.into())),
+            (Self::Date, _) => self.check(value).ok().and(Self::String.write(value, false)),
+            (Self::Time, Term::Float(seconds)) => write_time(*seconds).map(Term::string),
             (Self::List(of), _) => {
                 let all: Option<_> =
                     items(value).ok()?.iter().map(|it| of.write(it, has_spellings)).collect();

@@ -13,6 +13,8 @@ impl Type {
             Self::Integer => json!({"type": "integer", "format": "int64"}),
             Self::Number => json!({"type": "number", "format": "double"}),
             Self::String | Self::Boolean => json!({"type": self.to_string()}),
+            Self::Date => json!({"type": "string", "format": "date"}),
+            Self::Time => json!({"type": "string", "format": "date-time"}),
             Self::Json => json!({}),
             Self::Term => json!({"type": "string", "format": "prolog"}),
             Self::OneOf(names) => json!({"type": "string", "enum": names}),

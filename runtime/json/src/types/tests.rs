@@ -20,6 +20,10 @@ fn typed_json() -> impl Strategy<Value = (String, String)> {
         ("integer", "123456789012345678901234567890"),
         ("number", "0.5"),
         ("boolean", "true"),
+        ("date", r#""2024-02-29""#),
+        ("time", r#""2027-01-31T09:00:00.000001Z""#),
+        ("time", r#""1969-12-31T23:59:59.5Z""#),
+        ("time", r#""9998-12-31T23:59:59Z""#),
         ("json", r#"{"a":["",[],{},"ab"]}"#),
         ("json", r#""""#),
         ("term", r#""f('A b',1+2)""#),
@@ -107,4 +111,43 @@ fn inputs_have_defaults() {
     assert_eq!(goal(r#"{"n":null}"#), "n: expected integer, found null");
     assert!(goal(r#"{"a":"null"}"#).contains("cannot tell"));
     assert!(goal(r#"{"t":"f(X)"}"#).contains("without variables"));
+}
+
+#[test]
+fn a_field_that_is_close_to_an_omitted_one_is_refused() {
+    let declared = "p(+is_private:boolean = false, +tag:atom = a, +tags:optional(atom), +id:integer = 0, \
+                    +at:optional(list(point(height:number = 0))))";
+    let signature = Signature::of(&term(declared)).unwrap();
+    for (body, refused) in [
+        (r#"{"is_privat":true}"#, Some("is_privat is")),
+        (r#"{"isPrivate":true}"#, Some("isPrivate is")),
+        (r#"{"is_pirvat":true}"#, Some("is_pirvat is")),
+        (r#"{"ID":1}"#, Some("ID is")),
+        (r#"{"at":[{},{"heigth":1}]}"#, Some("at[1].heigth is")),
+        (r#"{"is_privat":true,"is_private":true}"#, None),
+        (r#"{"tag":"b"}"#, None),
+        (r#"{"ip":1,"bags":1,"privacy":1,"at":null}"#, None),
+    ] {
+        assert!(signature.goal(body).is_ok(), "{body}");
+        match (signature.goal_unless_misspelt(body), refused) {
+            (Ok(goal), None) => assert_eq!(Ok(goal), signature.goal(body)),
+            (Err(why), Some(start)) => assert!(why.starts_with(start), "{why}"),
+            other => panic!("{body}: {other:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_date_has_one_form_and_a_time_needs_its_offset() {
+    let signature = Signature::of(&term("p(+d:optional(date), +t:optional(time))")).unwrap();
+    let goal = |body: &str| signature.goal(body).map_or_else(|why| why, |it| it.to_string());
+    let body = r#"{"d":"2027-07-01","t":"2027-07-01T14:00:00+02:00"}"#;
+    assert_eq!(goal(body), r#"p("2027-07-01",1814443200.0)"#);
+    for wrong in ["2027-02-29", "20270701", "2027-7-1", "2027-07-01T00:00", ""] {
+        assert!(goal(&format!(r#"{{"d":"{wrong}"}}"#)).contains("is no date"), "{wrong}");
+    }
+    for wrong in ["2027-07-01T14:00:00", "2027-07-01", "1814443200"] {
+        assert!(goal(&format!(r#"{{"t":"{wrong}"}}"#)).contains("with its offset"), "{wrong}");
+    }
+    assert!([term("1814443200"), term("1.0e18")].iter().all(|it| Type::Time.check(it).is_err()));
 }

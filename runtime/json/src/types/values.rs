@@ -2,6 +2,7 @@
 //!
 //! A term has a type whatever its [spelling](synod_term::spelling), so a program's values pass on both engines alike.
 
+use super::dates::{is_date, is_time};
 use super::{NULL, Record, Type};
 use crate::dicts::from_dicts;
 use crate::shape::{items, key};
@@ -75,6 +76,10 @@ impl Type {
             (Self::String, Term::List(_) | Term::Partial(..)) => {
                 value.as_text().is_some() || is_open()
             }
+            (Self::Date, Term::String(_) | Term::List(_) | Term::Partial(..)) => {
+                value.as_text().is_some_and(|it| is_date(&it)) || is_open()
+            }
+            (Self::Time, Term::Float(seconds)) => is_time(*seconds),
             (Self::Optional(_), _) if is_null(value) => true,
             (Self::Optional(of), _) => return of.check_as(value, is_pattern),
             (Self::List(of), Term::Partial(items, _)) if is_open() => return each(of, items),
@@ -111,7 +116,7 @@ impl Type {
     /// Spells the text in a value as a string or as a list, as the type says. What lacks the type stays as it is.
     pub fn spell(&self, value: &mut Term) {
         match (self, &mut *value) {
-            (Self::String, Term::List(_)) => {
+            (Self::String | Self::Date, Term::List(_)) => {
                 if let Some(text) = value.as_text().map(Box::<str>::from) {
                     *value = Term::String(text);
                 }

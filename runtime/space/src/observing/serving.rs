@@ -5,6 +5,7 @@ use super::super::order_thread::OrderInput;
 use super::super::{Reading, ReceivedSnapshot, Space};
 use super::Fetched;
 use crate::links::{Answered, FetchedSnapshot};
+use futures_util::future::BoxFuture;
 use std::io;
 use std::path::PathBuf;
 use std::sync::PoisonError;
@@ -60,27 +61,33 @@ impl Space {
     }
 
     /// Finds the entries after `before`, for an observer that has this chain there.
-    pub async fn entries_after(&self, before: u64, chain: [u8; 32]) -> Option<ServedEntries> {
-        if !self.is_observed() && !self.can_sign() {
-            return Some(ServedEntries::Nothing);
-        }
-        // Before the reader, which then contains all entries up to this position.
-        let last = self.place().await?;
-        let (reader, space) = (self.reader().await?, self.clone());
-        let found = tokio::task::spawn_blocking(move || match &space.inner.observer {
-            Some(observer) => {
-                let heads = observer.info().heads.clone();
-                let found = heads.find(&reader, before).map_err(|e| e.to_string())?;
-                Ok(found.map_or(ServedEntries::Nothing, |(entries, head)| {
-                    ServedEntries::Signed(Piece { head, before, entries })
-                }))
+    pub fn entries_after(
+        &self,
+        before: u64,
+        chain: [u8; 32],
+    ) -> BoxFuture<'_, Option<ServedEntries>> {
+        Box::pin(async move {
+            if !self.is_observed() && !self.can_sign() {
+                return Some(ServedEntries::Nothing);
             }
-            None => space.find(&reader, (before, &chain), &last).map(ServedEntries::ToSign),
-        });
-        Some(found.await.ok()?.unwrap_or_else(|why: String| {
-            tracing::warn!("entries of {} cannot be read for an observer: {why}", self.name());
-            ServedEntries::Nothing
-        }))
+            // Before the reader, which then contains all entries up to this position.
+            let last = self.place().await?;
+            let (reader, space) = (self.reader().await?, self.clone());
+            let found = tokio::task::spawn_blocking(move || match &space.inner.observer {
+                Some(observer) => {
+                    let heads = observer.info().heads.clone();
+                    let found = heads.find(&reader, before).map_err(|e| e.to_string())?;
+                    Ok(found.map_or(ServedEntries::Nothing, |(entries, head)| {
+                        ServedEntries::Signed(Piece { head, before, entries })
+                    }))
+                }
+                None => space.find(&reader, (before, &chain), &last).map(ServedEntries::ToSign),
+            });
+            Some(found.await.ok()?.unwrap_or_else(|why: String| {
+                tracing::warn!("entries of {} cannot be read for an observer: {why}", self.name());
+                ServedEntries::Nothing
+            }))
+        })
     }
 
     fn find(
@@ -106,17 +113,19 @@ impl Space {
     }
 
     /// Returns the newest snapshot and its position, for observers whose next entry is no longer in the log.
-    pub async fn newest_snapshot(&self) -> Option<(Place, PathBuf)> {
-        self.verify_snapshot().await.ok()?;
-        let (space, newest) = (self.clone(), self.inner.snapshots.newest()?);
-        let found = tokio::task::spawn_blocking(move || {
-            let places = space.inner.snapshots.places()?;
-            let place = places.into_iter().find(|place| place.chain.index == newest.index);
-            Ok::<_, SnapshotError>(place.map(|place| (place, newest.path.clone())))
-        });
-        found.await.ok()?.unwrap_or_else(|e| {
-            tracing::warn!("a snapshot cannot be read for an observer: {e}");
-            None
+    pub fn newest_snapshot(&self) -> BoxFuture<'_, Option<(Place, PathBuf)>> {
+        Box::pin(async move {
+            self.verify_snapshot().await.ok()?;
+            let (space, newest) = (self.clone(), self.inner.snapshots.newest()?);
+            let found = tokio::task::spawn_blocking(move || {
+                let places = space.inner.snapshots.places()?;
+                let place = places.into_iter().find(|place| place.chain.index == newest.index);
+                Ok::<_, SnapshotError>(place.map(|place| (place, newest.path.clone())))
+            });
+            found.await.ok()?.unwrap_or_else(|e| {
+                tracing::warn!("a snapshot cannot be read for an observer: {e}");
+                None
+            })
         })
     }
 

@@ -2,16 +2,18 @@
 
 use super::input::{Converted, Watched, encoding};
 use super::into::Destination;
+use super::legacy::{self, Guess};
 use crate::rows::{
-    self, Decimal, Hints, NOT_UTF8, ReadError, Row, Shape, Source, Table, read_clauses,
+    self, Assumption, Decimal, Hints, NOT_UTF8, ReadError, Row, Shape, Source, Survey, Table,
+    read_clauses,
 };
 use crate::spool::Spool;
 use crate::swi_terms;
 use clap::{Args, ValueEnum};
-use encoding_rs::Encoding;
+use encoding_rs::{Encoding, WINDOWS_1252};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::Read;
+use std::io::{Read, Seek};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use synod_cli::{Failure, say, units};
@@ -50,7 +52,7 @@ pub(super) struct FileArgs {
         value_name = "pl|csv|jsonl"
     )]
     format: Option<Format>,
-    /// Encoding of the file, such as windows-1252 [default: UTF-8 or UTF-16]
+    /// Encoding of the file, such as windows-1252 [default: UTF-8, UTF-16, or Latin-1 where that is clear]
     #[arg(long, env = "SYNOD_ENCODING", hide_env = true, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
     /// Read numbers that are written as 1.234,5
@@ -66,6 +68,21 @@ pub(super) struct FileArgs {
     #[arg(long, env = "SYNOD_NO_HEADER", hide_env = true, value_parser = units::switch())]
     #[arg(help_heading = "CSV input")]
     no_header: bool,
+}
+
+/// How a file is read beyond what its options say.
+#[derive(Default)]
+struct How {
+    encoding: Option<&'static Encoding>,
+    assumed: Vec<Assumption>,
+    /// Whether an earlier attempt has named the columns.
+    has_remarked: bool,
+}
+
+enum Content<R> {
+    Empty,
+    Clauses(Source<R>),
+    Table(Box<Table>, Source<R>),
 }
 
 /// What is known of the facts of a file.
@@ -104,26 +121,107 @@ impl FileArgs {
         if self.is_stdin() { "stdin".to_owned() } else { self.file.display().to_string() }
     }
 
-    /// Returns the body of the request. `each` sees every fact.
+    /// Returns the body of the request, and prints each fact by `text` if no line is wrong. A file that is wrong only for its
+    /// encoding, or for columns without a type, is read again with what its content leaves no doubt about.
     pub(super) fn check(
         &self,
-        mut destination: Option<Destination>,
-        mut each: impl FnMut(&Term) -> Result<(), Failure>,
+        destination: Option<Destination>,
+        text: Option<fn(&Term) -> String>,
     ) -> Result<(Spool, Summary), Failure> {
+        let shape = destination.as_ref().map(|it| Shape::Declared(it.declared.clone()));
+        let (shape, file) = (shape.as_ref().or(self.shape.as_ref()), self.open()?);
+        let (mut how, mut survey) = (How { encoding: self.encoding, ..How::default() }, None);
+        loop {
+            let mut wrong =
+                match self.check_as(&file, &mut how, shape, destination.clone(), text)? {
+                    Ok(checked) => return Ok(checked),
+                    Err(wrong) => wrong,
+                };
+            if let Some(last) = wrong.last_mut().filter(|it| it.why == NOT_UTF8) {
+                match legacy::guess(self.rewound(&file)?)
+                    .map_err(|e| Failure::in_file(&self.file, e))?
+                {
+                    Guess::Western => {
+                        how.encoding = Some(WINDOWS_1252);
+                        continue;
+                    }
+                    Guess::Perhaps(encoding) => {
+                        let name = encoding.name().to_lowercase();
+                        last.why += &format!(", or give its encoding, as in --encoding {name}");
+                    }
+                }
+            } else if survey.is_none() {
+                let (input, _progress) = self.input(&file, &how)?;
+                survey = match self.content(input, shape) {
+                    Ok(Content::Table(table, source)) => table.survey(source),
+                    _ => None,
+                };
+                how.assumed = survey.iter().flat_map(Survey::assumptions).collect();
+                if !how.assumed.is_empty() {
+                    continue;
+                }
+            }
+            let mut refusal = self.refusal(&wrong);
+            if let Failure::Error { details, .. } = &mut refusal {
+                details.extend(survey.and_then(|it| it.advice()));
+            }
+            return Err(refusal);
+        }
+    }
+
+    /// Returns the file, or a copy of one that cannot be read twice.
+    fn open(&self) -> Result<File, Failure> {
+        let failed = |e| Failure::in_file(&self.file, e);
         let file = match self.is_stdin() {
             true => std::io::stdin().as_fd().try_clone_to_owned().map(File::from),
             false => File::open(&self.file),
         };
-        let (file, _progress) =
-            Watched::new(file.map_err(|e| Failure::in_file(&self.file, e))?, "checking");
-        let input: Box<dyn Read> = match self.encoding {
+        let mut file = file.map_err(failed)?;
+        let is_regular = file.metadata().is_ok_and(|it| it.is_file());
+        if is_regular && file.stream_position().is_ok_and(|at| at == 0) {
+            return Ok(file);
+        }
+        let (mut file, _progress) = Watched::new(file, "reading");
+        let (mut copy, mut chunk) = (Spool::new()?, vec![0; 64 << 10]);
+        loop {
+            match file.read(&mut chunk).map_err(failed)? {
+                0 => return copy.reread(),
+                len => copy.write(&chunk[..len])?,
+            }
+        }
+    }
+
+    fn rewound(&self, mut file: &File) -> Result<File, Failure> {
+        file.rewind().and_then(|()| file.try_clone()).map_err(|e| Failure::in_file(&self.file, e))
+    }
+
+    /// Returns the text of the file, and what keeps its progress on the screen.
+    fn input(
+        &self,
+        file: &File,
+        how: &How,
+    ) -> Result<(Box<dyn Read>, impl Sized + use<>), Failure> {
+        let (file, progress) = Watched::new(self.rewound(file)?, "checking");
+        let input: Box<dyn Read> = match how.encoding {
             Some(encoding) => Box::new(Converted::new(file, encoding)),
             None => Box::new(file),
         };
+        Ok((input, progress))
+    }
+
+    fn check_as(
+        &self,
+        file: &File,
+        how: &mut How,
+        shape: Option<&Shape>,
+        mut destination: Option<Destination>,
+        text: Option<fn(&Term) -> String>,
+    ) -> Result<Result<(Spool, Summary), Vec<ReadError>>, Failure> {
+        let (input, progress) = self.input(file, how)?;
         let (mut spool, mut summary) = (Spool::new()?, Summary::default());
+        let mut texts = text.map(|text| Spool::new().map(|spool| (text, spool))).transpose()?;
         let (mut wrong, mut written) = (Vec::new(), Ok(()));
-        let shape = destination.as_ref().map(|it| Shape::Declared(it.declared.clone()));
-        let read = self.read(input, shape.as_ref().or(self.shape.as_ref()), |(line, fact)| {
+        let read = self.read(input, shape, how, |(line, fact)| {
             let fact = fact.and_then(|mut fact| {
                 destination.as_mut().map_or(Ok(()), |it| it.admit(line, &mut fact)).map(|()| fact)
             });
@@ -131,7 +229,9 @@ impl FileArgs {
                 Ok((bytes, fact)) => {
                     let mut row = Writer::onto(Vec::with_capacity(bytes.len() + 16));
                     row.array(2).uint(line as u64).bytes(&bytes);
-                    written = each(&fact).and_then(|()| spool.write(row.as_slice()));
+                    let printed =
+                        texts.as_mut().map(|(text, all)| all.write(text(&fact).as_bytes()));
+                    written = printed.unwrap_or(Ok(())).and_then(|()| spool.write(row.as_slice()));
                 }
                 Err(why) => wrong.push(ReadError { line, why }),
             }
@@ -145,7 +245,20 @@ impl FileArgs {
             }
             read => wrong.extend(read.err()),
         }
-        if wrong.is_empty() { Ok((spool, summary)) } else { Err(self.refusal(&wrong)) }
+        if !wrong.is_empty() {
+            return Ok(Err(wrong));
+        }
+        drop(progress);
+        let guessed = (how.encoding != self.encoding).then_some(
+            "it is not UTF-8, and is read as Windows-1252 (Latin-1); --encoding names another",
+        );
+        for remark in guessed.into_iter().chain(how.assumed.iter().map(|it| &*it.remark)) {
+            say(format_args!("synod: {}: {remark}", self.name()));
+        }
+        if let Some((_, mut texts)) = texts {
+            std::io::copy(&mut texts.reread()?, &mut std::io::stdout())?;
+        }
+        Ok(Ok((spool, summary)))
     }
 
     /// Returns the [head](Table::head) of a table.
@@ -153,8 +266,24 @@ impl FileArgs {
         &self,
         input: impl Read,
         shape: Option<&Shape>,
+        how: &mut How,
         take: impl FnMut(Row) -> bool,
     ) -> Result<Option<(String, Vec<String>)>, ReadError> {
+        let (mut table, source) = match self.content(input, shape)? {
+            Content::Empty => return Ok(None),
+            Content::Clauses(source) => return read_clauses(source, take).map(|()| None),
+            Content::Table(table, source) => (table, source),
+        };
+        if let Some(remark) = table.remark.as_ref().filter(|_| !how.has_remarked) {
+            say(format_args!("synod: {}: {remark}", self.name()));
+        }
+        how.has_remarked = true;
+        table.assume(&how.assumed);
+        let head = table.head();
+        table.read(source, take).map(|()| head)
+    }
+
+    fn content<R: Read>(&self, input: R, shape: Option<&Shape>) -> Result<Content<R>, ReadError> {
         let wrong = |why: &str| Err(ReadError { line: 1, why: why.to_owned() });
         let extension = self.file.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         let named = match &*extension {
@@ -173,7 +302,7 @@ impl FileArgs {
             start.starts_with('{') || in_array.is_some_and(|it| it.starts_with(['{', ']']));
         let format = match (named, shape) {
             _ if start.is_empty() && source.text.len() < synod_term::MAX_TEXT_BYTES => {
-                return Ok(None);
+                return Ok(Content::Empty);
             }
             (Some(Format::Jsonl), _) => rows::Format::Jsonl,
             (None, _) if is_json => rows::Format::Jsonl,
@@ -181,28 +310,16 @@ impl FileArgs {
             (Some(Format::Pl), _) if self.shape.is_some() => {
                 return wrong("--term is for CSV and JSON lines");
             }
-            (Some(Format::Pl) | None, _) => return read_clauses(source, take).map(|()| None),
+            (Some(Format::Pl) | None, _) => return Ok(Content::Clauses(source)),
         };
         let decimal = self.decimal_comma.then_some(Decimal::Comma);
         let decimal = decimal.or(self.decimal_point.then_some(Decimal::Point));
         let hints = Hints { format, shape, decimal, has_header: !self.no_header };
-        let table = Table::find(&source.text, hints)?;
-        if let Some(remark) = &table.remark {
-            say(format_args!("synod: {}: {remark}", self.name()));
-        }
-        let head = table.head();
-        table.read(source, take).map(|()| head)
+        Ok(Content::Table(Table::find(&source.text, hints)?.into(), source))
     }
 
     pub(super) fn refusal(&self, wrong: &[ReadError]) -> Failure {
-        let said = |ReadError { line, why }: &ReadError| {
-            let or = if why == NOT_UTF8 {
-                ", or give its encoding, as in --encoding windows-1252"
-            } else {
-                ""
-            };
-            format!("line {line}: {why:.1000}{or}")
-        };
+        let said = |ReadError { line, why }: &ReadError| format!("line {line}: {why:.1000}");
         let (name, count) = (self.name(), wrong.len());
         if let [only] = wrong {
             return Failure::error(format!("{name}, {}; nothing was imported", said(only)));

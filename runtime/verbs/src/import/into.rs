@@ -44,6 +44,7 @@ pub(super) struct IntoArgs {
 }
 
 /// A declaration, and how a file is matched with it.
+#[derive(Clone)]
 pub(super) struct Destination {
     pub(super) relation: Relation,
     pub(super) declared: Declared,

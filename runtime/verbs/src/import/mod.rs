@@ -3,6 +3,7 @@
 mod file;
 mod input;
 mod into;
+mod legacy;
 
 use super::last_index::LastIndex;
 use super::rows::ReadError;
@@ -10,6 +11,7 @@ use super::schema::Schema;
 use super::space_arg::SpaceArg;
 use super::spool::Spool;
 use super::swi_terms;
+use bytes::Bytes;
 use clap::Args;
 use file::{FileArgs, Summary};
 use input::Watched;
@@ -17,7 +19,9 @@ use into::{Destination, IntoArgs};
 use serde_json::json;
 use synod_api::{Code, ImportedFacts, InvariantInfo, RevisedFacts};
 use synod_cli::client::parse_json;
-use synod_cli::{CallError, Client, Failure, Global, Signals, Verdict, encode, say, units, upload};
+use synod_cli::{
+    CallError, Client, Failure, Global, Signals, Verdict, encode, say, units, upload, whole,
+};
 use synod_term::Term;
 
 /// Import facts from a Prolog, CSV or JSON file
@@ -98,7 +102,7 @@ impl Import {
         }
         let (mut spool, summary) = match only_prints {
             true => self.print(global, destination)?,
-            false => self.file.check(destination, |_| Ok(()))?,
+            false => self.file.check(destination, None)?,
         };
         if let Some(line) = summary.swi_line
             && let Some(why) = swi_terms::refusal(&client, &self.space).await?
@@ -256,10 +260,7 @@ impl Import {
             true => |fact| format!("{}\n", json!({"term": fact.to_string()})),
             false => |fact| format!("{fact}.\n"),
         };
-        let mut texts = Spool::new()?;
-        let checked = self.file.check(destination, |fact| texts.write(text(fact).as_bytes()))?;
-        std::io::copy(&mut texts.reread()?, &mut std::io::stdout())?;
-        Ok(checked)
+        self.file.check(destination, Some(text))
     }
 
     /// A dry run shows how a file is read also without a node, or without the right to import.
@@ -281,7 +282,7 @@ impl Import {
 /// long body, in which the answer could get lost.
 async fn probe(client: &Client, in_space: &str) -> Result<bool, Failure> {
     let nothing = format!("/v1/import{in_space}&id=0&count=0&check=true&mode=new");
-    match client.post_stream(&nothing, http_body_util::Empty::new()).await {
+    match client.post_stream(&nothing, whole(Bytes::new())).await {
         Err(CallError::ErrorReply(error)) if error.code == Code::NotFound => {
             Err(Failure::error("the node runs a release without imports: upgrade it"))
         }

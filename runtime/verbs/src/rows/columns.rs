@@ -3,7 +3,7 @@
 use super::TERM;
 use super::cell::{Cell, parse_term};
 use super::names::places_of;
-use super::template::{Column, Kind, Template, is_number};
+use super::template::{Column, Kind, Template, is_number, variable_for};
 use super::typed;
 use synod_json::Type;
 use synod_term::Term;
@@ -164,10 +164,7 @@ fn gap<'a>(column: &'a Column, cell: &Cell) -> Option<&'a Term> {
 }
 
 fn with_types(name: &str, why: &str) -> String {
-    // A name from a header may be no variable.
-    let mut letters = name.chars().filter(|c| c.is_alphanumeric() || *c == '_');
-    let it: String =
-        letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect();
+    let it = variable_for(name);
     format!(
         "{name}: {why}; say {it}:atom, {it}:string, {it}:number, {it}:optional(number) or {it}:json in the template"
     )

@@ -22,6 +22,7 @@ mod read;
 mod sheet;
 mod source;
 mod stream;
+mod survey;
 mod table;
 mod template;
 #[cfg(test)]
@@ -39,6 +40,7 @@ pub(crate) use read::{ReadError, Row, Rows, has_term};
 pub(crate) use sheet::{SheetColumn, Style};
 pub(crate) use source::Source;
 pub(crate) use stream::RowStream;
+pub(crate) use survey::{Assumption, Survey};
 pub(crate) use table::{Hints, Shape, Table};
 pub(crate) use template::Template;
 pub(crate) use write::{EventRow, RowWriter};

@@ -97,8 +97,14 @@ impl Style {
             let kind = column.kind();
             // JSON has no atoms.
             let read_again = || typed::value(Cell::Text(json_of(kind, value)?), kind).ok();
+            // The text of a time has only microseconds.
+            let is_rounded = |kind: &Type| {
+                let json = kind.write(value, false);
+                json.and_then(|it| kind.read(&it).ok()).as_ref() != Some(value)
+            };
             if std::mem::take(&mut is_lost)
                 || is_nested(kind) && read_again().as_ref() != Some(value)
+                || *required(kind) == Type::Time && is_rounded(kind)
             {
                 (column.kind, column.is_named) = (Some(Type::Term), true);
             }
@@ -145,6 +151,13 @@ impl Style {
                 return String::new();
             }
             _ if is_nested(kind) => json_of(kind, value).unwrap_or_default(),
+            _ if *required(kind) == Type::Time => {
+                kind.write(value, false).map(|it| text_of(&it)).unwrap_or_default()
+            }
+            // The atom `[]` is stored as the empty list is.
+            Term::List(_) if matches!(required(kind), Type::Atom | Type::OneOf(_)) => {
+                "[]".to_owned()
+            }
             Term::Float(_) if self.has_comma => return value.to_string().replace('.', ","),
             Term::Integer(_) | Term::Big(_) | Term::Float(_) => return value.to_string(),
             _ if *required(kind) != Type::Term => text_of(value),

@@ -8,7 +8,7 @@ use super::names::plain;
 use super::read::{Form, ReadError, Row};
 use super::source::Source;
 use super::template::{Kind, typed};
-use super::{Format, RowStream, Template, json_objects, json_rows};
+use super::{Assumption, Format, RowStream, Survey, Template, json_objects, json_rows};
 use csv::StringRecord;
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -81,6 +81,22 @@ impl Table {
     /// Returns the name of its facts and those of their arguments, unless each row says them.
     pub(crate) fn head(&self) -> Option<(String, Vec<String>)> {
         self.template.head()
+    }
+
+    pub(crate) fn assume(&mut self, all: &[Assumption]) {
+        all.iter().for_each(|it| self.template.assume(it.column, &it.kind));
+    }
+
+    /// Reads all cells of the columns without a type, if there are such columns. Wrong rows are passed over.
+    pub(crate) fn survey(mut self, source: Source<impl Read>) -> Option<Survey> {
+        self.template.columns().iter().find(|it| it.kind == Kind::Auto)?;
+        let mut survey = Survey::new(&self.template, matches!(self.form, Form::Json));
+        (0..self.template.columns().len()).for_each(|n| self.template.assume(n, &survey.kind()));
+        let read = self.read(source, |(_, fact)| {
+            fact.iter().for_each(|it| survey.add(it));
+            true
+        });
+        read.ok().map(|()| survey)
     }
 
     /// Passes each row to `take`, as long as that returns true.

@@ -133,6 +133,13 @@ impl Template {
         }
     }
 
+    /// Gives a type to a column that has none.
+    pub(super) fn assume(&mut self, column: usize, kind: &Type) {
+        if let Some(column) = self.columns.get_mut(column).filter(|it| it.kind == Kind::Auto) {
+            column.kind = Kind::Of(kind.clone());
+        }
+    }
+
     /// Returns the name of its term, and for each argument that of its column, if it is one.
     pub(super) fn head(&self) -> Option<(String, Vec<String>)> {
         let name = |part: &Term| {
@@ -218,6 +225,16 @@ impl Template {
             }
             (template, event) => template.clone().normalized() == event.clone().normalized(),
         }
+    }
+}
+
+/// Returns a variable by which a template names the column of a header.
+pub(super) fn variable_for(name: &str) -> String {
+    let mut letters = name.chars().filter(|c| c.is_alphanumeric() || *c == '_');
+    let first = letters.next().unwrap_or('_');
+    match first.is_ascii_alphabetic() {
+        true => [first.to_ascii_uppercase()].into_iter().chain(letters).collect(),
+        false => ['_', first].into_iter().chain(letters).collect(),
     }
 }
 

@@ -24,6 +24,11 @@ fn is_among(text: &str, words: &[&str]) -> bool {
     words.iter().any(|word| word.eq_ignore_ascii_case(text.trim()))
 }
 
+/// Whether a text is a word for an absent value.
+pub(super) fn is_absent(text: &str) -> bool {
+    is_among(text, &ABSENT)
+}
+
 /// Converts a cell.
 pub(super) fn value(cell: Cell, kind: &Type) -> Result<Term, String> {
     match (cell, kind) {
@@ -50,7 +55,7 @@ fn of_text(text: String, kind: &Type) -> Result<Term, String> {
         Type::Atom => Ok(Term::Atom(text.into())),
         Type::Optional(of) if text.is_empty() && is_nested(of) => Ok(Term::atom(NULL)),
         Type::Optional(of) => {
-            let may_be_absent = is_among(&text, &ABSENT);
+            let may_be_absent = is_absent(&text);
             of_text(text, of)
                 .or_else(|why| if may_be_absent { Ok(Term::atom(NULL)) } else { Err(why) })
         }
@@ -76,6 +81,14 @@ fn of_text(text: String, kind: &Type) -> Result<Term, String> {
         Type::Boolean if is_among(&text, &TRUE) => Ok(Term::atom("true")),
         Type::Boolean if is_among(&text, &FALSE) => Ok(Term::atom("false")),
         Type::Boolean => Err(wrong("write true or false, yes or no, 1 or 0")),
+        Type::Date => kind
+            .read(&Term::string(iso_date(text.trim())))
+            .map_err(|_| wrong("write it like 2027-01-31")),
+        Type::Time => kind
+            .read(&Term::string(
+                text.trim().replace(" UTC", "Z").replace(" +", "+").replace(" -", "-"),
+            ))
+            .map_err(|_| wrong("write it with its offset, like 2027-01-31T09:00:00Z")),
         Type::Term => parse_term(&text),
         Type::Json => parse_json(&text),
         Type::List(_) | Type::Record(_) => match parse_json(&text) {
@@ -89,6 +102,18 @@ fn of_text(text: String, kind: &Type) -> Result<Term, String> {
                 .and_then(|term| checked(term, kind))
                 .map_err(|_| wrong("write it as JSON, such as [\"a\", \"b\"] or {\"x\": 1}")),
         },
+    }
+}
+
+/// Returns `2027/1/31`, `31.01.2027` and `2027-01-31 00:00:00` in the form of ISO 8601. `01/02/2027` may be either of two days.
+fn iso_date(text: &str) -> String {
+    let day =
+        [" 00:00:00", "T00:00:00"].iter().find_map(|it| text.strip_suffix(it)).unwrap_or(text);
+    let by_points: Vec<_> = day.rsplit('.').collect();
+    let parts = if by_points.len() == 3 { by_points } else { day.split(['-', '/']).collect() };
+    match parts[..] {
+        [year, month, day] if year.len() == 4 => format!("{year}-{month:0>2}-{day:0>2}"),
+        _ => text.to_owned(),
     }
 }
 

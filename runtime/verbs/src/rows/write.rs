@@ -89,6 +89,9 @@ impl RowWriter {
                 let mut cells = vec![guarded(space), index, n, time, guarded(by), guarded(&term)];
                 cells.extend(values.iter().map(|(column, value)| match is_absent(column, value) {
                     true => String::new(),
+                    false if is_time(column) => {
+                        Type::Time.write(value, false).map(|it| text_of(&it)).unwrap_or_default()
+                    }
                     false => nested(column, value).unwrap_or_else(|| text_of(value)),
                 }));
                 self.text = record(std::mem::take(&mut self.text), &cells)?;
@@ -135,9 +138,17 @@ impl RowWriter {
 
 /// The text of a value in a column of JSON. It is never a formula: only numbers begin with a sign.
 fn nested(column: &Column, value: &Term) -> Option<String> {
-    let is_json =
-        |it: &&Type| is_nested(it) || *required(it) == Type::Boolean || is_absent(column, value);
+    let is_json = |it: &&Type| {
+        is_nested(it)
+            || *required(it) == Type::Boolean
+            || is_time(column)
+            || is_absent(column, value)
+    };
     synod_json::to_text(&column.kind.known().filter(is_json)?.write(value, false)?).ok()
+}
+
+fn is_time(column: &Column) -> bool {
+    column.kind.known().map(required) == Some(&Type::Time)
 }
 
 fn is_absent(column: &Column, value: &Term) -> bool {

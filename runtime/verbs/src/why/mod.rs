@@ -78,8 +78,8 @@ impl Why {
             min_index: if as_of.is_some() { 0 } else { last_index.get() },
             as_of,
             max_steps: self.options.max_steps,
-            bindings: self.args.into_bindings()?,
-            act_as: self.user.into_request()?,
+            bindings: self.args.into_bindings(),
+            act_as: self.user.into_request(),
             visitor: None,
         };
         let may_miss = request.agent.is_some() && as_of.is_none();

@@ -1,8 +1,8 @@
 //! The clients, and the oracle for what they are told.
 
-use crate::engine::{Habit, Job, Work};
-use crate::space::JobId;
-use crate::world::{Event, World};
+use crate::goals::engine::{Habit, Job, Work};
+use crate::goals::space::JobId;
+use crate::goals::world::{Event, World};
 use synod_agent_core::goals::{Goal, GoalContext, GoalId, Input, RunId, Share, SideEvent};
 use synod_api::{Code, Once};
 use synod_core::time::Time;

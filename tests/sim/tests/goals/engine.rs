@@ -1,6 +1,6 @@
 //! A model of an engine, which speaks the real frames.
 
-use crate::space::{JobId, Space, increment};
+use crate::goals::space::{JobId, Space, increment};
 use std::collections::{BTreeMap, VecDeque};
 use synod_core::command::Draft;
 use synod_engine_api::frame::{

@@ -1,8 +1,8 @@
 //! The node's part in a run: each step takes its time, and some fail.
 
-use crate::engine::{BYTES, Engine, Work, answer};
-use crate::space::Command;
-use crate::world::{Event, World};
+use crate::goals::engine::{BYTES, Engine, Work, answer};
+use crate::goals::space::Command;
+use crate::goals::world::{Event, World};
 use synod_agent_core::goals::{
     GoalId, Input, Interruption, Loss, MAX_GROUP, Progress, Proposal, Reply, Response, Run, RunId,
     SideEvent, Step, Verdict,

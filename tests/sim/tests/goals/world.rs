@@ -1,9 +1,9 @@
 //! The clock, the real state machine, and the bounds that it has to keep.
 
-use crate::clients::Request;
-use crate::engine::{Engine, Job};
-use crate::runs::Driver;
-use crate::space::{Command, JobId, Space};
+use crate::goals::clients::Request;
+use crate::goals::engine::{Engine, Job};
+use crate::goals::runs::Driver;
+use crate::goals::space::{Command, JobId, Space};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_agent_core::goals::{

@@ -73,7 +73,7 @@ struct World {
 /// The number of commands from one mark to the next.
 const MARK_INTERVAL: u64 = 3;
 /// How many marks a replica keeps.
-const MAX_MARKS: usize = 16;
+const MAX_MARKS: usize = 64;
 
 impl World {
     fn new() -> Self {

@@ -3,7 +3,9 @@
 //! Opening such a log fails with an error that names the file, or cuts off and reports what nothing proves to have been
 //! synced.
 
-use crate::support::{LIMITS, LOG, SPACE, Segment, create, entry, open, segment_name, write};
+use crate::storage::support::{
+    LIMITS, LOG, SPACE, Segment, create, entry, open, segment_name, write,
+};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use synod_core::log::disk::Disk;
@@ -29,7 +31,7 @@ fn three_segments(close: bool) -> (SimDisk, Vec<usize>) {
         if segments.len() == 3 {
             let bytes = disk.contents(Path::new(LOG).join(&segments[2].file)).unwrap();
             if ends.is_empty() {
-                ends.push(crate::support::header_len(&bytes));
+                ends.push(crate::storage::support::header_len(&bytes));
             }
             ends.push(bytes.len());
         }
@@ -67,7 +69,7 @@ fn the_last_segment_may_be_cut_anywhere() {
     let (disk, ends) = three_segments(false);
     let whole = disk.contents(file(3)).unwrap();
     let all = read(&open(&disk).unwrap().0);
-    let records = crate::support::record_ends(&whole, 3);
+    let records = crate::storage::support::record_ends(&whole, 3);
     for len in 0..whole.len() {
         let disk = disk.copy();
         disk.put(file(3), &whole[..len]);
@@ -96,7 +98,7 @@ fn zeros_that_were_written_ahead_are_the_end_and_what_tears_there_is_cut() {
     let (disk, _) = three_segments(false);
     let whole = disk.contents(file(3)).unwrap();
     let all = read(&open(&disk).unwrap().0);
-    let records = crate::support::record_ends(&whole, 3);
+    let records = crate::storage::support::record_ends(&whole, 3);
     for len in records[0]..=whole.len() {
         for zeros in [1, 5, 1000] {
             let disk = disk.copy();
@@ -194,7 +196,7 @@ fn every_flipped_byte_of_a_closed_log_is_refused() {
     let entries = read(&open(&disk).unwrap().0);
     for number in 1..=3 {
         let bytes = disk.contents(file(number)).unwrap();
-        let mut starts = crate::support::record_ends(&bytes, number);
+        let mut starts = crate::storage::support::record_ends(&bytes, number);
         let end = starts.pop().unwrap();
         let last_record = *starts.last().unwrap();
         for at in 0..end {
@@ -217,7 +219,7 @@ fn every_flipped_byte_of_a_closed_log_is_refused() {
 fn every_flipped_byte_of_a_killed_log_is_refused_or_unproven() {
     let (disk, ends) = three_segments(false);
     let bytes = disk.contents(file(3)).unwrap();
-    let starts = crate::support::record_ends(&bytes, 3);
+    let starts = crate::storage::support::record_ends(&bytes, 3);
     let proven = ends[2];
     for at in 0..bytes.len() {
         for mask in [1, 0x80, 0xff, 0x20] {
@@ -270,7 +272,7 @@ fn a_segment_under_another_number_is_refused() {
         "{refused}"
     );
     // Also one that is as short as a segment that was just created.
-    disk.put(file(3), &second[..crate::support::header_len(&second)]);
+    disk.put(file(3), &second[..crate::storage::support::header_len(&second)]);
     assert!(matches!(open(&disk), Err(OpenError::Damaged(Damage { offset: 0, .. }))));
 }
 
@@ -406,7 +408,7 @@ fn a_payload_made_to_look_like_a_log_is_a_payload() {
     let data = inner.repeat(20).into();
     write(&mut create(&fresh, LIMITS), Entry { term: 1, index: 1, kind: 0, data });
     let whole = fresh.contents(file(1)).unwrap();
-    for len in (crate::support::header_len(&whole)..whole.len()).step_by(97) {
+    for len in (crate::storage::support::header_len(&whole)..whole.len()).step_by(97) {
         let disk = fresh.copy();
         disk.put(file(1), &whole[..len]);
         assert_eq!(open(&disk).unwrap().1.last.index, 0);

@@ -3,8 +3,8 @@
 //!
 //! After a change of version, run the tests once with `GOLDEN=write` to create the new files.
 
-use crate::cddl::Grammar;
-use crate::support::{LIMITS, LOG, SPACE, Segment, segment_name};
+use crate::storage::cddl::Grammar;
+use crate::storage::support::{LIMITS, LOG, SPACE, Segment, segment_name};
 use bytes::Bytes;
 use std::path::{Path, PathBuf};
 use synod_core::log::{self, Entry, HardState, Log, Position};
@@ -66,7 +66,7 @@ fn a_segment_is_the_kept_one_byte_for_byte() {
     assert_eq!(found.hard_state, HardState { commit: 900, ..STATE });
 
     // The entries are there up to the installed snapshot.
-    let third = crate::support::record_ends(&kept, 1)[4];
+    let third = crate::storage::support::record_ends(&kept, 1)[4];
     disk.put(Path::new(LOG).join(segment_name(1)), &kept[..third]);
     let (found, _, reader) = log::inspect(&disk, Path::new(LOG), Some(SPACE)).unwrap();
     assert_eq!(reader.read(300, 999, usize::MAX).unwrap(), entries());

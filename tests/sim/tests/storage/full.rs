@@ -1,7 +1,7 @@
 //! Tests of the log on full and failing disks. Partial writes are undone, and the log goes on when there is room. After
 //! a failed sync it refuses everything.
 
-use crate::support::{LOG, SPACE, entry, open, write};
+use crate::storage::support::{LOG, SPACE, entry, open, write};
 use std::path::Path;
 use synod_core::log::disk::{Disk, Why};
 use synod_core::log::{
@@ -13,7 +13,7 @@ use synod_sim::disk::SimDisk;
 const LIMITS: Limits = Limits { segment_bytes: 700, pending_bytes: 1 << 20, ahead_bytes: 64 };
 
 fn create(disk: &SimDisk) -> Log<SimDisk> {
-    crate::support::create(disk, LIMITS)
+    crate::storage::support::create(disk, LIMITS)
 }
 
 fn fresh(seed: u64) -> SimDisk {
@@ -42,7 +42,8 @@ fn whatever_the_room_nothing_half_written_stays() {
         let mut log = create(&disk);
         let begun = disk.operations();
         disk.set_budget(
-            crate::support::header_len(&disk.contents(first_file()).unwrap()) as u64 + room,
+            crate::storage::support::header_len(&disk.contents(first_file()).unwrap()) as u64
+                + room,
         );
         let mut synced = 0;
         let full = loop {
@@ -72,7 +73,7 @@ fn whatever_the_room_nothing_half_written_stays() {
 }
 
 fn first_file() -> std::path::PathBuf {
-    Path::new(LOG).join(crate::support::segment_name(1))
+    Path::new(LOG).join(crate::storage::support::segment_name(1))
 }
 
 #[test]

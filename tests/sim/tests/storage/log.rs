@@ -3,8 +3,8 @@
 //! After each power failure, the log holds everything that was synced, a prefix of what was not, and nothing else; and
 //! it can be written again. Snapshots are whole or absent, and the log begins no later than the newest one ends.
 
-use crate::model::{Model, Op};
-use crate::support::{LOG, SPACE, create, entry, write};
+use crate::storage::model::{Model, Op};
+use crate::storage::support::{LOG, SPACE, create, entry, write};
 use std::path::Path;
 use synod_core::log::disk::Disk;
 use synod_core::log::{Entry, HardState, Limits, Log, OpenError, Position, ReadError, Recovered};

@@ -66,7 +66,13 @@ impl Host {
                 }
             }
         };
-        self.taking.has_called_agent |= matches!(open.first, Question::Call { .. });
+        if let Question::Call { goal, .. } = &open.first {
+            self.taking.has_called_agent = true;
+            self.note_asked(|| Term::decode_spelled(goal).into_iter().collect());
+            let error = found.error.as_ref().and_then(|it| Term::decode(it).ok());
+            self.batch.has_lost_call |=
+                error.is_some_and(|it| errors::is_of_missing_export(&it, goal));
+        }
         self.keep_taken(open.key.clone(), true, || Value::Answers(found.clone()));
         open.at_node = found.call;
         found.call = known_as.unwrap_or(found.call);

@@ -307,6 +307,7 @@ impl<R> Run<R> {
                 at_least: goal.context.as_of.unwrap_or(known),
                 is_read_only: context.only_reads(),
                 tells_reads: context.tells_reads,
+                secrets: context.secrets.clone(),
             };
             let (kind, chunk) = (goal.kind.clone(), within_limit(goal, chunk, 0));
             frame::Member { id: ID, goal: goal.text.clone(), kind, chunk, context }

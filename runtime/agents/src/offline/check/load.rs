@@ -13,8 +13,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 use synod_api::{AgentOptions, Problem};
+use synod_core::kb::ORDERED;
 use synod_json::Signature;
-use synod_prolog::frame::{Ask, Export, FromEngine, Limits, Role, SourceFile};
+use synod_prolog::frame::{Ask, Declaration, Export, FromEngine, Limits, Role, SourceFile};
 use synod_prolog::invariant::relation;
 use synod_prolog::lint::{Declared, Exported, variants};
 use synod_term::Term;
@@ -125,6 +126,7 @@ impl Checked<'_> {
                     load.files = read.chain(texts.iter().cloned()).collect();
                     load.files.sort_by_key(|(path, _)| Path::new(path) != self.program);
                     load.declared = Some(Declared {
+                        ordered: declared.iter().flat_map(ordered_keys).collect(),
                         replicated: declared.into_iter().map(|it| (it.name, it.arity)).collect(),
                         relations: relation::among(&invariants),
                         exports: exports.iter().filter_map(typed).collect(),
@@ -179,4 +181,10 @@ impl Checked<'_> {
 fn typed(export: &Export) -> Option<Exported> {
     let signature = Signature::of(&Term::decode(export.signature.as_ref()?).ok()?).ok()?;
     Some(Exported { signature, to: export.to.clone(), writes: export.writes })
+}
+
+fn ordered_keys(of: &Declaration) -> impl Iterator<Item = (String, usize, u32)> {
+    of.keys
+        .iter()
+        .filter_map(|it| Some((of.name.clone(), of.arity as usize, it.checked_sub(ORDERED)?)))
 }

@@ -15,7 +15,7 @@ const REFUSALS: [&str; 4] =
 /// The result of a check.
 #[derive(Debug)]
 pub struct Report {
-    /// The errors and warnings, in the order of the text.
+    /// The errors, warnings and notes, in the order of the text.
     pub problems: Vec<Problem>,
     /// The imports that only a node knows, such as `net(prices)`. With one, any undefined predicate may come from there.
     pub unknown: BTreeSet<String>,
@@ -28,14 +28,16 @@ impl Checked<'_> {
         if let Some(declared) = &load.declared {
             let mut found = lint::findings(&load.files, declared);
             found.extend(self.hidden_calls(load.files.clone(), declared)?);
-            for Finding { file, line, column, text } in found {
+            let notes = lint::notes(&load.files, declared).into_iter().map(|it| ("note", it));
+            let found = found.into_iter().map(|it| ("warning", it)).chain(notes);
+            for (severity, Finding { file, line, column, text }) in found {
                 let is_told = |it: &Problem| {
                     (&it.file, it.line, it.column) == (&file, line, column)
                         || it.text == text && text.contains(NOT_REPLICATED)
                 };
                 if !load.problems.iter().any(is_told) {
                     load.problems.push(Problem {
-                        severity: "warning".to_owned(),
+                        severity: severity.to_owned(),
                         file,
                         line,
                         column,

@@ -10,7 +10,6 @@ mod writers;
 use super::history::all_commands;
 use super::letters::MAX_NAMED;
 use crate::agent::status::Status;
-use crate::draft::commit_draft;
 use crate::program::definition::Definition;
 use crate::stopping;
 use crate::workflows::compared;
@@ -22,7 +21,7 @@ use synod_api::json::text_of;
 use synod_api::{Code, ErrorBody, FactsDifference, error, rfc3339};
 use synod_core::agenda::{self, Entry, Held, ONCE, Trade};
 use synod_core::command::{Command, Draft, Op};
-use synod_space::Space;
+use synod_space::{Space, commit_draft};
 use synod_term::Term;
 
 /// The most schedules that one swap removes and adds. They all have to fit into its command.

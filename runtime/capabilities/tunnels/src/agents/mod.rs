@@ -20,6 +20,7 @@ use synod_net::{Net, Place};
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_term::Term;
+use synod_udp_shim::network::Mode;
 use synod_udp_shim::tunnel::{AGENTS_PORT, needs_its_port};
 use synod_udp_shim::{Interface, JoinSpec};
 
@@ -71,10 +72,14 @@ impl Tunnels {
 
     /// Sends from this host, for an agent of a space that runs on a peer or on this node.
     fn send_here(&self, space: &Space, peer: Option<PeerId>, one: &Outgoing) -> Result<(), String> {
-        let (shared, lans) = {
+        let (shared, interfaces) = {
             let all = self.lock();
             let running = all.values().find(|it| orders(it, space, one.group)).ok_or(NO_TUNNEL)?;
-            (Arc::clone(&running.open.as_ref()?.shared), running.request.lans.clone())
+            let interfaces = match running.request.capture.as_deref() == Some(Mode::Lo.name()) {
+                true => vec!["lo".to_owned()],
+                false => running.request.lans.clone(),
+            };
+            (Arc::clone(&running.open.as_ref()?.shared), interfaces)
         };
         if peer.is_some_and(|peer| !shared.allows(peer)) {
             return Err(format!(
@@ -101,9 +106,9 @@ impl Tunnels {
             };
         }
         // A box passes nothing of its own programs from one of its LANs to another.
-        let on_lans =
-            lans.iter().map(|lan| send(Interface::Name(lan.as_str().into()), one.to.into()));
-        on_lans.reduce(Result::or).unwrap_or_else(|| send(Interface::ByRoute, one.to.into()))
+        let on_each =
+            interfaces.iter().map(|it| send(Interface::Name(it.as_str().into()), one.to.into()));
+        on_each.reduce(Result::or).unwrap_or_else(|| send(Interface::ByRoute, one.to.into()))
     }
 }
 

@@ -86,6 +86,7 @@ impl Shared {
             return None;
         }
         match local.mode() {
+            Mode::Lo => None,
             Mode::Join => Some(remarks::deaf(state.tunnel.groups())),
             Mode::Mirror | Mode::Redirect => {
                 state.links.values().any(is_close).then(remarks::deaf_to_neighbours)

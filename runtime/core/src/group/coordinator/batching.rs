@@ -5,6 +5,7 @@ use super::{Action, Context, Coordinator, ProposalError};
 use crate::apply::Membership;
 use crate::command::{Batch, Command, Tag};
 use crate::order::{Input, Role};
+use crate::restricted;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -157,7 +158,7 @@ impl<T, A> Coordinator<T, A> {
         }
         if cx.membership.is_restricted(member) {
             // All replicas refuse what stands in its place, and its proposer learns that as any outcome.
-            let barred = run.commands.iter_mut().filter(|it| Command::is_administrative(it));
+            let barred = run.commands.iter_mut().filter(|it| !restricted::may_propose(it));
             barred.for_each(|command| *command = Bytes::from_static(NO_COMMAND));
         }
         let pending = Pending { member, boot, run };

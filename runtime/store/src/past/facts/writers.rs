@@ -16,6 +16,8 @@ use synod_core::kb::Position;
 
 /// The most commands that are searched for the events of one run: twice what the cursor of an idle agent may lag.
 const MAX_SEARCHED: u64 = 16_384;
+/// How often the log may be cut while one question reads it.
+const MAX_CUTS: usize = 16;
 /// Longer texts of events are cut.
 const MAX_TEXT_BYTES: usize = 200;
 
@@ -49,9 +51,20 @@ impl Past {
             Ok(found)
         };
         let Some(last) = positions.last() else { return Ok(BTreeMap::new()) };
-        // The index may be that of another log, and retention may have cut this one meanwhile.
-        describe(last.index).or_else(|_: PastError| describe(u64::MAX))
+        // The index may be that of another log.
+        describe(last.index).or_else(|_: PastError| despite_cuts(|| describe(u64::MAX)))
     }
+}
+
+/// Reads again for as long as retention cuts the log under the reader, which it does in several steps.
+fn despite_cuts<T>(mut read: impl FnMut() -> Result<T, PastError>) -> Result<T, PastError> {
+    for _ in 1..MAX_CUTS {
+        match read() {
+            Err(PastError::Gone { .. }) => {}
+            read => return read,
+        }
+    }
+    read()
 }
 
 struct Writers {
@@ -155,5 +168,19 @@ impl Writers {
             true => format!("{}…", &text[..text.floor_char_boundary(MAX_TEXT_BYTES)]),
             false => text,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_outlasts_several_cuts_but_not_endless_ones() {
+        let after = |mut cuts: std::ops::Range<u64>| {
+            despite_cuts(|| cuts.next().map_or(Ok(()), |first| Err(PastError::Gone { first })))
+        };
+        assert!(after(0..3).is_ok());
+        assert!(matches!(after(0..u64::MAX), Err(PastError::Gone { .. })));
     }
 }

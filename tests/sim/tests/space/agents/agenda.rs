@@ -1,10 +1,10 @@
 //! Schedules and activities: what the model's handlers plan, the nodes that carry it out, and what is promised of it.
 
 use super::host::AGENT;
-use crate::check::Checker;
-use crate::clients::Requester;
-use crate::shell::Completion;
-use crate::world::{LAST, World};
+use crate::space::check::Checker;
+use crate::space::clients::Requester;
+use crate::space::shell::Completion;
+use crate::space::world::{LAST, World};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Failed, Slot, due_activities, due_schedules, fire, note};
@@ -89,7 +89,7 @@ impl Driver {
         let mut ops: Vec<Op> = ended.flat_map(|(_, ops)| ops.clone()).collect();
         // A node may take itself for the leader when it is not.
         if ops.is_empty() && (run.role() == Role::Leader || world.rng.one_in(20)) {
-            ops = fire(due_schedules(state, now, 2), now, None);
+            ops = fire(&[0; 32], due_schedules(state, now, 2), now, None);
         }
         let command = match self.session {
             _ if ops.is_empty() => return None,

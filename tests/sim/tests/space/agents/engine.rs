@@ -1,6 +1,6 @@
 //! A model of an engine. It speaks the frames of a real one, and its handlers write down which triggers they had.
 
-use crate::clients::{assert, fact};
+use crate::space::clients::{assert, fact};
 use std::collections::VecDeque;
 use synod_core::command::{Draft, Op};
 use synod_core::kb::key::Keyer;

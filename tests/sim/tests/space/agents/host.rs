@@ -3,10 +3,10 @@
 use super::engine::{Engine, position_of};
 use super::oracle::Oracle;
 use super::partitions::{Partitions, layout};
-use crate::clients::Requester;
-use crate::node::Running;
-use crate::shell::Completion;
-use crate::world::{LAST, World};
+use crate::space::clients::Requester;
+use crate::space::node::Running;
+use crate::space::shell::Completion;
+use crate::space::world::{LAST, World};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::rc::Rc;

@@ -9,8 +9,8 @@ mod host;
 mod oracle;
 mod partitions;
 
-use crate::shell::Completion;
-use crate::world::{Event, LAST, World};
+use crate::space::shell::Completion;
+use crate::space::world::{Event, LAST, World};
 use host::{AGENT, Host, program};
 use oracle::Oracle;
 use std::collections::BTreeMap;

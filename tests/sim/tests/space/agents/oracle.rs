@@ -2,8 +2,8 @@
 //! or is a letter, or lies in a gap that the program is told of.
 
 use super::engine::{WATCHED, kills, position_in, throws};
-use crate::check::Checker;
-use crate::clients::arguments;
+use crate::space::check::Checker;
+use crate::space::clients::arguments;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

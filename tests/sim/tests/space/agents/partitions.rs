@@ -3,7 +3,7 @@
 //! After the storm it has 16. Then a node is lost and returns, and each time they have to be spread evenly again.
 
 use super::host::{AGENT, Host};
-use crate::world::{Event, Scenario, World};
+use crate::space::world::{Event, Scenario, World};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use synod_agent_core::partitions::{Placement, Progress, Seats};

@@ -1,0 +1,61 @@
+//! The route of webhooks. It takes no token, so a request without the right signature gets the same answer whatever it names.
+
+use super::forward::{Head, unless_coming};
+use axum::Json;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::response::{IntoResponse, Response};
+use synod_agents::{Presence, Undelivered, Webhook};
+use synod_api::{Code, WebhookOutcome};
+use synod_capability::{Access, ApiError, RawBody, Routes};
+use synod_node::Node;
+use synod_node::network::member_api::Forwarded;
+
+pub(super) fn router() -> Routes<Node> {
+    Routes::new()
+        .post("/v1/webhooks/{agent}/{name}", Access::Signed, deliver)
+        .answers::<WebhookOutcome>()
+}
+
+async fn deliver(
+    State(node): State<Node>,
+    names: Result<Path<(String, String)>, PathRejection>,
+    mut head: Head,
+    headers: HeaderMap,
+    RawBody(body): RawBody,
+) -> Result<Response, ApiError> {
+    let Path((agent, name)) = names?;
+    let unverified =
+        || ApiError::new(Code::Unauthorized, "the request is not signed for this webhook");
+    let hook =
+        Webhook { agent: agent.clone(), name, headers, body, passed_by: head.visitor.clone() };
+    let is_signed = hook.looks_signed();
+    // A signature that nobody can check at present may be right.
+    let unchecked = || match is_signed {
+        true => ApiError::new(Code::Busy, "send the delivery again later"),
+        false => unverified(),
+    };
+    if let Some(to) = head.elsewhere(&node, Some(&agent), None, Presence::Alive).await {
+        head.headers = hook.headers_to_pass_on();
+        let response = head.send(&node, &to, hook.body).await;
+        // This node's own error would name the member.
+        return response
+            .filter(|it| it.extensions().get::<Forwarded>().is_some())
+            .ok_or_else(unchecked);
+    }
+    match node.agents.goals.deliver(hook).await {
+        Ok(outcome) => Ok(Json(outcome).into_response()),
+        Err(Undelivered::Failed(why)) => Err(why.into()),
+        Err(Undelivered::Unverified) => Err(unverified()),
+        Err(Undelivered::NoAgent(why)) => {
+            match unless_coming(&node, Some(&agent), why).await.0.code {
+                // It may have started in the meantime.
+                Code::NotFound if node.agents.presence(Some(&agent), None) < Presence::Alive => {
+                    Err(unverified())
+                }
+                _ => Err(unchecked()),
+            }
+        }
+    }
+}
