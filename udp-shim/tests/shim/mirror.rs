@@ -203,7 +203,8 @@ fn a_group_that_no_route_leads_to_has_one_to_the_card() {
     on_cable(name, "", || {
         let routes = || {
             let listed = Command::new("ip").args(["-4", "route", "show"]).output().unwrap();
-            String::from_utf8(listed.stdout).unwrap()
+            // The kernel notices a carrier up to a second after the interface is up.
+            String::from_utf8(listed.stdout).unwrap().replace(" linkdown", "")
         };
         let folder = std::env::temp_dir().join(format!("synod-{name}-{}", std::process::id()));
         std::fs::create_dir(&folder).unwrap();
