@@ -30,6 +30,11 @@ pub(super) async fn deployed(
         return Ok(None);
     }
     let seen = Seen::read(space, name).await.unwrap_or_default();
+    // The placement notes this, too, but the deployment may be gone before it looks.
+    handle
+        .side_engines
+        .wants_file
+        .fetch_and(seen.deployment.current().is_none(), Ordering::Relaxed);
     let last = match seen.record(node).source(&context.host(space, name, &seen)) {
         Source::File => return Ok(None),
         Source::Deployed(version) => {
