@@ -157,10 +157,10 @@ elapse(Expression) :-
 %% pending(?What) is nondet.
 %
 % Enumerates the pending work that the test has caused: `event(Term)`, `timer(Term)` or `activity(Key, Work)`. Declared
-% schedules are left out. The waits of the workflow Key are `activity(Key, Work)`, `signal(Key, Pattern)`, and
-% `time(Key, SecondsLeft)` for `await_time/1` or a timeout.
+% schedules are left out. The waits of the workflow Key are `activity(Key, Work)`, `signal(Key, Pattern)`,
+% `until(Key, Goal)`, and `time(Key, SecondsLeft)` for `await_time/1` or a timeout.
 pending(What) :-
-    (   member(Form, [event(_), timer(_), activity(_, _), signal(_, _), time(_, _)]), \+ Form \= What -> true
+    (   member(Form, [event(_), timer(_), activity(_, _), signal(_, _), until(_, _), time(_, _)]), \+ Form \= What -> true
     ;   domain_error(event_or_timer_or_activity, What, pending/1)
     ),
     run_workflows,

@@ -28,14 +28,17 @@ macro_rules! synod {
 /// The text of `library(synod_workflow)`, in the same way.
 macro_rules! workflow {
     ($($own:tt)*) => {
-        text!("workflow": "module" "solve" "words" "frames" "branches" "joins" "parking" "runs" $($own)*)
+        text!(
+            "workflow": "module" "slots" "solve" "words" "choices" "frames" "branches" "waits" "joins" "stopping" "parking"
+                "tasks" "signals" "mail" "links" "runs" $($own)*
+        )
     };
 }
 
 /// The text of `library(synod_test)`, in the same way.
 macro_rules! testing {
     ($machine:literal) => {
-        text!(".": "synod_test"; "test": "workflows" "explore" "orders" "steps" "report"; $machine: "synod_test")
+        text!(".": "synod_test"; "test": "workflows" "explore" "actors" "orders" "steps" "report"; $machine: "synod_test")
     };
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 const ORDERS: &str = include_str!("../../examples/orders.pl");
 const ORDERS_TESTS: &str = include_str!("../../examples/orders_test.pl");
-const BEFORE_PASTE: &str = "\nThe shortest order that fails, as a test:\n\n";
+const BEFORE_PASTE: &str = "\nAn order that fails, as a test:\n\n";
 
 /// Why each test has failed, which is empty if it has passed, and all that the tests have printed.
 struct Tested {
@@ -183,4 +183,35 @@ fn the_seats_of_the_readme_lose_no_payment() {
     for engine in engines("the_seats_of_the_readme_lose_no_payment") {
         tested(engine, program.unwrap(), tests, "").fails_only(&[]);
     }
+}
+
+#[test]
+fn a_search_skips_only_the_orders_that_commute() {
+    let (program, tests) =
+        (include_str!("exploring/apart.pl"), include_str!("exploring/apart_test.pl"));
+    for engine in engines("a_search_skips_only_the_orders_that_commute") {
+        let tested = tested(engine, program, tests, "");
+        tested.fails_only(&[]);
+        assert!(
+            tested.output.starts_with("explore: steps 720, states 601, ends 81; every order\n"),
+            "{}",
+            tested.output
+        );
+    }
+}
+
+#[test]
+fn a_long_search_shows_its_progress_and_keeps_to_its_budget() {
+    let world = World::on_loopback();
+    let path = world.program("it.pl", include_str!("exploring/log.pl"));
+    let inputs = "findall(event(N-true), between(1, 12, N), Inputs)";
+    let options = "[always(\\+ ( saw(N), N == 0 )), states(100000000), seconds(3)]";
+    world.program("it_test.pl", &format!("test(long) :- {inputs}, explore(Inputs, {options})."));
+    let ran = world.run(["test", &path]);
+    assert!(ran.stderr.starts_with("long: explore: "), "{}", ran.stderr);
+    assert!(
+        ran.stdout.contains("no order has reached an end; cut by seconds(3)"),
+        "{}",
+        ran.stdout
+    );
 }

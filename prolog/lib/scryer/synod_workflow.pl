@@ -1,5 +1,7 @@
 %%%% Scryer's part of library(synod_workflow).
 
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+
 :- dynamic(main_module/1).
 
 % The stored rest of a clause may call a library that today's program does not import.
@@ -18,6 +20,31 @@ call_goal(Stored, Goal) :-
 
 has_constraints(Term) :-
     \+ is_matched_by_host(Term).
+
+search(State) :- bb_get(synod_workflow_search, Now), State = Now.
+set_search(State) :- bb_put(synod_workflow_search, State).
+
+% call_with_inference_limit/3 cannot begin to count when it is backtracked into, so these use its parts. At the limit, the
+% machine goes back to the catch/3 of the scope, which fails.
+scope_handle(Block) :- '$get_current_block'(Block).
+
+limit_search(Block) :-
+    max_search_inferences(Most),
+    bb_put(synod_workflow_limit, Block),
+    '$install_inference_counter'(Block, Most, _).
+
+end_limit :-
+    bb_get(synod_workflow_limit, Block),
+    '$remove_inference_counter'(Block, _),
+    ( '$inference_limit_exceeded' -> IsPassed = true ; IsPassed = false ),
+    '$get_b_value'(Choice),
+    '$remove_call_policy_check'(Choice),
+    ( IsPassed == true -> synod_tables:abandon_from(0), fail ; true ).
+
+flush_search(true) :- flush_output.
+
+call_noting_last(Module, Goal, IsLast) :-
+    setup_call_cleanup(true, synod_workflow:call_goal(Module, Goal), IsLast = true).
 
 send_program :-
     assertz(synod_program:runs_workflows(synod_workflow)),

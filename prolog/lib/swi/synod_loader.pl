@@ -70,8 +70,9 @@ load(File, Module, Options0) :-
 % nor an assertion replace an import, so programs only inherit these.
 lend(PIs) :-
     PIs = [
-        await_activity/3, await_all/1, await_first/1, await_signal/2, await_time/1, cancel_workflow/1, compensate/1,
-        datagram_send/2, new_id/1, signal_workflow/2, start_workflow/2, start_workflow/3, workflow_status/2
+        await_activity/3, await_all/1, await_first/1, await_signal/2, await_time/1, await_until/2, await_workflow/2,
+        cancel_workflow/1, compensate/1, datagram_send/2, new_id/1, signal_workflow/2, start_workflow/2, start_workflow/3,
+        workflow_signals/2, workflow_status/2
     ],
     set_module(synod_lent:base(system)),
     forall(member(PI, PIs), @(import(synod:PI), synod_lent)),

@@ -9,6 +9,31 @@ call_goal(Stored, Goal) :-
 has_constraints(Term) :-
     \+ term_attvars(Term, []).
 
+search(State) :- nb_getval(synod_workflow_search, Now), State = Now.
+set_search(State) :- nb_setval(synod_workflow_search, State).
+
+% call_with_inference_limit/3 cannot begin to count when it is backtracked into, so these use its parts. The limit is an
+% exception, which the scope catches, unless the program does.
+scope_handle(none).
+
+limit_search(_) :-
+    max_search_inferences(Most),
+    statistics(inferences, Now),
+    Last is Now+Most,
+    '$inference_limit'(Most, Outer),
+    nb_setval(synod_workflow_limit, Outer-Last).
+
+end_limit :-
+    nb_getval(synod_workflow_limit, Outer-Last),
+    \+ '$inference_limit_false'(Outer),
+    statistics(inferences, Now),
+    Now < Last.
+
+flush_search(true) :- flush_output.
+
+call_noting_last(Module, Goal, IsLast) :-
+    setup_call_cleanup(true, call_goal(Module, Goal), IsLast = true).
+
 send_program :-
     assertz(synod_program:runs_workflows(synod_workflow)),
     host(workflow(module), Main),

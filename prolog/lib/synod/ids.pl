@@ -11,8 +11,8 @@
 % ```
 %
 % Ids have gaps, and ascend only roughly: to sort by age, store `event_time/1`. They are easy to guess, and those in facts
-% that you import from another space may come again, as may those drawn after a backup that you restore.
-% In each test of `synod test`, they count from 1.
+% that you import from another space may come again. After a restore or a recovery, they go on from about
+% 1.8 × 10¹⁵, so that no lost id comes again. In each test of `synod test`, they count from 1.
 %
 % Errors: `permission_error(create, id, Where)` while the program loads, in `on(engine)`, and in read-only goals.
 new_id(Id) :-

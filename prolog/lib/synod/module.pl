@@ -242,10 +242,13 @@ or another file.
     start_workflow/3,       % +Key, +Goal, +Options
     signal_workflow/2,      % +Key, +Term
     cancel_workflow/1,      % +Key
-    workflow_status/2,      % +Key, ?Status
+    workflow_status/2,      % ?Key, ?Status
+    workflow_signals/2,     % +Key, -Signals
     await_activity/3,       % +Work, +Options, ?Value
     await_time/1,           % +When
     await_signal/2,         % ?Term, +Options
+    await_until/2,          % +Goal, +Options
+    await_workflow/2,       % +Key, ?Result
     await_all/1,            % +Goals
     await_first/1,          % +Goals
     compensate/1,           % +Goal

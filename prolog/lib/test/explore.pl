@@ -3,9 +3,10 @@
 %% explore(+Inputs, +Options) is det.
 %
 % Tries [every order](../guides/testing.md#try-every-order) of Inputs and of the results, broadcasts, timers and deadlines
-% that follow from them. Throws `failed([in_order(Steps, Why)|_])` for the shortest order in which a handler fails, a goal
-% throws, an invariant is broken, a workflow parks or a condition does not hold. Otherwise prints how much it has tried, and
-% which bounds have cut the search. Afterwards the test is where it was before.
+% that follow from them, except those that differ only in steps that do not affect each other. Throws
+% `failed([in_order(Steps, Why)|_])` for an order in which a handler fails, a goal throws, an invariant is broken, a workflow
+% parks or a condition does not hold. Otherwise prints how much it has tried, and which bounds have cut the search. Afterwards
+% the test is where it was before.
 %
 % An input is `event(Term)`, `trigger(Trigger)`, `elapse(Seconds)`, a goal that runs as a client's transaction, or a list of
 % these that keeps its order.
@@ -19,6 +20,7 @@
 % | `repeats(N)` | how often the same activity, schedule or timer occurs in one order; default 3 |
 % | `steps(N)` | the length of an order; default 100 |
 % | `states(N)` | the distinct states of the whole search; default 10,000 |
+% | `seconds(N)` | the time of the whole search; default 120 |
 explore(Inputs, Options) :-
     count_search,
     \+ \+ search_and_report(Inputs, Options).
@@ -35,6 +37,10 @@ in_order(Steps) :-
 default_bound(repeats, 3).
 default_bound(steps, 100).
 default_bound(states, 10000).
+default_bound(seconds, 120).
+
+% For a shorter order that fails.
+max_states_to_shorten(500).
 
 % How many steps recurring work gets after an end, to bring the final condition about.
 max_overtime(200).
@@ -46,21 +52,33 @@ search_and_report(Inputs, Options) :-
     sequences(Inputs, Sequences),
     variables(Inputs, Variables),
     conditions(Options, Conditions),
-    bound(states, Options, Most),
     host_do(test_check),
     local_state(Local),
-    Search = search(Options, Conditions, Variables, Local),
+    ( may_be_apart(Sequences, Options) -> IsApart = true ; IsApart = false ),
+    whole_search(Sequences, IsApart, search(Options, Conditions, Variables, Local), Counts, Ball),
+    (   var(Ball) -> report(Counts, Sequences, Options)
+    ;   Ball = order(_, _, _) ->
+        max_states_to_shorten(Most),
+        % An order with skips may have steps of other actors that do not matter.
+        (   member(skip-_, Counts), whole_search(Sequences, false, search([states(Most)|Options], Conditions, Variables, Local), _, Shorter),
+            nonvar(Shorter), Shorter = order(Path, Variables, Why) -> true
+        ;   Ball = order(Path, Variables, Why)
+        ),
+        throw_order(Path, Why, explore(Inputs, Options))
+    ;   throw(Ball)
+    ).
+
+whole_search(Sequences, IsApart, Search, Counts, Ball) :-
+    arg(1, Search, Options),
+    bound(states, Options, Most),
+    bound(seconds, Options, Seconds),
     flush_output,
-    host_do(test_states(begin(Most))),
-    catch(synod_test:search(Sequences, Search), Ball, true),
+    host_do(test_states(begin(Most, Seconds))),
+    catch(\+ \+ synod_test:search(Sequences, IsApart, Search), Ball, true),
     host(test_states(counts), Counts),
     flush_output,
     host_do(test_states(end)),
-    fresh_tables,
-    (   var(Ball) -> report(Counts, Sequences, Options)
-    ;   Ball = order(Path, Variables, Why) -> throw_order(Path, Why, explore(Inputs, Options))
-    ;   throw(Ball)
-    ).
+    fresh_tables.
 
 must_be_option(Option) :-
     (   var(Option) -> instantiation_error(explore/2)
@@ -82,18 +100,20 @@ conditions([Option|Options], Conditions) :-
     ),
     conditions(Options, Others).
 
-% Breadth first, so the first order that fails is a shortest one. The search begins again if a condition asks for effects
-% that have not told states apart so far.
-search(Sequences, Search) :-
-    Search = search(_, _, Variables, _),
+% Breadth first, so the first order that fails is a short one. The search begins again if a condition asks for effects that
+% have not told states apart so far, or if actors turn out to affect each other.
+search(Sequences, IsApart, Search) :-
+    Search = search(Options, _, Variables, _),
+    ( IsApart == true -> probe(Sequences, Search) ; true ),
     repeat,
     restore,
-    \+ \+ ( first_world(Sequences, First), visit(First, Search) ),
+    \+ \+ ( first_world(Sequences, First), first_actors(First, IsApart, Initial), visit(First-Initial, Search) ),
     (   repeat,
         host(test_states(next), Next),
-        ( Next = Variables-World -> expand(World, Search), fail ; true ) -> Next == none
+        ( Next = Variables-Node -> expand(Node, Search), fail ; true ) -> Next \== again
     ),
-    !.
+    !,
+    ( Next == late -> bound(seconds, Options, Seconds), count(cut(seconds(Seconds))) ; true ).
 
 restore :-
     flush_output,
@@ -107,18 +127,18 @@ count(What) :-
 note_read(Effect) :-
     ( catch(synod_test:host_do(test_states(reads(Effect))), error(_, _), fail) -> true ; host_do(test_states(reads(_))) ).
 
-expand(World, Search) :-
+expand(World-Actors, Search) :-
     Search = search(Options, _, _, _),
     World = world(_, _, _, Length, _),
     bound(steps, Options, Most),
     bound(repeats, Options, Repeats),
-    moves(World, Options, Moves),
+    needed_moves(World, Actors, Options, Moves),
     member(Move, Moves),
     restore,
     ( Length < Most -> true ; count(cut(steps(Most))), fail ),
     within_repeats(Move, World, Repeats, Before),
     count(step),
-    checked_move(Move, Before, Search, After),
+    checked_move(Move, Before-Actors, Search, After),
     visit(After, Search).
 
 % A recurring schedule that has had its turns must not hold up later ones. It comes late, as after a downtime, in which
@@ -147,25 +167,26 @@ occurs_at_least([_-Other|Path], Tag, N) :-
     ;   Fewer is N-1, occurs_at_least(Path, Tag, Fewer)
     ).
 
-checked_move(Move, World, search(Options, _, Variables, Local), After) :-
+checked_move(Move, World-Actors0, search(Options, _, Variables, Local), After-Actors) :-
     Move = move(Step, _, _, _),
     ( may_fail(Step, Options) -> Failures = expected ; Failures = located ),
     make_move(Move, Failures, World, After, Ending),
     must_be_unchanged(Local),
-    ( Ending = threw(Why) -> arg(5, After, Path), throw(order(Path, Variables, Why)) ; true ).
+    ( Ending = threw(Why) -> arg(5, After, Path), throw(order(Path, Variables, Why)) ; true ),
+    note_move(Move, World, After, Actors0, Actors).
 
 may_fail(Step, Options) :-
     \+ \+ ( member(may_fail(Pattern), Options), bare_step(Step, Pattern) ).
 
-visit(World, Search) :-
+visit(World-Actors, Search) :-
     Search = search(Options, _, Variables, _),
     world_key(World, Key),
     host(test_states(visit(Variables-Key)), Verdict),
     (   Verdict == new ->
-        host_do(test_states(describe(Variables-World))),
+        host_do(test_states(describe(Variables-(World-Actors)))),
         count(state),
         check_always(World, Search),
-        ( is_end(World) -> count(end), check_end(World, Search) ; true )
+        ( is_end(World) -> count(end), check_end(World-Actors, Search) ; true )
     ;   Verdict == full -> bound(states, Options, Most), count(cut(states(Most)))
     ;   true
     ).
@@ -173,19 +194,24 @@ visit(World, Search) :-
 check_always(World, Search) :-
     ( unmet(always(_), Search, Why) -> fail_at(World, Search, Why) ; true ).
 
-check_end(World, Search) :-
-    (   unmet(finally(_), Search, Why), max_overtime(Steps), \+ comes_right(Steps, World, Search) -> fail_at(World, Search, Why)
-    ;   true
+% Recurring work may depend on the order of the facts, too.
+check_end(World-Actors, Search) :-
+    (   unmet(finally(_), Search, Why) ->
+        max_overtime(Steps),
+        ( comes_right(Steps, World-Actors, Search) -> true ; fail_at(World, Search, Why) ),
+        host(test_states(fact_orders), _),
+        host(test_states(join_authors), _)
+    ;   check_fact_orders(Search)
     ).
 
-comes_right(Left, World, Search) :-
+comes_right(Left, World-Actors0, Search) :-
     Left > 0,
     Search = search(Options, _, _, _),
     moves(World, Options, Moves),
-    ( member(Move, Moves), Move = move(_, _, item(_, _, _, _, _, live), _) -> checked_move(Move, World, Search, After) ),
+    ( member(Move, Moves), Move = move(_, _, item(_, _, _, _, _, live), _) -> checked_move(Move, World-Actors0, Search, After-Actors) ),
     check_always(After, Search),
     (   is_end(After), \+ unmet(finally(_), Search, _) -> true
-    ;   Fewer is Left-1, comes_right(Fewer, After, Search)
+    ;   Fewer is Left-1, comes_right(Fewer, After-Actors, Search)
     ).
 
 fail_at(world(_, _, _, _, Path), search(_, _, Variables, _), Why) :-
@@ -197,6 +223,7 @@ unmet(Condition, search(_, Conditions, _, _), failed([unmet(Condition, Ball)])) 
     host_do(begin(false)),
     ( catch(synod_test:is_false(Goal), Ball, true) -> Holds = false ; Holds = true ),
     host_do(rollback(1)),
+    ( Condition = always(_) -> host(test_states(used_always), _) ; host(test_states(used_finally), _) ),
     Holds == false,
     !.
 

@@ -28,6 +28,7 @@ current_items(Old, Cursor, Commit, Recurred, Items) :-
 
 current_item(Entries, Old, Cursor, Commit, Recurred, Item) :-
     member(entry(Number, Due, Rule, What), Entries),
+    ( is_condition(What) -> arg(2, What, Goal), \+ \+ in_workflows(holds(Goal)) ; true ),
     Item = item(Due-Number, Rule, Known, Tag, From, live),
     (   member(Item, Old) -> true
     ;   Known = What,
@@ -56,7 +57,7 @@ item_tag(timer(Term), timer(Term)-none) :-
 item_tag(event(Term), Tag) :-
     (   Term = '$workflow'(_, Key, Wait) ->
         Wait =.. [_, Id, _],
-        host(workflow(first(Key, branch(Id))), found(branch(_, _, _, Place, _))),
+        host(workflow(first(Key, branch(Id), _)), found(branch(_, _, _, Place, _))),
         ( Id = b(_, _, Number) -> true ; Number = 0 ),
         Tag = deadline(Key)-(Number-Place)
     ;   \+ \+ used_head(event(_, schedule, Term)), Tag = due(Term)-none
@@ -85,7 +86,8 @@ move(world(_, Items, Cursor, _, _), _, Limit, Options, move(Step, arrive(Arrival
     ( What = activity(_, _) -> Position = Earliest ; after_earlier(Items, Order, Earliest, Position) ),
     Position < Limit,
     ( Until == live -> Step = Bare ; Position < Until, Step = late(Bare) ),
-    (   What = activity(Own, Work) ->
+    (   is_condition(What) -> What = activity(Own, _), Name = activity(Key), Arrival = activity(Own, ok(true)), Bare = until(Key)
+    ;   What = activity(Own, Work) ->
         Name = activity(Key),
         given_result(Options, Key, Work, Result),
         Arrival = activity(Own, Result),

@@ -33,7 +33,7 @@ cut_word(Counts, Word) :-
 
 search_words(in_order(Steps, Why), [paste(Test)], Words) :-
     failure_text(Why, Text),
-    ( Steps == [] -> Words = [Text] ; Words = [Text, "\nThe shortest order that fails, as a test:\n\n", Test] ).
+    ( Steps == [] -> Words = [Text] ; Words = [Text, "\nAn order that fails, as a test:\n\n", Test] ).
 search_words(unmet(Condition, Ball), _, Words) :-
     (   var(Ball) -> Words = [q(Condition), " does not hold"]
     ;   failure_text(Ball, Text), Words = [q(Condition), " does not hold: ", Text]
@@ -50,7 +50,7 @@ search_words(local_change(PI), _,
     ["a step has changed the dynamic predicate ", q(PI), ", which explore/2 cannot undo: declare it with replicated/1"]).
 search_words(bad_option(Option), _,
     [q(Option), " is no option of explore/2: use result/2,3, always(Goal), finally(Goal), may_fail(Step), or a positive integer in ",
-     "repeats/1, steps/1 or states/1"]).
+     "repeats/1, steps/1, states/1 or seconds/1"]).
 search_words(bad_input(Input), _,
     [q(Input), " is no input: use event(Term), a goal, or a list of these, in which called_by/1 precedes its goals"]).
 

@@ -23,7 +23,7 @@ inputs([Given|Others], Caller, Inputs) :-
     ).
 
 is_arrival(Step) :-
-    \+ \+ member(Step, [result(_, _), result(_, _, _), due(_), timer(_), deadline(_), deliver(_), wake(_), late(_), nth(_, _)]).
+    \+ \+ member(Step, [result(_, _), result(_, _, _), due(_), timer(_), deadline(_), deliver(_), wake(_), until(_), late(_), nth(_, _)]).
 
 % bare_step(+Step, ?Bare): Step, and Step without what says which one it is or who calls it.
 bare_step(Step, Step).
@@ -119,7 +119,7 @@ follow_step(Step, Failures, Left, World0, World) :-
     ).
 
 follow_move(Move, Failures, World0, World) :-
-    (   Move = move(_, arrive(activity(_, Result)), item(_, _, activity(_, Work), _, _, _), _) ->
+    (   Move = move(Step, arrive(activity(_, Result)), item(_, _, activity(_, Work), _, _, _), _), \+ bare_step(Step, until(_)) ->
         must_be_result(Work, Result, in_order/1)
     ;   true
     ),

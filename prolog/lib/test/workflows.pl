@@ -23,34 +23,47 @@ run_workflows :-
 max_wakes(2000).
 
 wake_up_to(Left) :-
-    (   host(test_agenda(wake), broadcast(Event)) ->
-        ( Left > 0 -> \+ \+ handle(event(0-0, test, Event), located, _) ; arg(2, Event, Key), throw(failed([restless(Key)])) ),
+    (   next_wake(Event, Trigger) ->
+        ( Left > 0 -> \+ \+ handle(Trigger, located, _) ; arg(2, Event, Key), throw(failed([restless(Key)])) ),
         Fewer is Left-1,
         wake_up_to(Fewer)
     ;   true
     ).
 
+next_wake(Event, Trigger) :-
+    (   host(test_agenda(wake), broadcast(Event)) -> Trigger = event(0-0, test, Event)
+    ;   host(test_agenda(conditions), Entries),
+        member(Entry, Entries),
+        copy_term(Entry, entry(Number, _, _, activity(Event, Goal))),
+        in_workflows(holds(Goal)) ->
+        host(test_agenda(take(Number, 0)), _),
+        Trigger = activity(Event, ok(true))
+    ).
+
+% The activity by which a workflow waits in await_until/2.
+is_condition(activity('$workflow'(_, _, '$until'(_, _)), _)).
+
 % A test keeps results, however much time it lets pass. Signals for a workflow that never starts do expire.
 drops_result('$workflow'(_, Key, expire)) :-
-    host(workflow(first(Key, run)), found(_)).
+    in_workflows(first(Key, run, _)).
 
 % As on a node, a workflow that parks stays parked.
 step_workflow(Trigger, Failures) :-
     ( Trigger = event(_, _, '$workflow'(_, Key, _)) -> true ; Trigger = activity('$workflow'(_, Key, _), _) ),
-    host(workflow(all(Key, parked)), Before),
+    host(workflow(values(Key, parked, all)), Before),
     synod:transaction(synod:'$workflow'(Trigger)),
     fresh_tables,
-    host(workflow(all(Key, parked)), After),
-    (   member(found(Id-Outcome), After), \+ member(found(Id-_), Before) -> throw_parked(Key, Id, Outcome, Failures)
+    host(workflow(values(Key, parked, all)), After),
+    (   member(Id-Outcome, After), \+ member(Id-_, Before) -> throw_parked(Key, Id, Outcome, Failures)
     ;   true
     ).
 
 throw_parked(Key, Id, Outcome, Failures) :-
-    host(workflow(first(Key, branch(Id))), found(branch(_, Phase, parked(Ending, Wait), Where, k(Answer, Hole, Rest)))),
+    host(workflow(whole(Key, branch(Id), _)), found(branch(_, Phase, parked(Ending, Wait), Where, k(Answer, Hole, Rest)))),
     ( Ending = error(Why) -> Result = threw(Why) ; Why = failed, Result = no ),
     (   Phase == ending -> Place = end, Trigger = workflow(Key, Answer)
     ;   parked_place(Phase, Wait, Where, Place),
-        Hole = Outcome,
+        ( Outcome == bound -> true ; Hole = Outcome ),
         plain_goal(Rest, Plain),
         Trigger = '$past_call'(Plain)
     ),
@@ -69,6 +82,7 @@ plain_goal(Rest, Goal) :-
     (   var(Rest) -> Goal = Rest
     ;   Rest = '$in'(env(Module, _, _, _), A) -> plain_goal(A, B), ( Module == '$main' -> Goal = B ; Goal = Module:B )
     ;   ( Rest = '$at'(_, _, A) ; Rest = '$apart'(A) ) -> plain_goal(A, Goal)
+    ;   Rest = '$lost'(_, _) -> Goal = fail
     ;   Rest = '$apart'(Variables, Copies, A) -> plain_goal((A, Variables = Copies), Goal)
     ;   Rest = '$wait'(Outcome, Value) -> ( Outcome = error(Ball) -> Goal = throw(Ball) ; Goal = (Outcome = ok(Value)) )
     ;   member(Rest-Goal, [(A, B)-(C, D), (A ; B)-(C ; D), (A -> B)-(C -> D), catch(A, E, B)-catch(C, E, D)]) ->
@@ -79,7 +93,7 @@ plain_goal(Rest, Goal) :-
 
 % shown(+What, +Due, ?Shown): an entry of the agenda as pending/1 has it.
 shown(What, Due, Shown) :-
-    (   What = activity('$workflow'(_, Key, _), Work) -> Shown = activity(Key, Work)
+    (   What = activity('$workflow'(_, Key, _), Work) -> ( is_condition(What) -> Shown = until(Key, Work) ; Shown = activity(Key, Work) )
     ;   What = event('$workflow'(_, Key, Wait)) -> Wait \== expire, seconds_until(Due, Seconds), Shown = time(Key, Seconds)
     ;   Shown = What
     ).

@@ -1,156 +1,134 @@
-%%%% Steps of a branch, and its waits.
+%%%% The steps of a branch.
 
-/* A branch that runs is at(Key, Id, N, Phase). N counts its waits, and Phase is forward, stopping, compensating or ending.
-One that waits is branch(N, Phase, Wait, Place, k(Answer, Outcome, Rest)) in the slot branch(Id).
+/* A branch that runs is at(Key, Id, N, Phase, Trace, Count).
+
+- N counts its waits, and Count its calls of compensate/1 since the last of them.
+- Phase is forward, stopping, compensating or ending. stopping.pl has further ones, in which a branch takes no step.
+- Trace sums up the stamps of the signals that have led here. It is part of the idempotency keys, so that work which other
+  signals bring about after a restore gets other keys. It stays 0 in a workflow that version 0.4.0 may have started.
+
+One that waits is branch(N, Phase, Wait, Place, k(Answer, Outcome, Rest, Trace)) in the slot branch(Id), without a Trace of 0.
 */
 
 beginning(Module, Goal, k(Goal, _, '$in'(env(Module, none, none, none), call(Goal)))).
 
-% Ends a wait, unless the branch has gone on meanwhile.
-deliver(Key, Id, N, Expected, Outcome) :-
-    (   take(Key, branch(Id), branch(N, _, Expected, _, _), branch(_, Phase, Wait, Place, Next)) ->
+% Fails unless the branch has the number in At, and a wait that unifies with Expected.
+take_branch(at(Key, Id, N, Phase, Trace, _), Expected, Wait, Place, k(Answer, Outcome, Rest)) :-
+    take(Key, branch(Id), branch(N, _, Expected, _, _), branch(N, Phase, Wait, Place, Next)),
+    ( Next = k(Answer, Outcome, Rest) -> Trace = 0 ; Next = k(Answer, Outcome, Rest, Trace) ).
+
+% Bindings are only shown, and used for a resume. One that the rest does not need may be a stream, or too large.
+store(At, Wait, Place, k(Answer, Outcome, Rest)) :-
+    (   \+ has_constraints(Answer-Rest), catch(synod_workflow:put_branch(At, Wait, Place, Answer, Outcome, Rest), error(_, _), fail) -> true
+    ;   without_bindings(Rest, Bare),
+        must_be_storable(Answer-Bare),
+        put_branch(At, Wait, Place, Answer, Outcome, Bare)
+    ).
+
+put_branch(at(Key, Id, N, Phase, Trace, _), Wait, Place, Answer, Outcome, Rest) :-
+    ( Trace == 0 -> Next = k(Answer, Outcome, Rest) ; Next = k(Answer, Outcome, Rest, Trace) ),
+    add(Key, branch(Id), branch(N, Phase, Wait, Place, Next)).
+
+% Ends a wait, unless the branch has gone on meanwhile. Stamp is `none`, or what the outcome adds to the trace.
+deliver(Key, Id, N, Expected, Outcome, Stamp) :-
+    ( stop_if_due(Key, Id) -> true ; true ),
+    (   take_branch(at(Key, Id, N, Phase, Trace0, _), Expected, Wait0, Place, Next) ->
+        as_ended(Wait0, Key, Id, Phase, Outcome, Wait),
         withdraw(Wait, Outcome, Key, Id, N),
-        go_on(at(Key, Id, N, Phase), Wait, Place, Outcome, Next)
+        % A resume may repeat what a compensation has failed at, and that work keeps its keys.
+        ( Phase == compensating, Outcome \= ok(_) -> Trace = Trace0 ; traced(Trace0, Stamp, Trace) ),
+        go_on(at(Key, Id, N, Phase, Trace, 0), Wait, Place, Outcome, Next)
     ;   true
     ).
 
-go_on(At, Wait, Place, Outcome, Next) :-
-    (   Wait == ready -> true
-    ;   At = at(Key, _, _, _), request_of(Wait, Request), record(Key, Place, Request, Outcome)
-    ),
-    take_step(At, Wait, Place, Outcome, Next).
+traced(Trace0, Stamp, Trace) :-
+    ( ( Trace0 == 0 ; Stamp == none ) -> Trace = Trace0 ; Trace is max(1, (Trace0+Stamp) mod 281474976710656) ).
 
-request_of(Wait, Request) :-
-    ( Wait = activity(Work, Options, _) -> Request = activity(Work, Options) ; Request = Wait ).
+go_on(At, Wait, Place, Outcome, Next) :-
+    At = at(Key, _, _, Phase, _, _),
+    (   is_given_up(Phase) -> branch_ended(At, failed)
+    ;   ( Wait == ready -> true ; request_of(Wait, Request), record(Key, Place, Request, Outcome) ),
+        take_step(At, Wait, Place, Outcome, Next)
+    ).
+
+% Takes a step that waits for nothing: now, or as a task.
+step_in_turn(At, Place, Next) :-
+    ( postponed(At, Place, Next) -> true ; take_step(At, ready, Place, ok(true), Next) ).
+
+postponed(At, Place, Next) :-
+    \+ spend,
+    catch(synod_workflow:store(At, ready, Place, Next), error(_, _), fail),
+    At = at(Key, Id, N, _, _, _),
+    defer(Key, task, go(Id, N)).
+
+go(Key, Id, N) :-
+    ( stop_if_due(Key, Id) -> true ; true ),
+    At = at(Key, Id, N, _, _, Count),
+    (   take_branch(At, ready, _, Place, Next) -> compensations_since(Key, Id, N, Count), take_step(At, ready, Place, ok(true), Next)
+    ;   true
+    ).
 
 take_step(At, Wait, Place, Outcome, Next) :-
-    host(nesting, Level),
-    host_do(begin(false)),
+    At = at(Key, _, _, _, Trace, _),
+    host(workflow(step(Key, Trace)), Level),
     (   catch(synod_workflow:kept_step(Level, At, Outcome, Next, Then), Ball, true) -> Ending0 = error(Ball)
     ;   Ending0 = failed
     ),
-    (   nonvar(Then) -> proceed(Then, At)
+    (   nonvar(Then) -> proceed(Then)
     ;   host_do(workflow(undo(Level))),
         fresh_tables,
         storable_ending(Ending0, Ending),
         (   must_park(At, Ending) -> park(At, Wait, Place, Outcome, Next, Ending)
-        ;   branch_ended(At, Ending)
+        ;   give_back(Key, Wait, Outcome), branch_ended(At, Ending)
         )
     ).
 
 kept_step(Level, At, Outcome, k(Answer, Outcome, Rest), Then) :-
-    (   At = at(Key, _, N, ending) -> finish(Key, N, Answer), Then = rest
-    ;   body(Rest, _, Out) -> settle(Out, At, Answer, Then)
+    (   At = at(Key, _, N, ending, _, _) -> finish(Key, N, Answer), Then = rest
+    ;   solve_step(Answer, Rest, Out), settle(Out, At, Then)
     ),
     host_do(workflow(keep(Level))).
 
 % A step of a branch that is being stopped counts only if it may lead to a compensation.
-settle(done, at(Key, Id, _, Phase), Answer, ended(Answer)) :-
-    must_be_storable(Answer),
+settle(done(Answer), At, ended(At, Answer)) :-
+    At = at(Key, Id, _, Phase, _, _),
     (   Id = b(Parent, _, Number) -> add(Key, answer(Parent), Number-Answer)
     ;   Phase \== stopping
     ).
-settle(wait(w(Request, Outcome, Place), Rest), at(Key, Id, N0, Phase), Answer, Then) :-
-    ( var(Place) -> Place = none ; true ),
-    Next = k(Answer, Outcome, Rest),
-    must_be_storable(Request),
-    (   Request = compensate(Module, Goal) ->
-        ( Phase == compensating -> true ; add_compensation(Key, Id-N0, Module, Goal, Place) ),
-        Then = again(N0, ready, Place, ok(true), Next)
+settle(wait(Asked, Place, Next), At0, Then) :-
+    At0 = at(Key, Id, N0, Phase, Trace, Count0),
+    (   Asked = compensate(Module, Goal) ->
+        ( Phase == compensating -> true ; add_compensation(At0, Module, Goal, Place) ),
+        Count is Count0+1,
+        Then = next(at(Key, Id, N0, Phase, Trace, Count), Place, Next)
     ;   Phase == stopping -> fail
-    ;   % The keys of later activities must not depend on whether the signal was early.
-        Request = signal(Pattern, _), take(Key, signal, Pattern, Signal) -> N is N0+1, Then = again(N, Request, Place, ok(Signal), Next)
-    ;   N is N0+1,
-        begin_wait(Request, at(Key, Id, N, Phase), Place, Wait, Then),
-        store(Key, Id, branch(N, Phase, Wait, Place, Next))
+    ;   % Work that is repeated keeps its number, and so its idempotency key.
+        (   Asked = repeat(Request) -> ( may_take_effect(Request) -> N = N0 ; N is N0+1 )
+        ;   Request = Asked, N is N0+1
+        ),
+        At = at(Key, Id, N, Phase, Trace, 0),
+        (   is_over(Request, Key) -> Then = over(At0, At, Request, Place, Next)
+        ;   Phase == forward, Request = activity(_, _), has_unread_stop(Key) -> store(At, stop, Place, Next), Then = rest
+        ;   ( Phase \== compensating, Asked \= repeat(_) -> IsNew = true ; IsNew = false ),
+            begin_wait(Request, At, IsNew, Place, Wait, Then),
+            store(At, Wait, Place, Next)
+        )
     ).
 
-% A compensation is named by the wait that it follows, and by its number among those after that wait.
-add_compensation(Key, Wait, Module, Goal, Place) :-
-    ( first(Key, compensation, compensation(_, _, _, Wait-Before)) -> Number is Before+1 ; Number = 1 ),
-    push(Key, compensation, compensation(Module, Goal, Place, Wait-Number)).
-
-proceed(rest, _).
-proceed(again(N, Wait, Place, Outcome, Next), at(Key, Id, _, Phase)) :- go_on(at(Key, Id, N, Phase), Wait, Place, Outcome, Next).
-proceed(ended(Answer), At) :- branch_ended(At, ok(Answer)).
-proceed(forked(N, Count), at(Key, Id, _, _)) :-
-    forall(child(Id, N, Count, Child), deliver(Key, Child, 0, ready, ok(true))).
-
-% The digest keeps a rebuild from taking a result for that of other work.
-begin_wait(activity(Work, Options), at(Key, Id, N, _), Place, activity(Work, Options, Group-Digest), rest) :-
-    ( Place = place(Group/_, _, _) -> true ; Group = workflow ),
-    host(workflow(digest(Work)), Digest),
-    activity_key(Key, Id, N, Group-Digest, Activity),
-    host_do(start_activity(Activity, Work, Options)).
-begin_wait(time(When), at(Key, Id, N, _), _, time(When), rest) :-
-    schedule(Key, When, due(Id, N)).
-begin_wait(signal(Pattern, Timeout), at(Key, Id, N, _), _, signal(Pattern, Timeout), rest) :-
-    add(Key, listener, listener(Id, N, Pattern)),
-    (   Timeout == none -> true
-    ;   ( Timeout = at(_) -> When = Timeout ; When = after(Timeout) ),
-        schedule(Key, When, timeout(Id, N))
-    ).
-begin_wait(join(Kind, Module, Goals), At, _, join(Kind, Module, Goals), forked(N, Count)) :-
-    At = at(Key, Id, N, _),
-    fork(Goals, Module, At, 0, Count),
-    add(Key, join(Id), join(Kind, Count, Count, none)).
-
-activity_key(Key, Id, N, Group-Digest, Activity) :-
-    What =.. [Group, Id, N, Digest],
-    addressed(Key, What, Activity).
-
-% Removes what is left of a wait. Outcome is `abandoned` if the wait has none.
-withdraw(ready, _, _, _, _).
-withdraw(activity(_, _, Name), Outcome, Key, Id, N) :-
-    (   Outcome == abandoned -> activity_key(Key, Id, N, Name, Activity), host_do(cancel_activity(Activity))
-    ;   true
-    ).
-withdraw(time(When), Outcome, Key, Id, N) :-
-    (   Outcome \== abandoned, ( When = after(_) ; When = at(_) ) -> true
-    ;   unschedule(Key, due(Id, N))
-    ).
-withdraw(signal(_, Timeout), Outcome, Key, Id, N) :-
-    ( Outcome = ok(_) -> true ; take(Key, listener, listener(Id, _, _), _) ),
-    ( ( Timeout == none ; Outcome == failed ) -> true ; unschedule(Key, timeout(Id, N)) ).
-withdraw(join(_, _, _), _, Key, Id, N) :-
-    (   take(Key, join(Id), join(_, Count, _, _)) -> forall(child(Id, N, Count, Child), abandon(Key, Child))
-    ;   true
-    ),
-    clear(Key, answer(Id)).
-withdraw(parked(_, _), _, Key, Id, _) :-
-    unpark(Key, Id, _).
-
-abandon(Key, Id) :-
-    (   take(Key, branch(Id), branch(N, _, Wait, _, _)) -> withdraw(Wait, abandoned, Key, Id, N)
-    ;   true
+proceed(rest).
+proceed(next(At, Place, Next)) :- step_in_turn(At, Place, Next).
+proceed(ended(At, Answer)) :- branch_ended(At, ok(Answer)).
+proceed(forked(Key, Id, N, Count)) :- begin_children(Key, Id, N, 1, Count).
+% The keys of later activities must not depend on whether a signal was early. A branch that is postponed leaves the signal
+% where it is, and asks for it again.
+proceed(over(Before, at(Key, Id, N, Phase, Trace0, _), Request, Place, Next)) :-
+    (   Next = k(Answer, Hole, Rest), \+ \+ ( Hole = repeat(Request), postponed(Before, Place, k(Answer, _, Rest)) ) -> true
+    ;   outcome_of(Request, Key, Outcome, Stamp),
+        traced(Trace0, Stamp, Trace),
+        go_on(at(Key, Id, N, Phase, Trace, 0), Request, Place, Outcome, Next)
     ).
 
-% Bindings are only shown, and used for a resume. One that the rest does not need may be a stream, or too large.
-store(Key, Id, Branch) :-
-    (   \+ has_constraints(Branch), catch(synod_workflow:add(Key, branch(Id), Branch), error(_, _), fail) -> true
-    ;   Branch = branch(N, Phase, Wait, Place, k(Answer, Outcome, Rest)),
-        without_bindings(Rest, Bare),
-        must_be_storable(Answer-Bare),
-        add(Key, branch(Id), branch(N, Phase, Wait, Place, k(Answer, Outcome, Bare)))
-    ).
-
-branch_ended(at(Key, Id, N, Phase), Ending) :-
-    (   Id = b(Parent, Wait, _) -> child_ended(Key, Parent, Wait, Phase, Ending)
+branch_ended(at(Key, Id, N, Phase, Trace, _), Ending) :-
+    (   Id = b(Parent, Wait, _) -> child_ended(Key, Parent, Wait, Phase, Trace, Ending)
     ;   root_ended(Phase, Key, N, Ending)
     ).
-
-% Stops a branch at its wait. What an activity has done can be compensated only once its result is known. A parked branch
-% may have such a result, so it stays for the operator.
-stop(Key, Id, Cause) :-
-    (   take(Key, branch(Id), branch(N, _, Wait, Place, Next)) ->
-        (   ( Wait = parked(_, Last) -> ( Cause \== cancel ; may_take_effect(Last) ) ; may_take_effect(Wait) ) ->
-            add(Key, branch(Id), branch(N, stopping, Wait, Place, Next)),
-            ( Wait = join(_, _, _) -> stop_children(Key, Id, N, Cause) ; true )
-        ;   withdraw(Wait, abandoned, Key, Id, N),
-            branch_ended(at(Key, Id, N, stopping), failed)
-        )
-    ;   true
-    ).
-
-may_take_effect(activity(_, _, _)).
-may_take_effect(join(_, _, _)).

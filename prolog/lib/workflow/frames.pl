@@ -3,6 +3,7 @@
 % focus(+Rest, -Inner, ?New, -Whole): Inner is the part that has the wait, and Whole has New in its place.
 focus((A, B), A, New, (New, B)).
 focus(( A -> B ; C ), A, New, ( New -> B ; C )).
+focus(( A ; '$lost'(Choice, Place) ), A, New, ( New ; '$lost'(Choice, Place) )).
 focus(catch(A, Catcher, Recovery), A, New, catch(New, Catcher, Recovery)).
 focus('$at'(Site, Line, A), A, New, '$at'(Site, Line, New)).
 focus('$apart'(Variables, Copies, A), A, New, '$apart'(Variables, Copies, New)).
@@ -16,15 +17,25 @@ without_bindings(Rest, Bare) :-
     ).
 
 % The bug that has parked a workflow may be in the stored rest of a clause. So a resumed branch takes that rest from today's
-% program, wherever the clause is the same up to its wait.
-renewed(Rest, Renewed) :-
-    (   Rest = '$in'(Env, Goal) ->
-        (   waits_at(Goal, Site, Inner), todays_rest(Env, Site, New, Renewed) -> true
-        ;   Inner = Goal, Renewed = '$in'(Env, New)
+% program, wherever the clause is the same up to its wait. The reasons say where no fix can have reached it.
+renewed(Rest, Renewed, Reasons, Tail) :-
+    (   Rest = '$in'(Env, Marked) ->
+        ( Marked = ( Goal ; Lost ), Lost = '$lost'(_, _) -> Kept = ( Today ; Lost ) ; Goal = Marked, Kept = Today ),
+        (   waits_at(Goal, Site, Inner), todays_rest(Env, Site, New, '$in'(Env1, Today)) -> Reasons = Others
+        ;   Inner = Goal, Env1 = Env, Today = New, ( why_kept(Env, Goal, Why) -> Reasons = [Why|Others] ; Reasons = Others )
         ),
-        renewed(Inner, New)
-    ;   focus(Rest, Inner, New, Renewed) -> renewed(Inner, New)
-    ;   Renewed = Rest
+        Renewed = '$in'(Env1, Kept),
+        renewed(Inner, New, Others, Tail)
+    ;   focus(Rest, Inner, New, Renewed) -> renewed(Inner, New, Reasons, Tail)
+    ;   Renewed = Rest, Reasons = Tail
+    ).
+
+% Fails for a frame that has nothing but a call.
+why_kept(env(_, Predicate, _, _), Goal, Why) :-
+    (   Predicate \== none -> waits_at(Goal, _, _), Why = clause(Predicate)
+    ;   ( Goal = call(Called) -> true ; Called = Goal ),
+        nonvar(Called),
+        ( focus(Called, _, _, _) ; Called = (_ ; _) ; Called = (_ -> _) ; Called = (_ is _) ) -> Why = inline
     ).
 
 waits_at(Goal, Site, Inner) :-
@@ -39,12 +50,18 @@ todays_rest(env(Module, Name/Arity, _, Old), Site, Hole, '$in'(Env, Rest)) :-
     ( Region = Body ; apart_in(Body, Region) ),
     rest_from(Region, Site, Hole, Rest),
     Env = env(_, _, _, New),
-    shared(New, Old).
+    variables(Rest, Needed),
+    shared(New, Old, Needed).
 
-shared([], _).
-shared([Name=Variable|Bindings], Old) :-
-    ( member(Name=Value, Old) -> Variable = Value ; true ),
-    shared(Bindings, Old).
+% Fails if the new rest needs a large value that was dropped since the old one did not.
+shared([], _, _).
+shared([Name=Variable|Bindings], Old, Needed) :-
+    (   member(Name=Value, Old) ->
+        \+ ( nonvar(Value), Value = '$omitted'(_), member(Other, Needed), Other == Variable ),
+        Variable = Value
+    ;   true
+    ),
+    shared(Bindings, Old, Needed).
 
 % Such a goal has a frame of its own.
 apart_in(Goal, Region) :-

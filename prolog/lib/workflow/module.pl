@@ -4,9 +4,13 @@ A workflow has *branches*: its goal, whose id is 0, and one for each goal of awa
 is a fact with the rest of its work, which is a goal. A *step* solves that goal up to the next wait.
 
 Only the agent's handlers take steps. Other transactions leave *mail* in a fact, and broadcast an event for each piece. Any
-writer can forge that event, so the event carries nothing but the key. docs/reference/formats.md describes all these terms.
+writer can forge that event, so the event only says which piece to read. docs/reference/formats.md describes all these terms.
 
-Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)`, `origin/4` and `send_program/0`.
+Below feature level 4, a member may run Synod 0.4.0, and has to understand all that is stored. `is_current/0` fails then, and
+also where a replay or a rebuild repeats a step from that time.
+
+Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constraints(@Term)`, `origin/4`, `send_program/0`, and
+what choices.pl lists.
 */
 
 :- module(synod_workflow, []).
@@ -14,16 +18,15 @@ Each engine adds a file that defines `call_goal(+Module, +Goal)`, `has_constrain
 :- use_module(library(synod_system)).
 
 request(handle(Key, What, Cause)) :-
-    (   ground(Key-What) -> handle(Cause, What, Key)
+    (   ground(Key-What) -> host_do(workflow(begin_trigger)), handle(Cause, What, Key), host_do(workflow(end_trigger))
     ;   true
     ).
 request(start(Key, Goal, Options)) :-
     must_be_key(Key, start_workflow/2),
     must_be_storable(Goal),
     host_do(workflow(may_start(Key, Goal))),
-    default_keep(Default),
-    seconds_option(Options, keep, start_workflow/3, Default, Keep),
-    atomically(synod_workflow:start(Key, Goal, Keep)).
+    start_options(Options, Keep, Reuse, Child, Started),
+    atomically(synod_workflow:start(Key, Goal, Keep, Reuse, Child, Started)).
 request(signal(Key, Term)) :-
     must_be_key(Key, signal_workflow/2),
     ( var(Term) -> instantiation_error(signal_workflow/2) ; must_be_storable(Term) ),
@@ -34,9 +37,17 @@ request(command(Key, Command)) :-
 request(origins(Predicates, Origins)) :-
     origins(Predicates, Origins).
 request(status(Key, Status)) :-
-    must_be_key(Key, workflow_status/2),
-    first(Key, run, Listed-run(_, _, _, State)),
+    Run = Listed-run(_, _, _, State),
+    ( ground(Key) -> first(Key, run, Run) ; host(workflow(runs(Key)), Page), run_in(Page, Key, Run) ),
     ( State = ended(_, Result) -> Status = Result ; Status = Listed ).
+request(signals(Key, Signals)) :-
+    must_be_key(Key, workflow_signals/2),
+    findall(Signal, ( member(Slot, [signal, kept, mail]), untaken(Key, Slot, all, Signal) ), Signals).
+
+run_in(page(Runs, More), Key, Run) :-
+    (   member(Key-Run, Runs)
+    ;   More \== none, host(workflow(more_runs(More)), Page), run_in(Page, Key, Run)
+    ).
 
 origins([], []).
 origins([p(Module, Name, Arity)|Predicates], [Origin|Origins]) :-
@@ -48,84 +59,24 @@ default_keep(86400).
 must_be_key(Key, Context) :-
     ( ground(Key) -> true ; instantiation_error(Context) ).
 
-seconds_option(Options, Name, Context, Default, Seconds) :-
-    (   Options == [] -> Seconds = Default
-    ;   \+ ground(Options) -> instantiation_error(Context)
-    ;   Options = [Option], Option =.. [Name, Seconds], number(Seconds), Seconds >= 0, Seconds < 1.0e10 -> true
-    ;   domain_error(workflow_options, Options, Context)
-    ).
+start_options(Options, Keep, Reuse, Child, Started) :-
+    (   \+ ( is_list(Options), forall(member(Option, Options), ( nonvar(Option), ( Option = started(_) ; ground(Option) ) )) ),
+        \+ ground(Options) -> instantiation_error(start_workflow/3)
+    ;   is_list(Options), forall(member(Option, Options), is_start_option(Option)) -> true
+    ;   domain_error(workflow_options, Options, start_workflow/3)
+    ),
+    ( member(keep(Keep), Options) -> true ; default_keep(Keep) ),
+    ( member(reuse(Reuse), Options) -> true ; Reuse = true ),
+    ( member(child(Child), Options) -> true ; Child = false ),
+    ( member(started(Started), Options) -> true ; true ).
+
+is_start_option(keep(Seconds)) :- is_seconds(Seconds).
+is_start_option(reuse(Is)) :- member(Is, [true, false]).
+is_start_option(child(Is)) :- member(Is, [true, false]).
+is_start_option(started(Is)) :- member(Is, [true, false]).
+
+is_seconds(Seconds) :-
+    number(Seconds), Seconds >= 0, Seconds < 1.0e10.
 
 atomically(Goal) :-
     ( host(nesting, 0) -> synod:transaction(Goal) ; call(Goal) ).
-
-%%%% What other transactions ask for.
-
-% The numbers of waits go on, since the log may still have results of the earlier run.
-start(Key, Goal, Keep) :-
-    (   first(Key, run, Status-run(_, _, N, _)) ->
-        (   Status == ended -> clear(Key, run), unschedule(Key, expire), create(Key, Goal, Keep, N)
-        ;   true
-        )
-    ;   create(Key, Goal, Keep, 0)
-    ).
-
-create(Key, Goal, Keep, N) :-
-    add(Key, run, running-run(Goal, Keep, N, running)),
-    post(Key, start).
-
-signal(Key, Term) :-
-    (   first(Key, run, Status-_) -> ( Status == ended -> true ; post(Key, signal(Term)) )
-    ;   post(Key, signal(Term))
-    ).
-
-command(Key, Command) :-
-    (   first(Key, run, Status-_), Status \== ended ->
-        (   Command == drop -> clear(Key, mail)
-        ;   % The event of a piece of mail may have become a dead letter.
-            Command == resume -> all(Key, mail, Waiting), forall(member(_, Waiting), wake(Key))
-        ;   true
-        ),
-        post(Key, Command)
-    ;   true
-    ).
-
-post(Key, Mail) :-
-    add(Key, mail, Mail),
-    wake(Key).
-
-wake(Key) :-
-    addressed(Key, wake, Event),
-    host_do(emit(Event)).
-
-%%%% Facts and schedules. A slot of a key has any number of values, in order.
-
-add(Key, Slot, Value) :- host_do(workflow(add(z, Key, Slot, Value))).
-push(Key, Slot, Value) :- host_do(workflow(add(a, Key, Slot, Value))).
-first(Key, Slot, Value) :- host(workflow(first(Key, Slot)), found(Value)).
-all(Key, Slot, Found) :- host(workflow(all(Key, Slot)), Found).
-clear(Key, Slot) :- host_do(workflow(clear(Key, Slot))).
-
-% Takes the first value that unifies with Pattern, and binds nothing in Pattern.
-take(Key, Slot, Pattern, Value) :- host(workflow(take(Key, Slot, Pattern)), found(Value)).
-take(Key, Slot, Value) :- take(Key, Slot, _, Value).
-
-% The host shortens the terms, and keeps only the newest entries.
-record(Key, Place, What, Outcome) :-
-    host_do(workflow(record(Key, Place, What, Outcome))).
-
-addressed(Key, What, '$workflow'(Agent, Key, What)) :-
-    host(self, Agent).
-
-schedule(Key, When, What) :-
-    addressed(Key, What, Event),
-    host_do(schedule_event(When, Event)).
-
-unschedule(Key, What) :-
-    addressed(Key, What, Event),
-    host_do(cancel_event(Event)).
-
-% A fact would lose the constraints without a word.
-must_be_storable(Term) :-
-    (   has_constraints(Term) -> throw(error(representation_error(constraint), 'a workflow cannot keep a constraint while it waits'))
-    ;   true
-    ).

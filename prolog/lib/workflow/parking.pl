@@ -1,7 +1,9 @@
 %%%% Branches that wait for the operator.
 
-must_park(at(_, Id, _, Phase), Ending) :-
+must_park(at(_, Id, _, Phase, _, _), Ending) :-
     (   Id == 0, ( Phase == compensating ; Phase == ending ) -> true
+    ;   % A branch that is being stopped would not have tried another choice.
+        Phase == stopping, Ending = error(Ball), is_lost_choice(Ball) -> fail
     ;   Ending = error(error(Formal, _)), nonvar(Formal), is_fault(Formal)
     ).
 
@@ -27,24 +29,28 @@ is_fault(format_argument_type(_, _)).
 % The limit of inferences is for the engine to handle. An error may have a stream in it.
 storable_ending(Ending0, Ending) :-
     (   Ending0 = error(Ball), ( Ball == inference_limit_exceeded ; Ball = inference_limit_exceeded(_) ) -> throw(Ball)
-    ;   is_storable(Ending0) -> Ending = Ending0
-    ;   Ending0 = error(error(Formal, _)), is_storable(Formal) -> Ending = error(error(Formal, _))
+    ;   has_stored_form(Ending0) -> Ending = Ending0
+    ;   Ending0 = error(error(Formal, _)), has_stored_form(Formal) -> Ending = error(error(Formal, _))
     ;   Ending = error(error(representation_error(ball), 'the step has thrown a term that cannot be stored'))
     ).
 
-is_storable(Term) :-
-    catch(synod_workflow:digest_of(Term), error(_, _), fail).
-
-digest_of(Term) :-
-    host(workflow(digest(Term)), _).
+has_stored_form(Term) :-
+    catch(synod_workflow:is_storable(Term), error(_, _), fail).
 
 % The branch keeps what it had before the step. If the step has only passed on how its wait has ended, another try of the
-% step would do the same, so the wait is repeated.
-park(at(Key, Id, N, Phase), Wait, Place, Outcome, Next, Ending) :-
+% step would do the same, so the wait is repeated. An outcome that is too large for a fact stays in the branch.
+park(At, Wait, Place, Outcome, Next, Ending) :-
+    At = at(Key, Id, _, _, _, _),
+    Next = k(_, Hole, _),
     (   ( Outcome = repeat(_) ; \+ Outcome \= Ending ) -> add(Key, parked, Id-repeat)
-    ;   add(Key, parked, Id-Outcome)
+    ;   has_stored_form(Outcome) -> add(Key, parked, Id-Outcome)
+    ;   Hole = Outcome, add(Key, parked, Id-bound)
     ),
-    store(Key, Id, branch(N, Phase, parked(Ending, Wait), Place, Next)),
+    % A rest from after a compensate/1 has never been stored, and may not fit.
+    (   catch(synod_workflow:store(At, parked(Ending, Wait), Place, Next), error(_, _), fail) -> true
+    ;   ( Ending = error(Ball) -> Rest = throw(Ball) ; Rest = fail ),
+        store(At, parked(Ending, ready), Place, k(error(dropped), _, '$in'(env('$main', none, none, none), Rest)))
+    ),
     record(Key, Place, parked, Ending),
     update(Key, State, State),
     host_do(workflow(warn(parked, Key, Ending))).
@@ -53,11 +59,28 @@ unpark(Key, Id, Outcome) :-
     take(Key, parked, Id-_, _-Outcome),
     update(Key, State, State).
 
-resume(Key, Id) :-
-    (   take(Key, branch(Id), branch(_, _, parked(_, _), _, _), branch(N, Phase, parked(_, Wait), Place, k(Answer, Hole, Rest))) ->
+resume(Key) :-
+    host(workflow(count(Key, parked, _)), Count),
+    ( Count =:= 0 -> true ; record(Key, none, resume, ok(true)), resume_first(Key, Count) ).
+
+% A branch that parks again goes to the end.
+resume_first(Key, Count) :-
+    (   Count > 0, first(Key, parked, Id-_) ->
+        (   spend -> \+ \+ resume_branch(Key, Id), Fewer is Count-1, resume_first(Key, Fewer)
+        ;   defer(Key, task, resume(Count))
+        )
+    ;   true
+    ).
+
+resume_branch(Key, Id) :-
+    ( stop_if_due(Key, Id) -> true ; true ),
+    At = at(Key, Id, N, Phase, _, Count),
+    (   take_branch(At, parked(_, _), parked(_, Wait), Place, k(Answer, Hole, Rest)) ->
         unpark(Key, Id, Kept),
-        ( Kept == repeat -> request_of(Wait, Request), Outcome = repeat(Request) ; Outcome = Kept ),
-        renewed(Rest, Renewed),
-        take_step(at(Key, Id, N, Phase), Wait, Place, Outcome, k(Answer, Hole, Renewed))
+        ( Kept == repeat -> request_of(Wait, Request), Outcome = repeat(Request) ; Kept == bound -> Outcome = Hole ; Outcome = Kept ),
+        compensations_since(Key, Id, N, Count),
+        renewed(Rest, Renewed, Reasons, []),
+        forall(( Phase \== ending, Reasons = [Why|_] ), record(Key, Place, unchanged(Why), ok(true))),
+        take_step(At, Wait, Place, Outcome, k(Answer, Hole, Renewed))
     ;   true
     ).

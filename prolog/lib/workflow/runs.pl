@@ -1,104 +1,120 @@
-%%%% A workflow as a whole: its triggers, its compensations and its end.
+%%%% A workflow as a whole: its triggers, the operator's commands, its compensations and its end.
 
 handle(Cause, What, Key) :-
-    (   What == wake -> ( take(Key, mail, Mail) -> read_mail(Mail, Key) ; true )
-    ;   Cause == from(schedule) -> due(What, Key)
-    ;   Cause \= from(_), What =.. [_, Id, N, Digest] -> take_result(Key, Id, N, Digest, Cause)
+    (   What == wake -> wake(Key)
+    ;   What = wake(Stamp) -> wake(Key, Stamp)
+    ;   What == work -> work(Key)
+    ;   Cause == from(schedule) -> ( What == expire -> expire(Key) ; due(What, Key) )
+    ;   Cause = from(_) -> true
+    ;   What = '$until'(Id, N) -> check_condition(Key, Id, N)
+    ;   What =.. [_, Id, N, Digest] -> take_result(Key, Id, N, Digest, Cause)
     ;   true
     ).
 
-% Only in a rebuild can a result be for other work. Nothing starts that work, so the operator has to decide.
-take_result(Key, Id, N, Digest, Result) :-
-    (   take(Key, branch(Id), branch(N, _, activity(_, _, _), _, _), branch(_, Phase, Wait, Place, Next)) ->
-        (   Wait = activity(_, _, _-Digest) -> go_on(at(Key, Id, N, Phase), Wait, Place, Result, Next)
-        ;   Why = error('a rebuild: the logged result is for other work, and a resume would start the new work'),
-            park(at(Key, Id, N, Phase), Wait, Place, Why, Next, Why)
-        )
-    ;   true
-    ).
-
-due(due(Id, N), Key) :- deliver(Key, Id, N, time(_), ok(true)).
-% The sender of an unread signal has been told of its commit, so that signal wins.
-due(timeout(Id, N), Key) :-
-    (   first(Key, branch(Id), branch(N, _, signal(Pattern, _), _, _)), take(Key, mail, signal(Pattern), signal(Signal)) ->
-        take(Key, listener, listener(Id, _, _), _),
-        Outcome = ok(Signal)
-    ;   Outcome = failed
-    ),
-    deliver(Key, Id, N, signal(_, _), Outcome).
-due(expire, Key) :-
-    host(event_time, Now),
+expire(Key) :-
+    host(workflow(time), Now),
     (   % The event may be that of an earlier run.
         first(Key, run, _-run(_, Keep, _, State)), \+ ( State = ended(Time, _), Time+Keep < Now+1 ) -> true
-    ;   clear(Key, run), clear(Key, timeline), clear(Key, signal)
+    ;   (   \+ first(Key, run, _), member(Slot, [signal, kept]), untaken(Key, Slot, 1, Signal) -> host_do(workflow(warn(early, Key, ok(Signal))))
+        ;   true
+        ),
+        (   forall(member(Slot, [signal, kept, compensation]), purge(Key, Slot, _)) -> clear(Key, run), clear(Key, timeline)
+        ;   schedule(Key, after(0), expire)
+        )
     ).
 
-read_mail(start, Key) :-
+begin_run(Key) :-
     first(Key, run, _-run(Goal, _, N, _)),
-    ( N > 0 -> clear(Key, timeline) ; true ),
-    host_do(workflow(keep_cause(Key))),
-    record(Key, none, start, ok(Goal)),
-    beginning('$main', Goal, Next),
-    take_step(at(Key, 0, N, forward), ready, none, ok(true), Next).
-read_mail(signal(Signal), Key) :-
-    (   take(Key, listener, listener(_, _, Signal), listener(Id, N, _)) -> deliver(Key, Id, N, _, ok(Signal))
-    ;   add(Key, signal, Signal),
-        ( first(Key, run, _) -> true ; default_keep(Seconds), schedule(Key, after(Seconds), expire) )
-    ).
-read_mail(cancel, Key) :-
-    (   is_going_forward(Key) -> record(Key, none, cancel, ok(true)), update(Key, _, cancelling), stop(Key, 0, cancel)
-    ;   true
-    ).
-read_mail(abort, Key) :-
-    (   is_going_forward(Key) -> give_up(Key, abort, N), root_ended(stopping, Key, N, failed)
-    ;   true
-    ).
-read_mail(resume, Key) :-
-    all(Key, parked, Parked),
-    ( Parked == [] -> true ; record(Key, none, resume, ok(true)) ),
-    forall(member(found(Id-_), Parked), resume(Key, Id)).
-read_mail(skip, Key) :-
-    (   first(Key, run, parked-run(_, _, _, compensating(_))) -> give_up(Key, skip, N), compensate_next(Key, N)
-    ;   first(Key, branch(0), branch(_, ending, _, _, k(Result, _, _))) -> give_up(Key, skip, N), close_run(Key, N, Result)
-    ;   true
-    ).
-read_mail(drop, Key) :-
-    (   first(Key, branch(0), branch(_, ending, _, _, _)) -> read_mail(skip, Key)
-    ;   give_up(Key, drop, N), end(Key, N, error(dropped))
+    (   N > 0, \+ ( clear(Key, timeline), drop_earlier_signals(Key), purge(Key, compensation, _) ) -> push(Key, mail, start), emit(Key, wake)
+    ;   use_up_start(Key),
+        host(workflow(keep_cause(Key)), Trace),
+        record(Key, none, start, ok(Goal)),
+        beginning('$main', Goal, Next),
+        take_step(at(Key, 0, N, forward, Trace, 0), ready, none, ok(true), Next)
     ).
 
-is_going_forward(Key) :-
-    first(Key, branch(0), branch(_, Phase, _, _, _)),
-    ( Phase == forward -> true ; Phase == stopping ).
+% A command may be for a run that has ended meanwhile.
+obey(Command, Key) :-
+    (   first(Key, branch(0), branch(_, Phase, Wait, _, _)) ->
+        % The event of a task may have become a dead letter.
+        ensure_work(Key),
+        obey(Command, Phase, Wait, Key)
+    ;   true
+    ).
 
-give_up(Key, Command, N) :-
+obey(Command, Phase, Wait, Key) :-
+    (   Command == resume -> resume(Key)
+    ;   Phase == ending -> ( ( Command == skip ; Command == drop ) -> skip_end(Key) ; true )
+    ;   Command == drop -> drop(Key, dropped)
+    ;   Command == skip -> ( Phase == compensating, first(Key, parked, _) -> record(Key, none, skip, ok(true)), stop(Key, 0, skipped) ; true )
+    ;   Phase \== forward, Phase \== stopping -> true
+    ;   record(Key, none, Command, ok(true)),
+        cancel_children(Key),
+        ( Command == abort, Wait \= join(_, _, _) -> true ; update(Key, _, cancelling) ),
+        ( Command == abort -> stop(Key, 0, aborted) ; stop(Key, 0, cancel) )
+    ).
+
+% How is `dropped`, or `unheard` to leave out the handler of the end.
+drop(Key, How) :-
+    record(Key, none, drop, ok(true)),
+    cancel_children(Key),
+    stop(Key, 0, How).
+
+skip_end(Key) :-
+    record(Key, none, skip, ok(true)),
+    take_branch(at(Key, 0, N, _, _, _), _, Wait, _, k(Result, _, _)),
+    withdraw(Wait, abandoned, Key, 0, N),
+    first(Key, run, _-run(Goal, _, _, _)),
+    (   ended_run(Goal, 0, N, Result, Run), has_stored_form(Run) -> close_run(Key, N, Result)
+    ;   close_run(Key, N, error(dropped))
+    ),
+    start_next_run(Key).
+
+% For a workflow that has not taken its first step.
+end_unbegun(Key, Command) :-
+    first(Key, run, _-run(_, _, N, _)),
+    ( N > 0 -> clear(Key, timeline), ( purge(Key, compensation, _) -> true ; true ) ; true ),
+    use_up_start(Key),
     record(Key, none, Command, ok(true)),
-    ( first(Key, branch(0), branch(N, _, _, _, _)) -> abandon(Key, 0) ; first(Key, run, _-run(_, _, N, _)) ).
+    ( Command == drop -> end(Key, N, error(dropped)) ; end(Key, N, error(cancelled)) ).
 
 root_ended(Phase, Key, N, Ending) :-
-    (   Phase == compensating -> compensate_next(Key, N)
+    (   ( Phase == compensating ; Phase == skipped ) -> compensate_next(Key, N)
+    ;   Phase == dropped -> end(Key, N, error(dropped))
+    ;   Phase == unheard -> close_run(Key, N, error(dropped))
     ;   Ending = ok(_) -> end(Key, N, Ending)
-    ;   ( Phase == stopping -> Why = cancelled ; Ending = error(Why) -> true ; Why = failed ),
+    ;   ( Phase \== forward -> Why = cancelled ; Ending = error(Why) -> true ; Why = failed ),
         record(Key, none, compensate, error(Why)),
         update(Key, _, compensating(Why)),
+        cancel_children(Key),
         compensate_next(Key, N)
     ).
+
+% A compensation is named by the wait that it follows, and by its number among those after that wait.
+add_compensation(at(Key, Id, N, _, Trace, Before), Module, Goal, Place) :-
+    Number is Before+1,
+    ( Trace == 0 -> From = Place ; From = traced(Place, Trace) ),
+    push(Key, compensation, compensation(Module, Goal, From, Id-N-Number)).
+
+compensations_since(Key, Id, N, Count) :-
+    ( first(Key, compensation, compensation(_, _, _, Id-N-_), compensation(_, _, _, _-Count)) -> true ; Count = 0 ).
 
 % The waits of a compensation are numbered from a digest of its name. So its activities keep their idempotency keys if a
 % restored workflow is cancelled at another point, or has its compensations in another order.
 compensate_next(Key, N) :-
-    (   take(Key, compensation, compensation(Module, Goal, Place, Name)) ->
+    (   take(Key, compensation, compensation(Module, Goal, From, Name)) ->
+        ( From = traced(Place, Trace) -> true ; Place = From, Trace = 0 ),
         host(workflow(long_digest(Name)), First),
         record(Key, Place, compensation(Goal), ok(true)),
         beginning(Module, Goal, Next),
-        take_step(at(Key, 0, First, compensating), ready, Place, ok(true), Next)
+        step_in_turn(at(Key, 0, First, compensating, Trace, 0), Place, Next)
     ;   first(Key, run, _-run(_, _, _, compensating(Why))),
         end(Key, N, error(Why))
     ).
 
 % The program's handler is a last step, so it commits with the end, or parks the workflow.
 end(Key, N, Result) :-
-    take_step(at(Key, 0, N, ending), ready, none, ok(true), k(Result, _, true)).
+    take_step(at(Key, 0, N, ending, 0, 0), ready, none, ok(true), k(Result, _, true)).
 
 finish(Key, N, Result) :-
     close_run(Key, N, Result),
@@ -107,18 +123,26 @@ finish(Key, N, Result) :-
     ;   Result = error(Why), Why \== cancelled -> host_do(workflow(warn(ended, Key, Result)))
     ;   true
     ),
-    !.
+    !,
+    ( Result == error(dropped) -> true ; start_next_run(Key) ).
 
-close_run(Key, N0, Result) :-
-    N is N0+1,
-    host(event_time, Now),
+% What is left of very many compensations goes at the expiry, or at the next start.
+close_run(Key, N, Result) :-
     take(Key, run, _-run(Goal, Keep, _, _)),
-    add(Key, run, ended-run(Goal, Keep, N, ended(Now, Result))),
+    ended_run(Goal, Keep, N, Result, Run),
+    add(Key, run, ended-Run),
     clear(Key, cause),
-    clear(Key, compensation),
-    clear(Key, signal),
-    clear(Key, mail),
+    clear(Key, stop),
+    ( purge(Key, compensation, _) -> true ; true ),
+    leave_signals(Key),
+    end_links(Key, Result),
     schedule(Key, after(Keep), expire).
+
+% The goal is only shown from now on, and the result may be as large again.
+ended_run(Goal, Keep, Last, Result, run(Shown, Keep, N, ended(Now, Result))) :-
+    N is Last+1,
+    host(workflow(time), Now),
+    ( is_current -> host(workflow(shown(Goal)), Shown) ; Shown = Goal ).
 
 update(Key, State0, State) :-
     take(Key, run, _-run(Goal, Keep, N, State0)),

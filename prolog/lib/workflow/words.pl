@@ -13,10 +13,17 @@ meaning(await_time(When), _, '$await'(time(When), _)) :-
     ( compound(When) -> true ; domain_error('after(Seconds), at(Time) or cron(Pattern, Zone)', When, await_time/1) ).
 meaning(await_signal(Term, Options), _, '$await'(signal(Term, Timeout), Term)) :-
     !,
-    (   ground(Options), Options = [deadline(Time)] -> Timeout = at(Time)
-    ;   ground(Options), Options = [timeout(Seconds)], number(Seconds), Seconds < 0 -> Timeout = 0
-    ;   seconds_option(Options, timeout, await_signal/2, none, Timeout)
-    ).
+    timeout_of(Options, await_signal/2, Timeout).
+meaning(await_until(Goal, Options), Module, Meaning) :-
+    !,
+    must_be_goal(Goal, await_until/2),
+    ( Module == '$main' -> Called = Goal ; Called = Module:Goal ),
+    timeout_of(Options, await_until/2, Timeout),
+    % A try that fails leaves no writes.
+    ( synod:transaction(synod_workflow:call_goal(Module, Goal)) -> Meaning = true ; Meaning = ( '$await'(until(Called, Timeout), _), once(Goal) ) ).
+meaning(await_workflow(Key, Result), _, '$await'(end(Key), Result)) :-
+    !,
+    must_be_key(Key, await_workflow/2).
 meaning(await_all(Goals), Module, Meaning) :-
     !,
     must_be(list, Goals),
@@ -27,10 +34,12 @@ meaning(await_first(Goals), Module, Meaning) :-
     ( Goals == [] -> Meaning = fail ; Meaning = '$await'(join(first, Module, Goals), Goals) ).
 meaning(compensate(Goal), Module, '$await'(compensate(Module, Goal), _)) :-
     !,
-    (   callable(Goal) -> true
-    ;   var(Goal) -> instantiation_error(compensate/1)
-    ;   type_error(callable, Goal, compensate/1)
-    ).
+    must_be_goal(Goal, compensate/1).
+% A wait would discard the other solutions of the condition, so all are found first.
+meaning(forall(Condition, Action), Module, ( findall(Action, Condition, Actions), maplist(once, Actions) )) :-
+    !,
+    may_wait(Action, Module),
+    ( assigns(Action) -> throw(error(permission_error(wait, nb_setarg/3, forall/2), 'a wait copies terms: use foldl/4')) ; true ).
 meaning(ignore(Goal), _, ( Goal -> true ; true )) :- !.
 meaning(not(Goal), _, \+ Goal) :- !.
 meaning(foldl(Closure, List, S0, S), Module, Meaning) :-
@@ -40,13 +49,36 @@ meaning(foldl(Closure, List, S0, S), Module, Meaning) :-
     Meaning = ( List = [], S0 = S ; List = [X|Xs], Goal, foldl(Closure, Xs, S1, S) ).
 meaning(Goal, Module, Meaning) :-
     Goal =.. [Name, Closure|Arguments],
-    (   Name == call -> completed(Closure, Arguments, Meaning)
+    (   Name == call -> completed(Closure, Arguments, Called), ( has_cut(Called) -> Meaning = Module:Called ; Meaning = Called )
     ;   columns(Arguments, Empty, Pairs, Heads, Tails),
         completed(Closure, Heads, First),
         may_wait(First, Module),
         Others =.. [maplist, Closure|Tails],
         Meaning = ( Arguments = Empty ; Arguments = Pairs, First, Others )
     ).
+
+timeout_of(Options, Context, Timeout) :-
+    (   Options == [] -> Timeout = none
+    ;   \+ ground(Options) -> instantiation_error(Context)
+    ;   Options = [deadline(Time)] -> Timeout = at(Time)
+    ;   Options = [timeout(Seconds)], number(Seconds), ( Seconds < 0 -> Timeout = 0 ; is_seconds(Seconds), Timeout = Seconds ) -> true
+    ;   domain_error(workflow_options, Options, Context)
+    ).
+
+must_be_goal(Goal, Context) :-
+    (   callable(Goal) -> true
+    ;   var(Goal) -> instantiation_error(Context)
+    ;   type_error(callable, Goal, Context)
+    ).
+
+% Such a goal needs a frame of its own, or after a wait its cut would apply to the clause around it.
+has_cut(Goal) :-
+    nonvar(Goal),
+    ( Goal == ! -> true ; ( Goal = (A, B) ; Goal = (A ; B) ; Goal = (A -> B) ) -> ( has_cut(A) -> true ; has_cut(B) ) ).
+
+assigns(Goal) :-
+    nonvar(Goal),
+    ( Goal = nb_setarg(_, _, _) -> true ; ( Goal = (A, B) ; Goal = (A ; B) ; Goal = (A -> B) ), ( assigns(A) ; assigns(B) ) ).
 
 columns([], [], [], [], []).
 columns([_|Lists], [[]|Empty], [[X|Xs]|Pairs], [X|Heads], [Xs|Tails]) :-

@@ -1,5 +1,9 @@
 //! The program's calls and writes of facts: a view over the replica, and the enumerations that calls have begun.
 
+mod uses;
+
+pub(super) use uses::Calls;
+
 use super::earlier_reads::EarlierReads;
 use super::enumerations::{Enumeration, Enumerations, FIRST_PAGE_FACTS, Source};
 use super::exit;
@@ -53,6 +57,8 @@ pub(crate) struct Facts {
     pub(super) enumerations: Enumerations,
     /// Whether the node has further changes that did not fit into its last frame.
     pub(super) is_behind: bool,
+    /// The feature level of the space.
+    pub(super) level: u32,
     /// The time of the running goal, once it has asked.
     pub(super) time: Option<u64>,
     /// What the running goal has retracted in committed transactions. Enumerations that began earlier still return it.
@@ -61,6 +67,8 @@ pub(crate) struct Facts {
     past: Option<Box<(Kb, View)>>,
     /// What a live goal has read by earlier views, as in a transaction. `None` for other goals.
     pub(super) earlier_reads: Option<EarlierReads>,
+    has_copies: bool,
+    pub(super) calls: Option<Calls>,
 }
 
 impl Facts {
@@ -78,10 +86,13 @@ impl Facts {
             enumerations,
             invariants: Invariants::default(),
             is_behind: false,
+            level: 0,
             time: None,
             retracted,
             past: None,
             earlier_reads: None,
+            has_copies: true,
+            calls: None,
         }
     }
 
@@ -170,7 +181,7 @@ impl Facts {
             exit::fail(exit::SETUP, &format!("malformed changes: {error}"));
         }
         self.invariants.is_current &= invariants == self.replica.invariants();
-        self.is_behind = changes.more;
+        (self.is_behind, self.level) = (changes.more, changes.level);
     }
 
     /// Takes the updates that the machine has to make to its copies before it receives a reply.
@@ -188,7 +199,7 @@ impl Facts {
         let first = first.cloned();
         let enumeration = self.enumerate(goal, are_handles)?;
         let indicator = enumeration.predicate();
-        if let Some(first) = first
+        if let Some(first) = first.filter(|_| self.has_copies)
             && self.past.is_none()
             && !self.view.has_written(indicator)
             // A table would not learn which keys a call of a copy reads.
@@ -237,7 +248,7 @@ impl Facts {
     ) -> Result<Enumeration, Ball> {
         let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
         let cursor = view.open_range(kb, &bytes, range, descends).map_err(errors::unwritable)?;
-        self.tables.called(&self.replica.kb, &bytes);
+        self.note_call(&bytes);
         let mut new = Enumeration::new(Source::Range(cursor), goal, page);
         new.is_inner = self.is_inner(&new);
         Ok(new)
@@ -247,7 +258,7 @@ impl Facts {
     pub(super) fn count(&mut self, goal: Term) -> Result<usize, Ball> {
         let (bytes, (kb, view)) = (encoded(&goal)?, self.seen());
         if let Some(count) = view.count(kb, &bytes) {
-            self.tables.called(&self.replica.kb, &bytes);
+            self.note_call(&bytes);
             return Ok(count);
         }
         let (mut all, (kb, view)) = (self.enumerate(goal, false)?, self.seen());
@@ -335,8 +346,13 @@ impl Facts {
 
     /// Retracts all facts that match, or none if they are too many.
     pub(super) fn retract_all(&mut self, goal: Term) -> Result<(), Ball> {
+        self.retract_some(goal, usize::MAX)
+    }
+
+    /// The same for the first `max` of them.
+    pub(super) fn retract_some(&mut self, goal: Term, max: usize) -> Result<(), Ball> {
         let enumeration = self.enumerate(goal, false)?;
-        self.retract_each(enumeration, usize::MAX)
+        self.retract_each(enumeration, max)
     }
 
     fn retract_each(&mut self, mut enumeration: Enumeration, max: usize) -> Result<(), Ball> {
@@ -459,12 +475,6 @@ impl Facts {
         self.tables.note_reads(&mut self.view);
     }
 
-    /// Carries out the request of a host call `table/1`.
-    pub(crate) fn table(&mut self, request: &mut Term) -> Result<Term, Ball> {
-        let replica = &self.replica;
-        self.tables.request(request, &mut self.view, || replica.predicates().cloned().collect())
-    }
-
     /// Keeps the tables of these predicates from now on, and none from before.
     pub(crate) fn keep_tables(&mut self, purity: Purity) {
         self.tables.set_purity(purity, &mut self.view);
@@ -555,7 +565,7 @@ impl Facts {
     fn enumerate(&mut self, goal: Term, are_handles: bool) -> Result<Enumeration, Ball> {
         let (bytes, (kb, view)) = (goal.encode().map_err(errors::unencodable)?, self.seen());
         let cursor = view.open(kb, &bytes).map_err(errors::unwritable)?;
-        self.tables.called(&self.replica.kb, &bytes);
+        self.note_call(&bytes);
         let mut new = Enumeration::new(Source::Clauses(cursor), goal, FIRST_PAGE_FACTS);
         (new.are_handles, new.is_inner) = (are_handles, self.is_inner(&new));
         Ok(new)

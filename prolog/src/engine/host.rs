@@ -36,6 +36,7 @@ mod taking;
 mod tape;
 mod test_callers;
 mod test_states;
+mod test_uses;
 mod transact;
 mod trial;
 mod workflows;

@@ -2,6 +2,7 @@
 
 use super::facts::Facts;
 use super::link::Link;
+use super::memo::Memo;
 use super::watchdog::Watchdog;
 use crate::frame::{Answer, Effect, FromEngine, MAX_RESERVED_RUNS, Outcome, Run, ToEngine};
 use crate::terms::errors::{self, Ball};
@@ -48,6 +49,7 @@ pub(super) struct Mark {
     effects: usize,
     recorded: usize,
     planned: usize,
+    memo: usize,
     bytes: usize,
 }
 
@@ -71,6 +73,7 @@ pub(super) struct RunState {
     pub(super) test_violation: Option<Ball>,
     /// Up to where the running test's writes were checked against the invariants, or were given.
     pub(super) test_checked: Savepoint,
+    pub(super) memo: Memo,
     /// The bytes of the effects and of the messages about failed handlers.
     bytes: usize,
     /// Whether the transaction has to run again.
@@ -110,7 +113,7 @@ impl RunState {
         self.answers.clear();
         self.has_conflicted = false;
         (self.recorded, self.recorded_earlier, self.refusal) = (None, 0, None);
-        self.bytes = 0;
+        (self.bytes, self.memo) = Default::default();
         self.marks.clear();
     }
 
@@ -157,7 +160,7 @@ impl RunState {
         let (savepoint, effects) = (facts.savepoint(), self.effects.len());
         let recorded = self.recorded.as_ref().map_or(0, Vec::len);
         let planned = self.test_agenda.mark();
-        Mark { savepoint, effects, recorded, planned, bytes: self.bytes }
+        Mark { savepoint, effects, recorded, planned, memo: self.memo.mark(), bytes: self.bytes }
     }
 
     /// Returns the effects since a mark.
@@ -170,7 +173,25 @@ impl RunState {
         facts.rollback(mark.savepoint);
         self.effects.truncate(mark.effects);
         self.bytes = mark.bytes;
+        self.memo.roll_back(mark.memo);
         self.marks.clear();
+    }
+
+    /// Whether anything but output and log lines has happened since a mark.
+    pub(super) fn has_acted_since(&self, facts: &Facts, mark: Mark) -> bool {
+        let now = self.mark(facts);
+        (now.savepoint, now.planned) != (mark.savepoint, mark.planned)
+            || self.effects_since(mark).iter().any(|it| !is_told(it))
+    }
+
+    /// Rolls back all since a mark, also output and log lines, and stays in the nested transaction of that mark.
+    pub(super) fn discard_since(&mut self, facts: &mut Facts, mark: Mark) {
+        if self.has_acted_since(facts, mark) {
+            self.roll_back(facts, mark);
+        }
+        self.recorded.iter_mut().for_each(|it| it.truncate(mark.recorded));
+        self.effects.truncate(mark.effects);
+        self.bytes = mark.bytes;
     }
 
     /// Rolls back all writes and effects since a mark, except output and log lines.
@@ -181,10 +202,8 @@ impl RunState {
             self.test_agenda.roll_back(mark.planned);
         }
         let since = self.effects.split_off(mark.effects.min(self.effects.len()));
-        let is_kept = |e: &Effect| {
-            matches!(e, Effect::Output { .. } | Effect::Log { .. } | Effect::Unrecorded { .. })
-        };
-        self.effects.extend(since.into_iter().filter(is_kept));
+        self.effects.extend(since.into_iter().filter(is_told));
+        self.memo.roll_back(mark.memo);
         self.bytes = mark.bytes + self.effects[mark.effects..].iter().map(size).sum::<usize>();
     }
 
@@ -196,7 +215,7 @@ impl RunState {
     pub(super) fn begin_nested(&mut self, facts: &Facts) {
         // A refusal that a test has caught must not undo the test's later transactions.
         if self.is_in_test_body() {
-            self.refusal = None;
+            (self.refusal, self.memo) = Default::default();
         }
         self.marks.push(self.mark(facts));
     }
@@ -292,6 +311,11 @@ impl RunState {
             Outcome::Superseded => super::exit::success(),
         }
     }
+}
+
+/// Whether an effect only tells people something, and so outlasts a rollback.
+fn is_told(effect: &Effect) -> bool {
+    matches!(effect, Effect::Output { .. } | Effect::Log { .. } | Effect::Unrecorded { .. })
 }
 
 /// Returns what an effect counts for, in bytes.

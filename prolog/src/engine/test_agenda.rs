@@ -1,5 +1,6 @@
 //! The virtual clock of a program's test, with the schedules, timers, activities and broadcasts that are pending in it.
 
+use super::test_actors::{Thing, Uses};
 use crate::activity::micros;
 use crate::frame::Effect;
 use crate::terms::arguments::{arguments, index, number, unknown};
@@ -31,6 +32,8 @@ pub(super) struct TestAgenda {
     entries: BTreeMap<Place, Entry>,
     /// What was at each place before it changed.
     undo: Vec<(Place, Option<Entry>)>,
+    /// What has been used beside facts, since a search has last asked.
+    pub(super) uses: Uses,
 }
 
 impl TestAgenda {
@@ -52,7 +55,7 @@ impl TestAgenda {
 
     /// Returns a copy that cannot be rolled back.
     pub(super) fn snapshot(&self) -> Self {
-        Self { entries: self.entries.clone(), undo: Vec::new(), ..*self }
+        Self { entries: self.entries.clone(), undo: Vec::new(), uses: Uses::default(), ..*self }
     }
 
     /// Keeps an event until the test delivers it.
@@ -64,6 +67,7 @@ impl TestAgenda {
 
     /// Plans or cancels an entry as a space does.
     pub(super) fn set(&mut self, owner: &str, key: &Term, new: Option<Entry>) {
+        self.note_change(key);
         let is_it = |it: &Entry| it.owner == owner && has_key(it, key);
         if let Some(new) = new.as_ref().filter(|it| repeats(it))
             && self
@@ -89,6 +93,7 @@ impl TestAgenda {
             (Effect::Cancel { .. }, [key]) => return self.set(TIMERS, key, None),
             _ => return,
         };
+        self.note_change(key);
         let timer = Entry::schedule(key.clone(), self.now() + delay, rule);
         self.add(Entry { owner: TIMERS.to_owned(), ..timer });
     }
@@ -106,10 +111,23 @@ impl TestAgenda {
             ("broadcast", []) => self.take_first(UNDELIVERED).unwrap_or_else(none),
             ("wake", []) => self.take_first(WAKES).unwrap_or_else(none),
             ("pending", []) => {
+                self.uses.reads.extend([Thing::Agenda, Thing::Clock]);
                 let planned = self.entries.range(..(UNDELIVERED, 0));
                 let own =
                     planned.filter(|(_, it)| it.progress.predicate() != Some((BY_DECLARATION, 0)));
                 Term::List(own.map(listed).collect())
+            }
+            ("conditions", []) => {
+                let is_until = |it: &Entry| {
+                    arguments(&it.key).get(2).and_then(Term::predicate) == Some(("$until", 2))
+                };
+                Term::List(
+                    self.entries
+                        .iter()
+                        .filter(|(_, it)| is_of_workflow(&it.key) && is_until(it))
+                        .map(listed)
+                        .collect(),
+                )
             }
             ("entries", []) => Term::List(self.entries.iter().map(listed).collect()),
             // Replies the highest number so far, which is that of the next occurrence if the entry recurs.
@@ -120,6 +138,10 @@ impl TestAgenda {
                     self.take(place);
                 }
                 Term::integer(self.added)
+            }
+            ("reads_clock", []) => {
+                self.uses.reads.insert(Thing::Clock);
+                none()
             }
             ("index", []) => {
                 self.events += 1;
@@ -138,6 +160,7 @@ impl TestAgenda {
     }
 
     fn advance(&mut self, time: u64) {
+        self.uses.writes.extend((time > self.now()).then_some(Thing::Clock));
         self.elapsed = time.max(self.now()) - BEGINNING;
     }
 
@@ -149,11 +172,19 @@ impl TestAgenda {
     /// Removes an entry, and plans its next occurrence.
     fn take(&mut self, place: Place) -> Option<Term> {
         let entry = self.entries.remove(&place)?;
+        if entry.owner != BROADCASTS {
+            self.note_change(&entry.key);
+        }
         let next = When::read(&entry.rule).ok().and_then(|it| it.next(entry.due, self.now()));
         next.into_iter().for_each(|due| self.add(Entry { due, ..entry.clone() }));
         let trigger = shown(&entry);
         self.undo.push((place, Some(entry)));
         Some(trigger)
+    }
+
+    fn note_change(&mut self, key: &Term) {
+        self.uses.change(Thing::Named(key.clone().normalized().encode().unwrap_or_default()));
+        self.uses.writes.insert(Thing::Agenda);
     }
 
     fn add(&mut self, entry: Entry) {

@@ -96,7 +96,7 @@ impl<'a> Goal<'a> {
             ("predsort", 3) => (&[0], Context { extra: 3, ..hidden }),
             ("start_activity", 3) => (&[1], Context { is_activity: true, ..hidden }),
             ("await_activity", 3) => (&[0], Context { is_activity: true, ..hidden }),
-            ("compensate", 1) => (&[0], hidden),
+            ("compensate", 1) | ("await_until", 2) => (&[0], hidden),
             ("await_all" | "await_first", 1) => {
                 let goals = self.arguments.first().and_then(|it| inside(it, "["));
                 return goals.map(|it| (it, hidden)).into_iter().collect();

@@ -28,7 +28,7 @@ pub fn is_wait(key: (&str, usize)) -> bool {
     matches!(
         key,
         ("await_activity", 3)
-            | ("await_signal", 2)
+            | ("await_signal" | "await_until" | "await_workflow", 2)
             | ("await_time" | "await_all" | "await_first" | "compensate", 1)
     )
 }
@@ -37,6 +37,19 @@ pub fn is_wait(key: (&str, usize)) -> bool {
 pub(super) fn is_word(key: (&str, usize)) -> bool {
     is_wait(key)
         || matches!(key, ("call", 1..) | ("maplist", 2..=5) | ("foldl", 4) | ("ignore" | "not", 1))
+        || key == ("forall", 2)
+}
+
+pub(super) fn is_write(key: (&str, usize)) -> bool {
+    matches!(key, ("assert" | "asserta" | "assertz" | "retract" | "retractall", 1))
+}
+
+/// Whether a library's predicate reaches files, processes, sockets or global variables, which no rollback undoes.
+pub(super) fn acts_outside(name: &str) -> bool {
+    const NAMES: &str = "shell process_create process_kill open tell copy_file delete_file rename_file file_copy \
+        make_directory make_directory_path delete_directory socket_client_open tcp_connect http_open http_get http_post \
+        bb_put nb_setval nb_setarg flag recorda recordz erase";
+    NAMES.split(' ').any(|it| it == name)
 }
 
 /// Returns the arguments that a library's predicate calls, how many it adds to each, and whether these can wait.
@@ -51,7 +64,7 @@ fn called(key: (&str, usize)) -> (&'static [usize], usize, bool) {
         }
         ("transaction", 1..=3)
         | ("linearizable" | "snapshot" | "time" | "assertion" | "distinct", 1)
-        | ("countall" | "call_nth", 2)
+        | ("countall" | "call_nth" | "await_until", 2)
         | ("call_with_inference_limit" | "await_activity", 3) => (&[0], 0, false),
         ("findall", 3 | 4)
         | ("bagof" | "setof" | "aggregate" | "aggregate_all" | "start_activity", 3)
@@ -59,7 +72,8 @@ fn called(key: (&str, usize)) -> (&'static [usize], usize, bool) {
         | ("with_output_to" | "freeze" | "when" | "call_with_time_limit", 2)
         | ("^" | ">>", 2..) => (&[1], 0, false),
         ("\\", 1..) => (&[0], 0, false),
-        ("forall" | "call_cleanup", 2) => (&[0, 1], 0, false),
+        ("forall", 2) => (&[0, 1], 0, true),
+        ("call_cleanup", 2) => (&[0, 1], 0, false),
         ("setup_call_cleanup", 3) => (&[0, 1, 2], 0, false),
         ("include" | "exclude", 3) | ("partition", 4) => (&[0], 1, false),
         ("convlist", 3) | ("phrase", 2 | 3) => (&[0], 2, false),
@@ -95,7 +109,7 @@ pub fn calls<'a>(
                 let is_request =
                     |it: &Term| key.0.ends_with("_activity") && it.predicate() == Some(("http", 2));
                 open.extend(places.iter().rev().filter_map(|n| {
-                    let can_wait = can_wait && (key.0, *n) != ("*->", 0);
+                    let can_wait = can_wait && !matches!((key.0, *n), ("*->" | "forall", 0));
                     let barrier = call.barrier.or((!can_wait).then_some(key));
                     let goal = args.get(*n).filter(|it| !is_request(it))?;
                     Some(Call { goal, extra, barrier, ..call })

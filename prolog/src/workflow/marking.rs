@@ -75,6 +75,9 @@ impl Marker<'_> {
                 self.choice([&args[0], &args[1], otherwise], level)
             }
             ("->", [condition, then]) => self.choice([condition, then, &no], level),
+            ("\\+", [inner]) if let Some(forall) = self.as_forall(inner) => {
+                self.goal(&forall, level)
+            }
             ("\\+" | "not", [condition]) => self.choice([condition, &no, &yes], level),
             ("once", [condition]) => self.choice([condition, &yes, &no], level),
             ("ignore", [condition]) => self.choice([condition, &yes, &yes], level),
@@ -102,6 +105,18 @@ impl Marker<'_> {
                 self.mark(self.so_far.finalize(), line, call)
             }
         }
+    }
+
+    /// Returns the call of `forall/2` that a library may have expanded into the negation of this goal, if its action waits.
+    fn as_forall(&self, negated: &Term) -> Option<Term> {
+        let (Some((",", 2)), [condition, last]) = (negated.predicate(), arguments(negated)) else {
+            return None;
+        };
+        let (Some(("\\+", 1)), [action]) = (last.predicate(), arguments(last)) else { return None };
+        let is_it = !self.may_wait(condition)
+            && self.source.goal_waits(self.module, action) == Waits::Yes
+            && self.source.resolve(self.module, ("forall", 2)).is_none();
+        is_it.then(|| Term::structure("forall", [condition.clone(), action.clone()]))
     }
 
     fn choice(&mut self, [condition, then, otherwise]: [&Term; 3], level: usize) -> Term {

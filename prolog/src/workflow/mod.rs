@@ -3,11 +3,14 @@
 //! An engine sends all clauses to a `Source`. That finds the predicates that may wait, reports waits that cannot work, and
 //! marks the others with their places.
 
+pub mod branch;
 mod brief;
 pub mod calls;
 mod marking;
+pub mod parts;
 mod problems;
 mod source;
+mod tokens;
 
 pub(crate) use brief::brief;
 pub(crate) use source::{Clause, Compiled, Source};

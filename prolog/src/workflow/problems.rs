@@ -58,8 +58,9 @@ impl Source {
             }
             Some((">>" | "\\", _)) => "in a lambda: give that goal a predicate of its own".to_owned(),
             Some(("*->", _)) => "in the condition of `*->`: use `->`".to_owned(),
-            Some((name @ ("findall" | "forall" | "bagof" | "setof" | "aggregate_all"), arity)) => format!(
-                "inside {name}/{arity}: collect the items first, then use maplist/2,3 or await_all/1"
+            Some(("forall", _)) => "in the condition of forall/2: wait first, or in its action".to_owned(),
+            Some((name @ ("findall" | "bagof" | "setof" | "aggregate_all"), arity)) => format!(
+                "inside {name}/{arity}: collect the items first, then use forall/2, maplist/3 or await_all/1"
             ),
             Some((name, arity)) => format!("inside {name}/{arity}: move the wait out of it"),
             None if (&*of.name, of.arity) == ("on", 1) => {
@@ -75,7 +76,7 @@ impl Source {
     }
 }
 
-const LOST_CHOICE: &str = "a wait discards choice points, so the alternative is not tried after this timeout: write \
+const LOST_CHOICE: &str = "a wait discards choice points, so this timeout parks the workflow: write \
      `( await_signal(…) -> Then ; Else )`";
 
 fn conjuncts(mut goal: &Term) -> Vec<&Term> {
@@ -95,5 +96,6 @@ fn before_cut(body: &Term) -> Option<Vec<&Term>> {
 }
 
 fn has_timeout(goal: &Term) -> bool {
-    goal.predicate() == Some(("await_signal", 2)) && arguments(goal)[1] != Term::EMPTY
+    matches!(goal.predicate(), Some(("await_signal" | "await_until", 2)))
+        && arguments(goal)[1] != Term::EMPTY
 }

@@ -1,7 +1,7 @@
 //! The predicates of a program, and which of them wait.
 
 use super::MAIN;
-use super::calls::{Call, calls, is_wait, is_word};
+use super::calls::{Call, acts_outside, calls, is_wait, is_word, is_write};
 use crate::terms::arguments::arguments;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
@@ -34,7 +34,10 @@ pub(crate) struct Predicate {
     /// Whether only the engine can run it, as a dynamic or tabled one.
     pub(crate) is_opaque: bool,
     pub(crate) is_exported: bool,
+    pub(crate) is_replicated: bool,
     pub(super) waits: Waits,
+    /// Whether it may do what no rollback undoes.
+    acts: bool,
     /// The clauses for the interpreter.
     pub(super) rules: Vec<Term>,
 }
@@ -136,6 +139,35 @@ impl Source {
         }
     }
 
+    fn acts(&self, call: &Call<'_>) -> bool {
+        let written = || call.goal.parts().next().and_then(Term::predicate);
+        call.key().is_some_and(|key| {
+            acts_outside(key.0) || is_write(key) && written().is_some_and(|it| self.is_local(it))
+        })
+    }
+
+    /// Whether only this engine has the clauses of such a head.
+    pub(crate) fn is_local(&self, key: (&str, usize)) -> bool {
+        key != (":", 2)
+            && !self.resolve(MAIN, key).is_some_and(|n| self.predicates[n].is_replicated)
+    }
+
+    fn find_acting(&mut self) {
+        let (mut callers, mut found) = (vec![Vec::new(); self.predicates.len()], Vec::new());
+        for (n, it) in self.predicates.iter().enumerate() {
+            for call in it.clauses.iter().flat_map(|clause| self.calls(&it.module, &clause.body)) {
+                match self.callee(&call) {
+                    Some(callee) => callers[callee].push(n),
+                    None => found.extend(self.acts(&call).then_some(n)),
+                }
+            }
+        }
+        while let Some(n) = found.pop() {
+            self.predicates[n].acts = true;
+            found.append(&mut callers[n]);
+        }
+    }
+
     /// Prepares the clauses of the predicates that wait, and drops all others. `text_of` returns the text of a file.
     pub(crate) fn compile<'a>(mut self, text_of: impl Fn(&str) -> Option<&'a str>) -> Compiled {
         let clauses =
@@ -143,6 +175,7 @@ impl Source {
         let triggers = clauses.iter().flat_map(|it| arguments(&it.head));
         let handlers = triggers.filter(|it| it.predicate().is_none_or(|of| of == ("workflow", 2)));
         let handlers = handlers.cloned().collect();
+        self.find_acting();
         for n in 0..self.predicates.len() {
             if self.predicates[n].waits > Waits::Never {
                 self.predicates[n].rules = self.marked(&self.predicates[n], &text_of);
@@ -154,7 +187,7 @@ impl Source {
 }
 
 impl Compiled {
-    /// Returns how the interpreter solves a goal: by its `rules`, as a `word` of its own, or as a `plain` call. `meta(Modes)`
+    /// Returns how the interpreter solves a goal: by its `rules`, as a `word` of its own, or as a `plain`, `acting` or `write` call. `meta(Modes)`
     /// stands for the rules of a meta-predicate in another module.
     pub(crate) fn kind(&self, module: &str, key: (&str, usize)) -> Term {
         let Source { predicates, modes, main, .. } = &self.source;
@@ -165,6 +198,9 @@ impl Compiled {
                 modes.map_or(Term::atom("rules"), |it| Term::structure("meta", [it.clone()]))
             }
             None if is_word(key) => Term::atom("word"),
+            Some(own) if own.acts => Term::atom("acting"),
+            None if acts_outside(key.0) => Term::atom("acting"),
+            None if is_write(key) => Term::atom("write"),
             _ => Term::atom("plain"),
         }
     }

@@ -50,6 +50,7 @@ mod tables;
 mod template;
 mod terms;
 mod workarounds;
+mod workflows;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
@@ -131,6 +132,7 @@ fn main() -> ExitCode {
         template::TESTS,
         terms::TESTS,
         workarounds::TESTS,
+        workflows::TESTS,
     ]
     .concat();
     let on_swi = all.iter().filter(|(name, _)| swi::is_shared(name)).chain(swi::TESTS);

@@ -1,12 +1,16 @@
 //! A node with one engine, and with one space in memory.
 
+mod options;
+
+pub(crate) use options::{COPY_AFTER, Options};
+
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{Read, Seek};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use synod_core::apply::{self, Change, Refusal, State};
 use synod_core::command::{Claim, Command, Declaration, Mode, Op, Origin, Transaction};
@@ -39,6 +43,8 @@ pub(crate) struct Node {
     stderr: File,
     batch: u64,
     goal: u64,
+    /// The time of the commands from now on.
+    pub(crate) time: u64,
     /// Whether the engine is to find where handlers fail.
     pub(crate) locates: bool,
     /// Whether triggers are those of a replay.
@@ -87,51 +93,6 @@ pub(crate) fn either<T>(scryer: T, swi: T) -> T {
 /// Returns a program whose strings are lists of characters on both machines.
 pub(crate) fn with_chars(program: &str) -> String {
     format!("{}{program}", either("", ":- set_prolog_flag(double_quotes, chars). "))
-}
-
-/// The default of [`Options::copy_after`].
-pub(crate) static COPY_AFTER: AtomicU64 = AtomicU64::new(0);
-
-pub(crate) struct Options {
-    pub(crate) role: Role,
-    pub(crate) limits: Limits,
-    pub(crate) copy_after: u64,
-    pub(crate) evaluates: bool,
-    pub(crate) letters: bool,
-    pub(crate) alias: Option<Alias>,
-    pub(crate) sandbox: Sandbox,
-    /// The initial facts, in a base file.
-    pub(crate) facts: Vec<Term>,
-    pub(crate) files: Vec<(&'static str, Vec<u8>)>,
-    /// Answers to `Ask`, in order.
-    pub(crate) replies: Vec<Result<Term, Term>>,
-    /// The file whose path is the reply to a request for a module.
-    pub(crate) module: Option<&'static str>,
-    /// The name of a less capable kernel ([`super::sandbox`]).
-    pub(crate) kernel: Option<&'static str>,
-}
-
-impl Options {
-    pub(crate) fn agent() -> Self {
-        Self {
-            role: Role::Agent { name: "anna".into(), epoch: 1, first: true },
-            limits: Limits { time_ms: 45_000, memory_bytes: 0, inferences: 0 },
-            copy_after: COPY_AFTER.load(Ordering::Relaxed),
-            evaluates: true,
-            letters: false,
-            alias: None,
-            sandbox: Sandbox { on: true, read: vec![], write: vec![], net: false },
-            facts: vec![],
-            files: vec![],
-            replies: vec![],
-            module: None,
-            kernel: None,
-        }
-    }
-
-    pub(crate) fn side() -> Self {
-        Self { role: Role::Side { agent: "anna".into(), lasting: false }, ..Self::agent() }
-    }
 }
 
 pub(crate) fn term(text: &str) -> Term {
@@ -191,6 +152,7 @@ impl Node {
             stderr,
             batch: 0,
             goal: 0,
+            time: 1,
             locates: false,
             is_fixed: false,
             is_restricted: false,
@@ -247,6 +209,18 @@ impl Node {
         };
         node.send(&ToEngine::Start { start: Box::new(start) });
         node
+    }
+
+    /// Replaces the engine by one with another program, as a deployment does.
+    pub(crate) fn reload(&mut self, program: &str, options: Options) {
+        let new = Self::launch(program, options);
+        (self.engine, self.folder, self.stderr) = (new.engine, new.folder, new.stderr);
+        self.frames.clear();
+        assert!(matches!(self.next_frame(), FromEngine::Loaded { .. }), "{}", self.stderr());
+    }
+
+    pub(crate) fn changes_after(&self, index: u64) -> &[Change] {
+        &self.changes[self.changes.partition_point(|change| change.index <= index)..]
     }
 
     pub(crate) fn folder(&self) -> PathBuf {
@@ -351,9 +325,15 @@ impl Node {
 
     pub(crate) fn changes_since(&self, since: u64) -> Changes {
         let mut w = Writer::new();
-        let from = self.changes.partition_point(|change| change.index <= since);
-        self.changes[from..].iter().for_each(|change| change.write(&mut w));
-        Changes { to: self.state.index(), more: false, base: None, sequence: w.into_vec(), time: 0 }
+        self.changes_after(since).iter().for_each(|change| change.write(&mut w));
+        Changes {
+            to: self.state.index(),
+            more: false,
+            base: None,
+            sequence: w.into_vec(),
+            time: 0,
+            level: 4,
+        }
     }
 
     fn decide(&mut self, mut draft: Draft) -> Outcome {
@@ -385,7 +365,7 @@ impl Node {
         self.seq += 1;
         let origin = Origin::Session { id: self.session, seq: self.seq, acked: self.seq - 1 };
         let transaction = Transaction::new(origin, version, reads, ops);
-        let applied = self.state.apply(1, &Command::Transact(transaction).encode());
+        let applied = self.state.apply(self.time, &Command::Transact(transaction).encode());
         self.changes.extend(applied.change);
         applied.outcome
     }
@@ -456,7 +436,8 @@ impl Node {
     /// Handles events after a frame that had no room for any change.
     pub(crate) fn events_before_changes(&mut self, texts: &[&str]) {
         self.expect_next();
-        let changes = Changes { to: 0, more: true, base: None, sequence: Vec::new(), time: 0 };
+        let changes =
+            Changes { to: 0, more: true, base: None, sequence: Vec::new(), time: 0, level: 4 };
         let items = texts.iter().map(|text| self.event(text)).collect();
         self.send_batch(changes, items);
         self.wait_for_next();

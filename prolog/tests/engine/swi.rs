@@ -20,7 +20,7 @@ crate::tests! {
 }
 
 /// The modules whose tests run on both machines.
-const SHARED: &str = "agent conversions counters deaths docs explanations facts groups invariants kept_tables line_ends members oracle queries records table_order tables terms";
+const SHARED: &str = "workflows agent conversions counters deaths docs explanations facts groups invariants kept_tables line_ends members oracle queries records table_order tables terms";
 /// How the names of their tests begin that are about Scryer's own messages, libraries or weaknesses.
 const FOR_SCRYER: &str = "the_program_may_change_how_strings a_load_that_runs_away memory_without_end renewal_is_asked \
     a_panic_of the_examples_of_library_cbor the_checker_answers the_evaluator_computes what_synod_0_3 a_check_of_a_range a_program_has_the_same_clauses answers_are_those_of_scryer \

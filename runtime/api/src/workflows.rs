@@ -175,6 +175,12 @@ pub struct WorkflowInfo {
     pub signals: Vec<String>,
     /// The commands and signals that the agent has yet to read.
     pub mail: Vec<String>,
+    /// The dead letters that are its steps. It waits for their retry.
+    #[serde(default)]
+    pub dead_letters: Vec<WorkflowLetter>,
+    /// Why a fix may not have reached it, if it is parked again after a resume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchanged: Option<String>,
     /// Its last steps, the oldest first.
     pub timeline: Vec<WorkflowStep>,
     /// Whether items of these lists are left out.
@@ -204,6 +210,18 @@ pub struct WorkflowResult {
     pub value: serde_json::Value,
     /// When it has ended (RFC 3339, UTC).
     pub time: String,
+    /// The signals that no wait has taken.
+    #[serde(default)]
+    pub untaken_signals: Vec<String>,
+}
+
+/// A step of a workflow that the agent could not take.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct WorkflowLetter {
+    /// The position of the dead letter.
+    pub position: String,
+    /// Why it is one.
+    pub reason: String,
 }
 
 /// A goal of a workflow that waits.
@@ -233,6 +251,9 @@ pub struct WorkflowBranch {
     /// The error that has parked it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parked: Option<String>,
+    /// How `await_all/1` or `await_first/1` will end, once the branches that are left have stopped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub decided: Option<String>,
     /// The clause that waits, and then its callers. One that is in its last call is not kept.
     pub clauses: Vec<WorkflowClause>,
 }

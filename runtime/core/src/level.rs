@@ -16,8 +16,10 @@ impl Level {
     pub const SECOND: Self = Self(2);
     /// Changes how activities end and are retried; `docs/reference/formats.md` has the list.
     pub const THIRD: Self = Self(3);
+    /// Adds compressed transactions, and the second version of workflows.
+    pub const FOURTH: Self = Self(4);
     /// The highest level that this build supports.
-    pub const SUPPORTED: Self = Self::THIRD;
+    pub const SUPPORTED: Self = Self::FOURTH;
 
     /// Fails if this build does not support the level.
     pub fn supported(self) -> Result<Self, TooNew> {

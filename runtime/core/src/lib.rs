@@ -6,6 +6,7 @@ pub mod apply;
 mod change;
 pub mod command;
 pub mod datagrams;
+pub mod deflate;
 pub mod disk_forecast;
 pub mod export;
 pub mod group;

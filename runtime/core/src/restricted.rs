@@ -6,6 +6,7 @@ use crate::command::{Command, Op};
 use crate::kb::{End, Indicator};
 use crate::migration::MARKS;
 use crate::receipt::Kind;
+use crate::runs::NEXT_ID;
 use crate::subject::{DECLARED, FORGOTTEN, KEYS};
 use bytes::Bytes;
 use synod_term::shape;
@@ -16,7 +17,8 @@ pub const TEXTS: &str = "$synod_module";
 pub const PLACED_TEXT: &str = "agent:";
 
 /// Reserved predicates whose facts it may add and remove: those of its agents, imports and private networks.
-const CHANGED: [&str; 7] = [KEYS, STORED, DIALECT, "$import", "$migrating", "$net", "$net_key"];
+const CHANGED: [&str; 8] =
+    [NEXT_ID, KEYS, STORED, DIALECT, "$import", "$migrating", "$net", "$net_key"];
 /// The same, by the beginning of their names.
 const CHANGED_FOR_EACH: [&str; 3] = [MARKS, "$rebuilt:", "$rebuilder:"];
 /// Those whose facts it may only add. Without them, personal data would be written in the clear again.
@@ -55,7 +57,7 @@ pub fn may_propose(command: &Bytes) -> bool {
 
 /// Whether nodes keep their own records in the predicates of a name. No program may declare those.
 pub fn is_of_nodes(name: &str) -> bool {
-    name.starts_with(OF_THE_SPACE) || ADDED.contains(&name)
+    name.starts_with(OF_THE_SPACE) || ADDED.contains(&name) || name == NEXT_ID
 }
 
 fn may_do(op: &Op) -> bool {
@@ -95,7 +97,8 @@ mod tests {
     use synod_term::Term;
 
     /// Each predicate, and whether a restricted member may assert and retract its facts.
-    const PREDICATES: [(&str, bool, bool); 20] = [
+    const PREDICATES: [(&str, bool, bool); 21] = [
+        ("$next_id", true, true),
         ("price", true, true),
         ("rebuild:till:price", true, true),
         ("$keys", true, true),

@@ -21,6 +21,9 @@ const ACTED: i64 = 2;
 /// The ids of `new_id/1` are below this one. Runs that commit nothing make theirs up from here on.
 pub const FIRST_UNSTORED_ID: u64 = 9_000_000_000_000_000;
 
+/// The predicate with the first id that no node has reserved, in a space that was restored or recovered.
+pub const NEXT_ID: &str = "$next_id";
+
 /// What has run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {

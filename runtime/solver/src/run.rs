@@ -193,7 +193,7 @@ impl Run {
             let instruction = &program.code[self.instruction];
             self.instruction += 1;
             self.steps += 1;
-            if self.is_spent() {
+            if self.is_spent() || self.steps.is_multiple_of(1024) && !world.may_go_on() {
                 return Err(Beyond);
             }
             let goes_on = match instruction {

@@ -72,6 +72,14 @@ pub trait World {
     fn is_goal_typed(&self) -> bool {
         true
     }
+    /// Whether what the goal prints now is to be shown.
+    fn shows_output(&self) -> bool {
+        true
+    }
+    /// Is asked after every 1,024 instructions. The goal is beyond the solver if it may not go on.
+    fn may_go_on(&mut self) -> bool {
+        true
+    }
     /// Performs an effect, by its host call.
     fn perform(&mut self, _request: Term) -> Result<(), Beyond> {
         Err(Beyond)

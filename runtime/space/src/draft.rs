@@ -64,7 +64,10 @@ pub async fn commit_or_find(
             Origin::Sessions(numbers)
         }
     };
-    let mut command = Command::Transact(Transaction { origin, version, reads, ops, on_commit });
+    let mut command = Command::Transact(Transaction {
+        on_commit,
+        ..Transaction::new(origin, version, reads, ops)
+    });
     if let Err(e) = command.check_terms() {
         let why = format!("a term is not in canonical form: {e}");
         return Ok(Committed::Refused(error(Code::Refused, why)));

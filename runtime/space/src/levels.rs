@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_core::member::Input;
-use synod_store::folder::require_level;
+use synod_store::folder::{is_from_copy, require_level};
 
 use tokio::sync::oneshot;
 
@@ -80,6 +80,12 @@ impl Space {
         promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
         let raise = Command::Raise { level, last_id: membership.last_id() };
         self.enqueue(raise.encode(), Reply::Once(oneshot::channel().0))
+    }
+
+    /// Whether another history of the space may have had commands at the indexes that come next: it was restored or recovered.
+    pub fn may_reuse_indexes(&self) -> bool {
+        self.inner.shared.membership().generation() > 0
+            || is_from_copy(self.inner.shared.disk().root())
     }
 
     /// Tells the other members whether this node has committed writes that the space has lost.

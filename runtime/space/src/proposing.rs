@@ -9,6 +9,7 @@ use std::time::Instant;
 use synod_api::{Code, ErrorBody, Reason, error};
 use synod_core::apply::Refusal;
 use synod_core::command::Command;
+use synod_core::level::Level;
 use synod_core::member::Input;
 use synod_core::runs::encode_fitted;
 use synod_core::subject::SealError;
@@ -31,7 +32,10 @@ impl Space {
         reply: Reply,
     ) -> Result<(), NotProposed> {
         self.check_proposer(&command)?;
-        let command = self.sealed(command)?;
+        let mut command = self.sealed(command)?;
+        if self.level() >= Level::FOURTH {
+            command = Command::compressed_if_of_workflows(command);
+        }
         self.provide_level(&command)?;
         self.enqueue(command, reply)
     }

@@ -380,6 +380,13 @@ pub fn genesis_id(folder: &Path) -> Result<[u8; 32], FolderError> {
     id_of(&path, &bytes)
 }
 
+/// Whether a space has begun from a backup, an export or a copy of a folder. Its original may have come further.
+pub fn is_from_copy(folder: &Path) -> bool {
+    let genesis = fs::read(folder.join("genesis.json")).ok();
+    let genesis = genesis.and_then(|it| serde_json::from_slice::<serde_json::Value>(&it).ok());
+    genesis.is_some_and(|it| it.get("imported").is_some()) || folder.join(files::RESTORED).exists()
+}
+
 /// Writes the genesis of an imported space to an empty folder.
 pub fn write_imported(folder: &Path, name: &str, id: [u8; 32]) -> Result<(), FolderError> {
     let genesis = Genesis::Imported { name: name.to_owned(), imported: hex(&id) };

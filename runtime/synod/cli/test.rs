@@ -6,14 +6,15 @@ use super::foreground::NodeArgs;
 use super::project::{self, Project};
 use clap::Args;
 use serde_json::{Value, json};
+use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_agents::scratch::Files;
 use synod_agents::{choice, sources};
 use synod_api::{
-    AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, ModuleText, PublishRequest,
-    RunRequest,
+    AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, LogLine, ModuleText,
+    PublishRequest, RunRequest,
 };
 use synod_cli::{
     CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client, encode,
@@ -151,7 +152,11 @@ impl Test {
             if self.name.as_ref().is_some_and(|part| !name.contains(part.as_str())) {
                 continue;
             }
-            let (why, output) = match ask(client, format!("synod_test:tested({n}, X)")).await {
+            let tested = tokio::select! {
+                tested = ask(client, format!("synod_test:tested({n}, X)")) => tested,
+                never = show_progress(client, name), if !out.is_json() => match never {},
+            };
+            let (why, output) = match tested {
                 Ok((why, output)) => (why.as_str().unwrap_or_default().to_owned(), output),
                 // A test that loops ends its engine. The next one gets another.
                 Err(CallError::ErrorReply(e)) if matches!(e.code, Code::Engine | Code::Halted) => {
@@ -198,6 +203,21 @@ impl Test {
         }
         Ok(if failed == 0 { Verdict::Yes } else { Verdict::No })
     }
+}
+
+/// Prints how far a long `explore/2` has got. The test does not depend on that, so errors are ignored.
+async fn show_progress(client: &Client, test: &str) -> Infallible {
+    // Most tests have ended by then, and no search has said anything yet.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let path = format!("/v1/agents/{AGENT}/logs?tail=0&follow=true");
+    if let Ok(mut lines) = client.get_events::<LogLine>(&path).await {
+        while let Ok(Some(line)) = lines.next().await {
+            if line.level == "stderr" && line.text.starts_with("explore: ") {
+                eprintln!("{test}: {}", line.text);
+            }
+        }
+    }
+    std::future::pending().await
 }
 
 /// Names the tested file in place of the temporary program that loads it.

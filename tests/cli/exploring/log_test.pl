@@ -35,7 +35,7 @@ test(tolerated) :- explore([event(a-(\+ saw(b))), event(b)], [may_fail(event(a-_
 test(retries) :- start_activity(r, true, []), explore([], [result(r, error(busy)), result(r, ok(1)), finally(seen(r))]).
 test(ticks) :- every(1, t), schedule_event(after(86400), d), explore([], [finally(saw(d))]).
 test(swept) :- schedule_event(every(60), quiet(retractall(saw(a)))), explore([event(a)], [finally(\+ saw(_))]).
-test(bounded) :- start_activity(r, true, []), every(1, t), explore([], [result(r, ok(1)), steps(2), states(5)]).
+test(bounded) :- start_activity(r, true, []), every(1, t), explore([], [result(r, ok(1)), always(\+ ( saw(X), X == none )), steps(2), states(5)]).
 
 test(no_result) :- explore([do(a, start_activity(r, true, []))], [result(other, ok(1))]).
 test(no_end) :- start_activity(r, true, []), explore([], [result(r, error(busy))]).

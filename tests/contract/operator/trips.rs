@@ -11,6 +11,10 @@ use serde_json::json;
 use std::time::Instant;
 
 const PROGRAM: &str = include_str!("../../../examples/trip.pl");
+/// A child of each trip, which outlives one that is approved, and is cancelled with any other.
+const GUIDE: &str = "
+guide(Id) :- await_until(approved(Id, _), []), forall(member(What, [map, tips]), ask([send, What, Id], _)).
+";
 /// How a trip ends, by its number modulo 4.
 const ENDS: [&str; 4] =
     ["ok(_)", "error(cancelled)", "error(response(409, _, _))", "error(not_approved)"];
@@ -39,8 +43,10 @@ pub(super) fn answer(calls: &[Call]) -> &'static str {
 
 /// Writes the example with predicates of the agent's own, and a fact for each end. Every other edition has partitions.
 fn write(round: &Round<'_>, name: &str, edition: usize) -> String {
-    let mut text = PROGRAM.to_owned();
+    let mut text = format!("{PROGRAM}{GUIDE}");
     for (old, new) in [
+        ("workflow(trip/2)", "workflow([trip/2, guide/1])"),
+        ("book(flight,", "start_workflow(guide(Id), guide(Id), [child(true)]), book(flight,"),
         ("agency(_, Seconds)", "( Id mod 4 =:= 3 -> Seconds = 1 ; Seconds = 3600 )"),
         (
             "agency(Url, _)",
@@ -140,8 +146,10 @@ pub(super) fn check(round: &mut Round<'_>) -> Checked {
 fn wait_for_ends(round: &Round<'_>, name: &str, ids: &[u64]) -> Checked {
     let ended = |id: &u64| {
         let (end, approvals) = (ENDS[*id as usize % 4], u8::from(id.is_multiple_of(4)));
+        let guide = ENDS[usize::from(approvals == 0)];
         format!(
-            "workflow_status(trip({id}), {end}), count_facts({name}_ended({id}), 1), \
+            "workflow_status(trip({id}), {end}), workflow_status(guide({id}), {guide}), \
+             count_facts({name}_ended({id}), 1), \
              count_facts({name}_approved({id}, ada), {approvals})"
         )
     };
@@ -160,9 +168,14 @@ fn audit(round: &Round<'_>, id: u64) -> Checked {
     let booked = parts.map(|it| keys(&format!("book/{it}")));
     let cancelled = parts.map(|it| keys(&format!("cancel/{it}")));
     let seen = (booked, cancelled, keys("remind/manager"));
+    let sent = ["send/map", "send/tips"].map(keys);
+    Rule::Once.demand(sent == [usize::from(id.is_multiple_of(4)); 2], || {
+        format!("the guide of trip {id} has sent {sent:?}")
+    })?;
     let expected = match id % 4 {
         0 => ([1; 3], [0; 3], 0),
-        1 if booked == [1, 0, 0] => (booked, booked, 0),
+        // A withdrawal leaves out the bookings that have not begun.
+        1 if matches!(booked, [0, 0, 0] | [1, 0 | 1, 0 | 1]) => (booked, booked, 0),
         1 => ([1; 3], [1; 3], 0),
         2 => ([1; 3], [1, 1, 0], 0),
         _ => ([1; 3], [1; 3], 1),

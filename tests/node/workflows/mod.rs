@@ -1,8 +1,16 @@
 //! Workflows on real nodes, on both engines.
 
+mod cancels;
+mod history;
+mod keys;
+mod signals;
+mod sizes;
+mod waits;
+
+use crate::provider::Provider;
 use crate::support::has_swi;
-use crate::world::{Node, World, wait_for};
-use serde_json::json;
+use crate::world::{Node, World, json_lines, wait_for};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const HELPERS: &str = "
@@ -28,6 +36,23 @@ fn transact(node: &Node, goal: &str) {
     assert_eq!(answer["succeeded"], true, "{goal}: {answer}");
 }
 
+/// Starts a node that has the agent, and waits until that runs.
+fn up_again(world: &World, args: &[&str]) -> Node {
+    let node = world.up(args);
+    wait_for("the agent", || node.agent_if_any("a")["state"] == "running");
+    node
+}
+
+fn shown(world: &World, key: &str) -> Value {
+    json_lines(&world.run_ok(["workflow", "show", key, "--json"])).remove(0)
+}
+
+/// Completes a program with `post(+Path, +Options)`, which waits for a request to the provider.
+fn posting(provider: &Provider, program: &str) -> String {
+    let request = format!("http(\"http://{}\", [method(post), path(Path)])", provider.place);
+    format!("{HEAD}{program}\npost(Path, Options) :- await_activity({request}, Options, _).")
+}
+
 #[test]
 fn waits_work_in_all_control_constructs() {
     let with_module = include_str!("control.pl");
@@ -48,6 +73,19 @@ fn waits_work_in_all_control_constructs() {
             node.log("a")
         );
         assert_eq!(node.letters("a").len(), 0);
+        for (case, error) in [
+            ("no_choice_left", "permission_error(backtrack,member/2,wait(tick/0,'a.pl':"),
+            ("double_negation", "permission_error(backtrack,member/2,wait(tick/0,"),
+            ("searching_condition", "permission_error(backtrack,member/2,wait(tick/0,"),
+            ("caught_choice", "permission_error(backtrack,between/3,wait(late/0,"),
+            ("cut_stays_in_call", "permission_error(backtrack,cut_in_call/1,wait(tick/0,"),
+            ("later_solution", "permission_error(backtrack,paid/3,wait(tick/0,"),
+            ("swallowed_limit", "permission_error(backtrack,swallows/0,wait(late/0,"),
+            ("end_unknown", "existence_error(workflow,nobody)"),
+        ] {
+            let parked = shown(&world, case)["branches"][0]["parked"].to_string();
+            assert!(parked.contains(error), "{engine}: {case} is parked after {parked}");
+        }
     }
 }
 
@@ -70,8 +108,7 @@ fn sagas_have_exact_counts_after_a_crash_and_leave_nothing() {
         );
         node.wait_query("a", "once(done(_, first))");
         node.kill();
-        let node = world.up(&[]);
-        wait_for("the agent", || node.agent_if_any("a")["state"] == "running");
+        let node = up_again(&world, &[]);
         node.wait_query(
             "a",
             "count_facts(done(_, end), 60), \\+ ( between(1, 60, N), workflow_status(N, _) )",
@@ -93,7 +130,9 @@ fn a_loop_needs_constant_space_and_stays_in_the_evaluator() {
     let sizes = [200, 400].map(|last| {
         transact(&node, "forall(between(1, 200, _), signal_workflow(k, next))");
         node.wait_query("a", &format!("done({last}, _)"));
-        world.run(["facts", "'workflow:a'(_, _, _)"]).stdout.len()
+        // A branch has a digest of its signals, whose digits vary in number.
+        let facts = world.run(["facts", "'workflow:a'(_, _, _)"]).stdout;
+        facts.bytes().filter(|it| !it.is_ascii_digit()).count()
     });
     assert!(sizes[0] > 0 && sizes[0] == sizes[1], "{sizes:?}");
     let fallbacks = node.agent("a")["fallbacks"].clone();
@@ -160,6 +199,15 @@ fn a_workflow_is_encrypted_for_the_subject_of_its_key_and_forgotten_with_it() {
         let mut grep = std::process::Command::new("grep");
         let found = grep.args(["-rlE", "erika|mustermann"]).arg(world.path()).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&found.stdout), "");
+        // The log is compressed, so its bytes prove little. An export has no keys, and so shows only what is not sealed.
+        let (copy, keyless) = (world.path().join("log.cbor"), World::new());
+        world.run_ok(["log".as_ref(), "export".as_ref(), copy.as_os_str()]);
+        keyless.run_ok(["log".as_ref(), "import".as_ref(), copy.as_os_str()]);
+        let (open, closed) = (world.run_ok(["log", "show"]), keyless.run_ok(["log", "show"]));
+        assert!(closed.contains("+'workflow:a'('$sealed'("), "{closed}");
+        for secret in ["erika", "mustermann"] {
+            assert!(open.contains(secret) && !closed.contains(secret), "{open}\n{closed}");
+        }
         world.run_ok(["forget", "erika"]);
         transact(&node, "signal_workflow(other, go)");
         node.wait_query(
@@ -201,7 +249,7 @@ e.
             ("8:6", "a/0 is not declared"),
             ("9:21", "goal of an activity"),
             ("11:6", "tabled"),
-            ("12:6", "discards choice points"),
+            ("12:6", "discards choice points, so this timeout parks the workflow"),
         ] {
             let is_it =
                 |line: &str| line.contains(&format!("a.pl:{place}:")) && line.contains(words);

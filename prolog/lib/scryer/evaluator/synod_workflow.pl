@@ -6,3 +6,14 @@ call_goal(Module, Goal) :-
 has_constraints(_) :- fail.
 
 variables(Term, Variables) :- term_variables(Term, Variables).
+
+search(State) :- host(workflow(search), Now), State = Now.
+set_search(State) :- host(workflow(set_search(State)), _).
+
+% The evaluator gives up on a search that takes too long.
+scope_handle(none).
+limit_search(_).
+end_limit.
+flush_search(false).
+
+call_noting_last(_, _, _) :- '$beyond'.

@@ -47,6 +47,10 @@ impl Host {
         Ok(Position { origin, ..Position::new(0, 0, time) })
     }
 
+    pub(super) fn event_seconds(&mut self) -> Result<Term, Ball> {
+        Ok(Term::Float(self.cause()?.time as f64 / 1e6))
+    }
+
     /// Returns the note with the origin of the next event that a handler or an activity broadcasts. With it, the activities
     /// that follow from the event keep their idempotency keys if a restored space repeats the broadcast.
     pub(super) fn next_origin(&mut self) -> Option<Term> {
@@ -120,7 +124,15 @@ impl Host {
             self.run.test_agenda.set(&owner, key, entry);
             return Ok(());
         }
-        let note = entry.map_or_else(|| agenda::cancelled(&owner, key.clone()), Entry::note);
+        let note = match (entry, args) {
+            (None, _) => agenda::cancelled(&owner, key.clone()),
+            (Some(entry), [when, _])
+                if is_of_workflow(key) && when.predicate() == Some(("after", 1)) =>
+            {
+                self.deadline_note(entry)?
+            }
+            (Some(entry), _) => entry.note(),
+        };
         self.write_facts(|facts| facts.note(&note))
     }
 
@@ -172,6 +184,9 @@ impl Host {
         let due = when.first(cause.time).filter(|due| i64::try_from(*due).is_ok());
         let due = due.ok_or_else(|| errors::domain("time_that_comes", rule.clone()))?;
         self.warn_of_pattern(rule);
+        if rule.predicate() != Some(("after", 1)) {
+            self.note_clock_read();
+        }
         let rule = if when.repeats() { rule.clone() } else { Term::atom(ONCE) };
         // The instances of one agent share their schedules.
         let author = self.agent().split('@').next().unwrap_or_default();

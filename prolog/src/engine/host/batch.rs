@@ -434,6 +434,7 @@ impl Host {
         self.batch.callers.begin_handler();
         self.facts.watched.begin_handler();
         self.facts.begin_run();
+        self.forget_steps();
         self.watchdog.start_timer();
     }
 

@@ -173,7 +173,7 @@ impl World for Host {
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
-        if !self.can_keep_call() {
+        if !self.can_keep_call() || self.is_searching() {
             return Err(Beyond);
         }
         self.check_call(false)?;
@@ -184,7 +184,7 @@ impl World for Host {
     }
 
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond> {
-        if !self.can_keep_call() {
+        if !self.can_keep_call() || self.is_searching() {
             return Err(Beyond);
         }
         let found = self.ask_agent(Question::More(call));
@@ -224,6 +224,14 @@ impl World for Host {
         }
         self.request(&name, &mut arguments)?;
         Ok(())
+    }
+
+    fn may_go_on(&mut self) -> bool {
+        self.may_search_on()
+    }
+
+    fn shows_output(&self) -> bool {
+        !self.is_searching()
     }
 
     fn is_goal_typed(&self) -> bool {

@@ -22,6 +22,7 @@ impl Host {
             self.facts.begin();
         }
         self.facts.begin_run();
+        self.forget_steps();
         self.watchdog.start_timer();
         if self.group.is_shared() {
             let longest = self.group.slice.map(|slice| slice * MAX_SLICES);

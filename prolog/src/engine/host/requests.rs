@@ -95,7 +95,10 @@ impl Host {
             ("solves", [name, arity]) => Ok(self.name_goal(&chars(name), arity_of(arity)?)),
             ("self", []) => Ok(Reply::Term(Term::atom(self.agent()))),
             ("node", []) => Ok(Reply::Term(Term::atom(self.start.node.as_str()))),
-            ("event_time", []) => Ok(Reply::Term(Term::Float(self.cause()?.time as f64 / 1e6))),
+            ("event_time", []) => {
+                self.note_clock_read();
+                self.event_seconds().map(Reply::Term)
+            }
             ("test_caller", []) => {
                 Ok(Reply::Term(self.goals.tested_caller.clone().unwrap_or(Term::EMPTY)))
             }

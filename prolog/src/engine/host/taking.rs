@@ -10,7 +10,7 @@ use super::{Host, Reply};
 use crate::engine::run::Phase;
 use crate::frame::{Effect, Trigger};
 use crate::terms::arguments::{arguments, chars, items};
-use crate::terms::errors::Ball;
+use crate::terms::errors::{self, Ball};
 pub(super) use chance::seed;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
@@ -19,6 +19,20 @@ use synod_term::Term;
 pub(super) const MAX_ATTEMPT_CALLS: usize = 4096;
 /// The most things that one run names as unrecorded.
 const MAX_LACKS: usize = 16;
+/// The requests without a key that take something from outside, or act there.
+const TAKES: [&str; 11] = [
+    "call",
+    "call_more",
+    "http",
+    "udp_request",
+    "outside",
+    "addresses",
+    "new_id",
+    "seed",
+    "next_seed",
+    "own_seed",
+    "halt",
+];
 /// The key of `event_time/1`.
 pub(super) const EVENT_TIME: Key = Key::named("event_time");
 
@@ -148,6 +162,9 @@ impl Host {
     /// Does the work of [`Host::request`].
     pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
         self.check_unstored(name, args)?;
+        if self.is_searching() && (TAKES.contains(&name) || key_of(name, args).is_some()) {
+            return Err(errors::permission("call", "outside", Term::atom("search")));
+        }
         // A handler never has claims.
         let is_known = name == "caller_claim" && !self.has_claims();
         let Some(key) = key_of(name, args).filter(|_| !is_known) else {

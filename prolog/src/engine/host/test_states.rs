@@ -2,29 +2,40 @@
 //! since Scryer frees memory only by backtracking.
 
 use super::{Host, Reply};
+use crate::engine::test_actors::{Actors, Thing};
 use crate::engine::test_agenda::TestAgenda;
-use crate::terms::arguments::{arguments, encoded, index, parts, take, unknown};
+use crate::terms::arguments::{arguments, encoded, index, parts, take};
 use crate::terms::errors::{self, Ball};
 use crate::workflow::facts_of;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use synod_core::kb::{End, Indicator};
 use synod_core::transaction::Savepoint;
 use synod_term::{Term, shape};
 
 /// The agent of `synod test`. No other agent may start its time limit anew.
 const TESTED_AGENT: &str = "test";
+const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
 /// All that a step of a test can change in the host.
-struct State {
+pub(super) struct State {
     /// A state shares the unchanged predicates with the state before.
-    facts: BTreeMap<Indicator, Arc<Vec<Bytes>>>,
+    pub(super) facts: BTreeMap<Indicator, Arc<Vec<Bytes>>>,
     agenda: TestAgenda,
-    effects: Vec<Bytes>,
+    pub(super) effects: Vec<Bytes>,
     answers: BTreeMap<Vec<u8>, Term>,
-    last_id: Option<u64>,
+    pub(super) last_id: Option<u64>,
+}
+
+impl State {
+    pub(super) fn copy(&self) -> Self {
+        let (facts, effects, answers) =
+            (self.facts.clone(), self.effects.clone(), self.answers.clone());
+        Self { facts, agenda: self.agenda.snapshot(), effects, answers, last_id: self.last_id }
+    }
 }
 
 /// A running `explore/2`.
@@ -32,12 +43,12 @@ pub(super) struct Search {
     savepoint: Savepoint,
     first: Arc<State>,
     /// The state whose steps are being tried.
-    current: Arc<State>,
+    pub(super) current: Arc<State>,
     /// The bound of `seen`, and so of `queue`.
     max_states: usize,
     seen: BTreeSet<[u8; 32]>,
     /// Each state has the encoded term that the search keeps about it.
-    queue: VecDeque<(State, Bytes)>,
+    pub(super) queue: VecDeque<(State, Bytes)>,
     counts: BTreeMap<Bytes, u64>,
     /// The outlines of the effects that conditions have asked for. Other effects do not tell states apart.
     read_effects: BTreeSet<Vec<String>>,
@@ -45,14 +56,25 @@ pub(super) struct Search {
     is_outdated: bool,
     /// What the test has printed before. What the steps print is dropped.
     output: Vec<u8>,
+    begun: Instant,
+    budget: Duration,
+    next_progress: Duration,
+    pub(super) actors: Actors,
+    /// The writes up to here have been put down to an actor.
+    pub(super) noted: Savepoint,
+    pub(super) has_read_effects: bool,
+    pub(super) final_reads: BTreeSet<Thing>,
+    /// The newest end with its facts in other orders, and the groups that have added these facts.
+    pub(super) fact_orders: Vec<State>,
+    pub(super) final_authors: BTreeSet<usize>,
 }
 
 impl Host {
     pub(super) fn test_states(&mut self, request: Term) -> Result<Reply, Ball> {
         let (name, mut args) = parts(request)?;
         let Some(mut search) = self.search.take() else {
-            if let ("begin", [max_states]) = (&*name, &*args) {
-                self.begin_search(index(max_states)?)?;
+            if let ("begin", [max_states, seconds]) = (&*name, &*args) {
+                self.begin_search(index(max_states)?, Duration::from_secs(index(seconds)? as u64))?;
             }
             return Ok(Reply::Done);
         };
@@ -61,11 +83,12 @@ impl Host {
         reply
     }
 
-    fn begin_search(&mut self, max_states: usize) -> Result<(), Ball> {
+    fn begin_search(&mut self, max_states: usize, budget: Duration) -> Result<(), Ball> {
         if !self.run.is_in_test_body() || self.agent() != TESTED_AGENT {
             return Err(misplaced());
         }
         let first = Arc::new(self.test_state(None)?);
+        self.facts.allow_copies(false);
         self.search = Some(Box::new(Search {
             savepoint: self.facts.savepoint(),
             current: Arc::clone(&first),
@@ -77,6 +100,15 @@ impl Host {
             read_effects: BTreeSet::new(),
             is_outdated: false,
             output: self.output.drain(),
+            begun: Instant::now(),
+            budget,
+            next_progress: PROGRESS_PERIOD,
+            actors: Actors::default(),
+            noted: self.facts.savepoint(),
+            has_read_effects: false,
+            final_reads: BTreeSet::new(),
+            fact_orders: Vec::new(),
+            final_authors: BTreeSet::new(),
         }));
         Ok(())
     }
@@ -93,6 +125,7 @@ impl Host {
             // `key` is what the search itself knows of the state.
             ("visit", [key]) => {
                 let state = self.test_state(Some(&search.current))?;
+                self.take_uses(search);
                 let digest = search.digest(&state, key)?;
                 if search.seen.contains(&digest) {
                     return word("seen");
@@ -109,7 +142,9 @@ impl Host {
                     *kept = encoded(term)?;
                 }
             }
-            ("next", []) if search.is_outdated => {
+            ("next", []) if search.is_late() => return word("late"),
+            ("next", []) if search.is_outdated || search.actors.has_joined => {
+                search.actors.has_joined = false;
                 (search.seen, search.queue, search.counts, search.is_outdated) = Default::default();
                 search.current = Arc::clone(&search.first);
                 return word("again");
@@ -117,10 +152,12 @@ impl Host {
             ("next", []) => {
                 let Some((state, kept)) = search.queue.pop_front() else { return word("none") };
                 search.current = Arc::new(state);
+                search.show_progress();
                 return spelled(&kept).map(Reply::Term);
             }
-            ("restore", []) => self.restore_test_state(search, &search.current)?,
+            ("restore", []) => self.restore_test_state(search, &Arc::clone(&search.current))?,
             ("reads", [effect]) => {
+                search.has_read_effects = true;
                 search.is_outdated |=
                     search.read_effects.insert(outline(&take(effect).normalized()));
             }
@@ -133,12 +170,13 @@ impl Host {
                 return Ok(Reply::Term(Term::List(all)));
             }
             ("end", []) => {
-                self.restore_test_state(search, &search.first)?;
+                self.restore_test_state(search, &Arc::clone(&search.first))?;
+                self.facts.allow_copies(true);
                 let written =
                     io::stdout().write_all(&search.output).and_then(|()| io::stdout().flush());
                 written.map_err(|why| errors::system(why.to_string()))?;
             }
-            _ => return Err(unknown(name)),
+            (name, args) => return self.use_actors(search, name, args).map(Reply::Term),
         }
         Ok(Reply::Done)
     }
@@ -183,7 +221,11 @@ impl Host {
     }
 
     /// Also starts the time limit anew, which so applies to each step as it does on a node.
-    fn restore_test_state(&mut self, search: &Search, state: &State) -> Result<(), Ball> {
+    pub(super) fn restore_test_state(
+        &mut self,
+        search: &mut Search,
+        state: &State,
+    ) -> Result<(), Ball> {
         self.watchdog.start_timer();
         self.output.drain();
         self.facts.rollback(search.savepoint);
@@ -201,11 +243,31 @@ impl Host {
         self.run.test_agenda = state.agenda.snapshot();
         self.run.test_answers.clone_from(&state.answers);
         self.ids.made_up = state.last_id;
+        self.take_uses(search);
         Ok(())
     }
 }
 
 impl Search {
+    fn is_late(&self) -> bool {
+        let has_more = self.is_outdated || self.actors.has_joined || !self.queue.is_empty();
+        has_more && self.begun.elapsed() > self.budget
+    }
+
+    /// `synod test` shows these lines at once, and all other output after the test.
+    fn show_progress(&mut self) {
+        let elapsed = self.begun.elapsed();
+        if elapsed >= self.next_progress {
+            self.next_progress = elapsed + PROGRESS_PERIOD.max(elapsed / 5);
+            let (seconds, most) = (elapsed.as_secs(), self.budget.as_secs());
+            let (states, left) = (self.seen.len(), self.queue.len());
+            _ = writeln!(
+                io::stderr(),
+                "explore: {seconds} of at most {most} s, states {states}, still to try {left}"
+            );
+        }
+    }
+
     /// Encoded terms say where they end, so only the lists need their lengths.
     fn digest(&self, state: &State, key: &Term) -> Result<[u8; 32], Ball> {
         let mut hasher = blake3::Hasher::new();

@@ -1,16 +1,26 @@
 //! The requests of the interpreter of workflows.
 
+mod alternatives;
 mod loading;
+mod mail;
 mod slots;
+mod steps;
 
 use super::{Host, Reply};
 use crate::frame::{Effect, Trigger};
-use crate::terms::arguments::{arguments, chars, encoded, index, indicator, parts};
+use crate::terms::arguments::{arguments, chars, encoded, index, indicator, parts, take};
 use crate::terms::errors::{self, Ball};
+use crate::workflow::branch::exceeds;
 use crate::workflow::{Compiled, Source, brief};
 use synod_core::agenda::workflow_in;
+use synod_core::level::Level;
 use synod_core::subject::Declared;
-use synod_term::{Term, shape, spelling};
+use synod_term::{MAX_TERM_BYTES, Term, shape, spelling};
+
+/// The most bytes of a goal or an outcome, which leaves room for the rest of its fact.
+const MAX_STORED_BYTES: usize = MAX_TERM_BYTES - (24 << 10);
+/// The goal of a workflow that has ended is shortened if it is larger.
+const MAX_SHOWN_BYTES: usize = 4096;
 
 /// The workflows of a program.
 #[derive(Debug, Default)]
@@ -22,6 +32,7 @@ pub(super) struct Workflows {
     facts: String,
     /// The terms of the program that name subjects.
     subjects: Declared,
+    steps: steps::Steps,
 }
 
 impl Host {
@@ -40,6 +51,9 @@ impl Host {
             ("kind", [Term::Atom(module), name, arity]) => {
                 program.kind(module, (&chars(name), index(arity)?))
             }
+            ("is_local", [name, arity]) => {
+                return Ok(program.source.is_local((&chars(name), index(arity)?)).into());
+            }
             ("rules", [Term::Atom(module), name, arity]) => {
                 Term::List(program.rules(module, (&chars(name), index(arity)?)).to_vec())
             }
@@ -48,46 +62,74 @@ impl Host {
             // Short, so that it tells nothing about work that is encrypted.
             ("digest", [term]) => Term::Integer(digest(term)? & 0xffff),
             ("long_digest", [term]) => Term::Integer(digest(term)?),
-            ("may_start", [key, goal]) => {
-                self.check_start(&program.source, key, goal)?;
-                return Ok(Reply::Done);
+            ("fits", [term]) => return Ok((encoded(term)?.len() <= MAX_STORED_BYTES).into()),
+            ("shown", [goal]) if exceeds(goal, MAX_SHOWN_BYTES) => brief(goal),
+            ("shown", [goal]) => take(goal),
+            ("is_current", []) => return Ok(self.has_current_workflows().into()),
+            ("has_holder", []) => {
+                return Ok((self.has_current_workflows() && self.run.recorded.is_none()).into());
             }
+            // No program sees this time, so it is no reason for `explore/2` to try more orders.
+            ("time", []) => self.event_seconds()?,
+            ("is_loaded", []) => return Ok(Reply::Done),
+            ("may_start", [key, goal]) => {
+                return self.check_start(&program.source, key, goal).map(|()| Reply::Done);
+            }
+            ("may_link", [one, other]) => return self.check_link(one, other).map(|()| Reply::Done),
+            ("needs_level", [what]) => return self.check_level(take(what)).map(|()| Reply::Done),
+            ("warn", [how, key, ending]) => {
+                return self.warn(&chars(how), key, ending).map(|()| Reply::Done);
+            }
+            (name @ ("stamp" | "remember" | "recall"), args) => return self.use_memo(name, args),
             (name, args) => return self.carry_out_step(name, args),
         };
         Ok(Reply::Term(term))
     }
 
-    fn carry_out_step(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        match (name, args) {
-            ("is_loaded", []) => {}
-            // A refusal or a broken invariant would otherwise undo the whole handler, and lose its trigger.
-            ("keep", [level]) => {
-                self.check_unrefused()?;
-                self.check_invariants(self.run.nested_since(index(level)?))?;
-                self.run.keep_nested(index(level)?);
-            }
-            ("undo", [level]) => {
-                self.run.refusal = None;
-                self.run.roll_back_nested(&mut self.facts, index(level)?);
-            }
-            ("warn", [how, key, ending]) => {
-                let why = brief(arguments(ending).first().unwrap_or(ending));
-                let text = match &*chars(how) {
-                    "parked" => format!(
-                        "the workflow {key} is parked after {why}: fix the cause, then run `synod workflow resume`"
-                    ),
-                    _ => format!(
-                        "the workflow {key} has ended with error({why}), which no clause of on/1 matches"
-                    ),
-                };
-                self.add_effect(Effect::requested(
-                    "log",
-                    &[Term::atom("warning"), Term::string(text)],
-                )?)?;
-            }
-            (name, args) => return self.use_slot(name, args),
+    fn warn(&mut self, how: &str, key: &Term, ending: &Term) -> Result<(), Ball> {
+        let why = brief(arguments(ending).first().unwrap_or(ending));
+        let text = match how {
+            "parked" => format!(
+                "the workflow {key} is parked after {why}: fix the cause, then run `synod workflow resume`"
+            ),
+            "early" => format!(
+                "the signals for {key} have expired, since no such workflow was started: the first was {why}"
+            ),
+            _ => format!(
+                "the workflow {key} has ended with error({why}), which no clause of on/1 matches"
+            ),
+        };
+        self.add_effect(Effect::requested("log", &[Term::atom("warning"), Term::string(text)])?)
+    }
+
+    /// Whether no member can run Synod 0.4.0, which knows only the first version of workflows.
+    fn has_fourth_level(&self) -> bool {
+        self.facts.level >= Level::FOURTH.0 || self.run.recorded.is_some()
+    }
+
+    /// The same, and not for a past run from before that: the log has only the triggers that it has caused then.
+    fn has_current_workflows(&self) -> bool {
+        let past = self.batch.handled_trigger().and_then(Trigger::position);
+        self.has_fourth_level()
+            && past.is_none_or(|it| !(1..Level::FOURTH.0).contains(&it.committed_level))
+    }
+
+    fn check_level(&self, what: Term) -> Result<(), Ball> {
+        let why = "this needs feature level 4: upgrade all members, then resume the workflow";
+        let formal =
+            Term::structure("permission_error", [Term::atom("use"), Term::atom("feature"), what]);
+        if self.has_fourth_level() {
+            Ok(())
+        } else {
+            Err(Term::structure("error", [formal, Term::atom(why)]))
         }
-        Ok(Reply::Done)
+    }
+
+    fn check_link(&self, one: &Term, other: &Term) -> Result<(), Ball> {
+        self.check_level(Term::atom("linked_workflows"))?;
+        let why = "linked workflows store each other's keys, so these have to name the same subject, or none";
+        let is_same = self.workflows.subject_of(one) == self.workflows.subject_of(other);
+        if is_same { Ok(()) } else { Err(bad_key(other, why)) }
     }
 
     fn check_start(&self, source: &Source, key: &Term, goal: &Term) -> Result<(), Ball> {
@@ -102,8 +144,12 @@ impl Host {
         }
         if has_other {
             let why = "a workflow is erased with the subject of its key: name its subject in the key, and no other one in key or goal";
-            let formal = Term::structure("domain_error", [Term::atom("workflow_key"), key.clone()]);
-            return Err(Term::structure("error", [formal, Term::atom(why)]));
+            return Err(bad_key(key, why));
+        }
+        // Encryption adds a third.
+        let max = if own.is_some() { MAX_STORED_BYTES / 10 * 7 } else { MAX_STORED_BYTES };
+        if encoded(goal)?.len() + 2 * encoded(key)?.len() > max {
+            return Err(errors::resource("workflow_goal_size"));
         }
         Ok(())
     }
@@ -133,6 +179,11 @@ impl Workflows {
         }
         first
     }
+}
+
+fn bad_key(key: &Term, why: &str) -> Ball {
+    let formal = Term::structure("domain_error", [Term::atom("workflow_key"), key.clone()]);
+    Term::structure("error", [formal, Term::atom(why)])
 }
 
 /// Returns 48 bits of a term's hash, which leaves room to count on from there.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::json::text_of;
-use synod_core::agenda::{self, Entry};
+use synod_core::agenda::{self, Entry, Errand};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::level::Level;
@@ -41,9 +41,12 @@ pub struct Due {
 /// Compares the agenda with the attempts that this node has begun.
 pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slot>) -> Due {
     let (mut due, mut gone) = (Due::default(), begun.clone());
+    let conditions = state.agenda().errands(agent, Errand::Until);
     let queues: Vec<_> = state
         .agenda()
         .queues(agent)
+        // These take no room among the attempts, and may wait for ever.
+        .filter(|queue| conditions.is_none_or(|it| !std::ptr::eq(it, *queue)))
         .map(|queue| {
             (queue, queue.intersection(begun).filter(|slot| gone.remove(slot)).count() as u64)
         })
@@ -67,6 +70,22 @@ pub fn due_activities(state: &State, agent: &str, now: u64, begun: &BTreeSet<Slo
     Due { gone: gone.into_iter().collect(), ..due }
 }
 
+/// Returns the numbers of the activities whose first attempt an earlier holder of the agent may have begun.
+pub fn may_have_begun(state: &State, agent: &str) -> BTreeSet<i64> {
+    let mut found = BTreeSet::new();
+    for queue in state.agenda().queues(agent) {
+        for (before, (_, number)) in (0..MAX_REQUESTS).zip(queue.range(..(1, i64::MIN))) {
+            let policy =
+                state.planned(*number).and_then(|it| Policy::read(&Entry::decode(&it)?.rule));
+            if policy.is_some_and(|it| before >= it.concurrency) {
+                break;
+            }
+            found.insert(*number);
+        }
+    }
+    found
+}
+
 /// Why an attempt has not succeeded.
 #[derive(Debug)]
 pub struct Failed {
@@ -85,6 +104,11 @@ impl Failed {
     /// Returns one that ends the activity.
     pub fn permanent(why: Term) -> Self {
         Self { why, retry_after: None }
+    }
+
+    /// Returns what ends an activity that its workflow has withdrawn before the first attempt.
+    pub fn not_begun() -> Self {
+        Self::permanent(Term::atom("$not_begun"))
     }
 
     /// Returns the reason for people.
@@ -141,6 +165,24 @@ impl Activity {
             hasher.update(&part.encode().unwrap_or_default());
         }
         u128::from_be_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// Returns the errand that it is, if it is one.
+    pub fn errand(&self) -> Option<Errand> {
+        Errand::of(shape::argument(&self.stored, 2)?)
+    }
+
+    /// For an [`Errand::Withdraw`]: returns the activity that is to be withdrawn, unless an attempt of that has ended.
+    pub fn to_withdraw(&self, state: &State) -> Option<(Slot, Bytes)> {
+        let mut key = self.entry.key.clone();
+        *key.parts_mut().nth(2)? = self.entry.work.clone();
+        let key = key.encode().ok()?;
+        let sealed =
+            self.keys.as_ref().and_then(|it| it.seal_event(&key, &mut BTreeSet::new()).ok()?);
+        let number =
+            state.agenda().number_of(&self.entry.owner, sealed.as_deref().unwrap_or(&key))?;
+        let stored = state.planned(number).filter(|it| agenda::ended_in(it).is_none())?;
+        (Entry::decode(&stored)?.due == 0).then_some(((0, number), stored))
     }
 
     /// Whether an attempt has failed.

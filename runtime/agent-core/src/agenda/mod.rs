@@ -10,7 +10,7 @@ mod schedules;
 #[cfg(test)]
 mod tests;
 
-pub use activities::{Activity, Due, Failed, Slot, due_activities};
+pub use activities::{Activity, Due, Failed, Slot, due_activities, may_have_begun};
 pub use answered::Answered;
 pub use pace::Pace;
 pub use schedules::{due_schedules, fire, next_occurrence};

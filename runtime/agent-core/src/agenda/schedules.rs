@@ -5,7 +5,7 @@ use bytes::Bytes;
 use synod_calendar::When;
 use synod_core::agenda::{
     Entry, ONCE, SCHEDULES, derive_origin, is_marked_for_space, marked_for_space,
-    origin as origin_note, schedule_cause, taken,
+    origin as origin_note, schedule_cause, taken, workflow_in,
 };
 use synod_core::apply::State;
 use synod_core::command::Op;
@@ -65,7 +65,9 @@ pub(super) fn origin_of(
 ) -> Option<u64> {
     let repeats = entry.rule.predicate() != Some((ONCE, 0));
     let cause = schedule_cause(stored).or(repeats.then_some(&[][..]))?;
-    let due = if repeats || !is_origin(cause) { entry.due } else { 0 };
+    // The deadline of a workflow counts from its commit, and its event names the wait.
+    let is_fixed = !is_origin(cause) && workflow_in(event).is_none();
+    let due = if repeats || is_fixed { entry.due } else { 0 };
     let parts = [event, cause, &due.to_be_bytes(), space];
     Some(derive_origin(&parts[..if is_marked_for_space(stored) { 4 } else { 3 }]))
 }

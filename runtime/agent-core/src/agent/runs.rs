@@ -207,7 +207,8 @@ impl<C: Clone> Agent<C> {
         }
         ops.extend(self.progress_note(view, self.after_run(&run)));
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
-        let transaction = Transaction { origin, version, reads, ops, on_commit };
+        let transaction =
+            Transaction { on_commit, ..Transaction::new(origin, version, reads, ops) };
         self.commit_run(view, run, Command::Transact(transaction));
     }
 

@@ -131,6 +131,9 @@ impl History {
             reasons.filter(|it| it.0 == Reason::Forgotten).for_each(|it| it.0 = Reason::Sealed);
         }
         commit.runs.retain_mut(|run| self.drop_forgotten(run));
+        for at in commit.runs.iter_mut().filter_map(|run| run.trigger.position_mut()) {
+            (at.committed_at, at.committed_level) = (time, self.state.level().0);
+        }
         if matches!(command, Some(Command::Claim(_) | Command::Exchange(_))) {
             self.waiting.set_router(Router::of(&self.state, &self.agent));
         }
@@ -294,12 +297,7 @@ impl History {
 
 fn trigger_in(slot: &Slot, is_swi: bool, note: Option<&RunNote>) -> Option<Trigger> {
     let (mut trigger, _) = trigger_of(&slot.change, slot.at.n, slot.effect()?, is_swi);
-    if let Trigger::Event { position, .. }
-    | Trigger::Changed { position, .. }
-    | Trigger::Activity { position, .. }
-    | Trigger::OrderedUdp { position, .. }
-    | Trigger::OrderedDatagram { position, .. } = &mut trigger
-    {
+    if let Some(position) = trigger.position_mut() {
         position.taken = taken_by(note);
     }
     Some(trigger)

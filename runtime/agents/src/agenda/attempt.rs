@@ -17,7 +17,7 @@ use synod_http::{Answer, Failure, Request};
 use synod_net::Rights;
 use synod_prolog::activity::{Commit, MAX_GOALS, attempt_goal, exceeds_transaction, http_in};
 use synod_term::{Term, shape};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 /// How often the agent's log tells of a failed attempt, at most.
@@ -40,15 +40,19 @@ impl Attempts {
     }
 
     /// Makes an attempt when it is its turn. Returns what is to be committed, and what keeps an orderly stop waiting for that.
-    /// `is_inherited` says that the activity was pending when this node took the agent over.
+    /// `is_inherited` says that the activity was pending when this node took the agent over. After a `withdrawal`, an activity
+    /// that would have to wait for its turn ends instead.
     pub(super) async fn make(
         &self,
         activity: Activity,
         is_inherited: bool,
+        withdrawal: &Notify,
     ) -> (Vec<Op>, Option<CallUnderWay>) {
         let (activity, options) = (Arc::new(activity), &self.agent.definition.options);
         let request =
             http_in(&activity.entry.work).map(|(url, options)| Request::read(url, options));
+        let not_begun =
+            || (ops_after(&activity, Err(Failed::not_begun()), &self.agent.space), None);
         let (outcome, call) = match request {
             // It may be left over from the session of somebody else, and a toplevel has no sandbox.
             _ if options.toplevel => {
@@ -56,14 +60,20 @@ impl Attempts {
                 (Err(Failed::permanent(system_error(why))), None)
             }
             Some(Err(why)) => (Err(Failed::permanent(why)), None),
-            Some(Ok(request)) => self.request(&activity, request, is_inherited).await,
+            Some(Ok(request)) => {
+                match unless(withdrawal, self.wait_for_host(&activity, &request)).await {
+                    Some(()) => self.request(&activity, request, is_inherited).await,
+                    None => return not_begun(),
+                }
+            }
             None => {
                 let Entry { owner, key, .. } = &activity.entry;
                 let queue = format!(
                     "{owner} {:?}",
                     of_workflow(key).map_or(key, |(_, what)| what).functor()
                 );
-                let _turn = self.wait_for_rate(&activity, queue, self.goals.acquire()).await;
+                let turn = self.wait_for_rate(&activity, queue, self.goals.acquire());
+                let Some(_turn) = unless(withdrawal, turn).await else { return not_begun() };
                 self.attempt(&activity, self.solve(&activity)).await
             }
         };
@@ -90,6 +100,11 @@ impl Attempts {
         }
     }
 
+    async fn wait_for_host(&self, activity: &Activity, request: &Request) {
+        let host = self.context.paces.of_host(request.place());
+        self.wait_for_rate(activity, request.place(), host.take_turn(async {})).await;
+    }
+
     async fn attempt(
         &self,
         activity: &Activity,
@@ -111,8 +126,6 @@ impl Attempts {
         let may_run = lock(&self.answered).may_run(activity, is_inherited);
         let mut pauses = activity.conflict_pauses().filter(|_| may_run);
         loop {
-            let host = self.context.paces.of_host(request.place());
-            self.wait_for_rate(activity, request.place(), host.take_turn(async {})).await;
             let (mut is_open_conflict, mut status) = (false, None);
             let send = async {
                 let answer = crate::http::send(&self.context, &self.agent, &request).await;
@@ -131,6 +144,7 @@ impl Attempts {
             // An orderly stop need not wait for the pause.
             drop(ended);
             sleep(pause).await;
+            self.wait_for_host(activity, &request).await;
         }
     }
 
@@ -200,6 +214,14 @@ impl Attempts {
             );
             self.agent.log.line("warning", &line);
         }
+    }
+}
+
+async fn unless<T>(withdrawal: &Notify, turn: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        turn = turn => Some(turn),
+        () = withdrawal.notified() => None,
     }
 }
 

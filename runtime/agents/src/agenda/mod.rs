@@ -2,7 +2,9 @@
 
 pub(crate) mod activities;
 mod attempt;
+mod conditions;
 pub(crate) mod declared;
+pub(crate) mod holder;
 pub(crate) mod in_flight;
 pub mod pending;
 pub(crate) mod program_change;

@@ -300,10 +300,10 @@ impl Engine {
 
     /// Returns the changes that the engine's replica lacks, as many as fit into a frame.
     pub(crate) fn changes(&mut self) -> Result<Changes, EngineError> {
-        let time = self.space.time();
+        let (time, level) = (self.space.time(), self.space.level().0);
         if let Some(to) = self.fixed_version {
             self.version = to;
-            return Ok(Changes { to, more: false, time, base: None, sequence: Vec::new() });
+            return Ok(Changes { to, more: false, time, level, base: None, sequence: Vec::new() });
         }
         let feed = self.space.feed();
         // Before the base is looked for: one that appears later is not before these changes.
@@ -325,7 +325,7 @@ impl Engine {
             });
         }
         self.version = behind.to;
-        Ok(Changes { to: behind.to, more: behind.more, time, base, sequence: w.into_vec() })
+        Ok(Changes { to: behind.to, more: behind.more, time, level, base, sequence: w.into_vec() })
     }
 
     /// A base with which the replica can give up the facts that it has in its own memory.

@@ -6,6 +6,7 @@
 //! have read for it.
 
 mod callees;
+mod condition;
 mod cut_off;
 mod goal;
 mod watches;
@@ -13,6 +14,7 @@ mod watches;
 use crate::context::{AgentHandle, Context};
 use crate::subscriptions::answers::{Found, News};
 use crate::subscriptions::goal::Asked;
+pub(crate) use condition::Condition;
 pub use cut_off::is_cut_off;
 use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;

@@ -99,6 +99,7 @@ fn no_changes(to: u64) -> Changes {
         to,
         more: false,
         time: synod_api::clock::unix_micros(),
+        level: synod_core::level::Level::SUPPORTED.0,
         base: None,
         sequence: Vec::new(),
     }

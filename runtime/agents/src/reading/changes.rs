@@ -27,10 +27,10 @@ pub(super) struct Changes {
     found: BTreeMap<Indicator, (BTreeSet<usize>, BTreeSet<Kind>)>,
 }
 
-/// Whether a fact of a workflow is one that no program reads.
-fn is_of_timeline(fact: &Term) -> bool {
-    let slot = fact.parts().next().and_then(|it| it.parts().nth(1));
-    fact.parts().count() == 3 && slot.and_then(Term::predicate) == Some(("timeline", 0))
+/// Returns the name of the slot that a fact of a workflow is in.
+fn slot_of(fact: &Term) -> Option<&str> {
+    fact.predicate().filter(|(name, arity)| name.starts_with(WORKFLOW_FACTS) && *arity == 3)?;
+    Some(fact.parts().next()?.parts().nth(1)?.predicate()?.0)
 }
 
 impl Changes {
@@ -40,11 +40,19 @@ impl Changes {
 
     /// Looks at a term that was read in another way before.
     pub(super) fn add(&mut self, before: &Reading, kind: Kind, term: &Term) {
-        let changed = self.now.undeclared_changes(before, term);
+        // A large branch does not show its lists, so it is taken to have text.
+        let with_text = (slot_of(term) == Some("part")).then(|| {
+            let mut shown = term.clone();
+            shown.parts_mut().skip(2).for_each(|it| {
+                *it = Term::List(vec![Term::string("ab"), Term::List(vec![Term::atom("a")])])
+            });
+            shown
+        });
+        let changed = self.now.undeclared_changes(before, with_text.as_ref().unwrap_or(term));
         let Some((name, arity)) = term.predicate().filter(|_| !changed.is_empty()) else { return };
         let is_handled = |all: &Vec<String>| all.contains(&format!("{name}/{arity}"));
         if name.starts_with('$')
-            || name.starts_with(WORKFLOW_FACTS) && is_of_timeline(term)
+            || slot_of(term) == Some("timeline")
             || kind == Kind::Event && !self.handled.as_ref().is_none_or(is_handled)
         {
             return;

@@ -1,7 +1,7 @@
 //! Puts what an agent reports of itself into its status, its log and its folder.
 
 use super::{Task, kept};
-use crate::agenda::activities;
+use crate::agenda::holder;
 use crate::agent::missed;
 use crate::file_names::as_original;
 use crate::log::level_name;
@@ -21,7 +21,7 @@ impl Task {
         let file = |file: &str| self.context.folders.of(name).join(file);
         match note {
             Note::Held(_) if self.activities.is_none() => {
-                self.activities = Some(activities::start(&self.context, &self.handle, &self.name));
+                self.activities = Some(holder::start(&self.context, &self.handle, &self.name));
             }
             Note::Standby(_) | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
             _ => {}

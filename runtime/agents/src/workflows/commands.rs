@@ -12,7 +12,7 @@ use std::time::Duration;
 use synod_api::workflows::WorkflowCommand::{
     self, Abort, Cancel, Drop, Resume, Signal, Skip, Start,
 };
-use synod_api::workflows::WorkflowStatus::Parked;
+use synod_api::workflows::WorkflowStatus::{Cancelling, Parked};
 use synod_api::workflows::{WorkflowCommanded, WorkflowInfo};
 use synod_api::{Code, ErrorBody, error};
 use synod_space::Space;
@@ -129,10 +129,21 @@ impl Prepared {
         // A list of mail that is cut may lack this piece.
         let is_read =
             |it: &WorkflowInfo| !it.mail.contains(&self.mail) && it.mail.len() < super::view::FULL;
+        // A large workflow takes several transactions to end, and signals wait behind a dead letter.
+        let is_settled = |it: &WorkflowInfo| match self.command {
+            Drop => is_read(it) && it.branches.first().is_some_and(|root| root.phase == "ending"),
+            Signal => is_read(it) || !it.dead_letters.is_empty(),
+            _ => is_read(it),
+        };
         let watch = Watch { space, agent: &self.agent, key: &self.key, after: index };
-        let workflow = watch.until(Instant::now() + patience, is_read).await?.ok_or_else(unseen)?;
+        let workflow =
+            watch.until(Instant::now() + patience, is_settled).await?.ok_or_else(unseen)?;
         let is_read = is_read(&workflow);
-        let setback = setback(self.command, &workflow).filter(|_| is_read);
+        let untaken = workflow.result.iter().flat_map(|it| &it.untaken_signals);
+        let setback = match untaken.map(|it| format!("signal({it})")).any(|it| it == self.mail) {
+            true => Some("has ended without taking the signal".to_owned()),
+            false => setback(self.command, &workflow).filter(|_| is_read),
+        };
         let setback = setback.map(|it| format!("the workflow {} {it}", short(&self.key)));
         Ok(WorkflowCommanded { index, is_read, setback, workflow })
     }
@@ -184,7 +195,7 @@ fn objection(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
         (Cancel | Abort | Signal, _) if is_ending => "is done, and only the handler of its end is parked: resume it".to_owned(),
         (Cancel | Abort, _) if is_compensating => "is already compensating".to_owned(),
         // The event of a piece of mail may have been lost, and a resume sends it again.
-        (Resume, _) if !it.mail.is_empty() => return None,
+        (Resume, _) if !it.mail.is_empty() || !it.dead_letters.is_empty() => return None,
         (Resume | Skip, _) if it.status != Parked => format!("is not parked: it is {}", it.status.name()),
         (Skip, _) if !is_ending && !is_compensating => {
             "is not parked in a compensation or in the handler of its end, so nothing can be skipped: resume or cancel it".to_owned()
@@ -197,7 +208,17 @@ fn objection(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
 fn setback(command: WorkflowCommand, it: &WorkflowInfo) -> Option<String> {
     match (command, it.why_parked(), &it.result) {
         (Signal, ..) => None,
-        (Resume | Skip, Some(why), _) => Some(format!("is parked again after {why}")),
+        (Resume | Skip, Some(why), _) => Some(match &it.unchanged {
+            Some(old) => format!(
+                "is parked again after {why}. A fix may not have reached it: {old}. Repair the facts and resume it again, \
+                 or cancel it"
+            ),
+            None => format!("is parked again after {why}"),
+        }),
+        (Cancel, None, None) if it.status == Cancelling && !it.dead_letters.is_empty() && it.branches.iter().any(|it| it.is_over) => {
+            Some("waits for a dead letter with the result of an activity: retry the letter, or cancel the workflow with --now, \
+                  which does not undo that activity".to_owned())
+        }
         (Cancel, Some(why), _)
             if it.branches.first().is_some_and(|root| root.phase == "stopping") =>
         {

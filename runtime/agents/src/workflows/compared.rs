@@ -1,11 +1,12 @@
 //! What workflows store, as replays and rebuilds compare it: one short line for each term, which is the same whatever the files,
 //! the lines and the variables of a program are called.
 
-use super::stored::{Run, parts, slot_in};
+use super::stored::{Run, item_of, parts, slot_in};
 use super::words::{self, cut, whole};
 use synod_api::json::text_of;
 use synod_api::rfc3339;
 use synod_core::agenda::{Entry, SCHEDULES, WORKFLOW_FACTS, workflow_about};
+use synod_prolog::workflow::branch::{essence, outline_of_wait};
 use synod_term::{Term, shape};
 
 /// The most bytes that a line has after its key.
@@ -29,25 +30,34 @@ pub(crate) fn fact(prefix: &str, fact: &[u8]) -> Option<String> {
     }
     let Some([key, slot, value]) = slot_in(&fact) else { return Some(whole(&fact)) };
     let (text, hidden) = match (parts(slot).0, parts(value).1) {
-        ("timeline" | "listener" | "cause", _) => return None,
+        ("timeline" | "listener" | "cause" | "part" | "held" | "stop", _) => return None,
         ("branch", [n, phase, wait, _, next]) => {
-            let mut text = match parts(wait) {
-                ("parked", [ending, _]) => format!("parked after {}", words::fault(ending)),
-                _ => format!("waits for {}", words::wait(wait)),
+            // A large branch has the same line whether or not it is stored in parts.
+            let essence = essence(value).ok()?;
+            let wait =
+                outline_of_wait(value).filter(|_| essence.is_large).unwrap_or_else(|| wait.clone());
+            let mut text = match parts(&wait) {
+                ("parked", [ending, _]) => format!("parked after {}", fault(ending)),
+                _ => format!("waits for {}", words::wait(&wait)),
             };
-            let goals = next.parts().skip(2).flat_map(words::goals_after);
+            let goals = next
+                .parts()
+                .nth(2)
+                .filter(|_| !essence.is_large)
+                .into_iter()
+                .flat_map(words::goals_after);
             text.extend(goals.map(|it| format!(", then {it}")));
-            (
-                text,
-                Some(without_places(Term::structure(
-                    "branch",
-                    [slot, n, phase, wait, next].map(Term::clone),
-                ))),
-            )
+            let hidden = [slot.clone(), n.clone(), phase.clone(), Term::Integer(essence.digest)];
+            (text, Some(Term::structure("branch", hidden)))
+        }
+        ("mail", _) => (format!("has the mail {}", whole(&item_of(value))), None),
+        ("kept", _) => (format!("has the signal {}", whole(item_of(value).parts().next()?)), None),
+        ("queued", [first, .., goals]) => {
+            (format!("has queued goals from {first} on"), Some(goals.clone()))
         }
         ("compensation", [_, goal, ..]) => (format!("has the compensation {}", whole(goal)), None),
-        ("join", [kind, count, left, _]) => {
-            (format!("joins {kind} of {count} goals ({left} left)"), Some(value.clone()))
+        ("join", [kind, count, left, setback, ..]) => {
+            (format!("joins {kind} of {count} goals ({left} left)"), Some(setback.clone()))
         }
         ("parked", [_, outcome]) => (format!("would resume with {}", whole(outcome)), None),
         (name, _) => (format!("has the {name} {}", whole(value)), None),
@@ -55,11 +65,24 @@ pub(crate) fn fact(prefix: &str, fact: &[u8]) -> Option<String> {
     Some(line(&whole(key), format!("{prefix}{text}"), hidden))
 }
 
+/// The error about a lost choice has the file and the line of its wait.
+fn fault(ending: &Term) -> String {
+    let formal = ending.parts().next().and_then(|ball| ball.parts().next());
+    match formal.map(parts) {
+        Some(("permission_error", [action, choice, _])) if parts(action).0 == "backtrack" => {
+            format!("a wait has discarded a choice of {}", whole(choice))
+        }
+        _ => words::fault(ending),
+    }
+}
+
 /// Describes an event, a trigger or a note, if it is that of a workflow.
 pub(crate) fn work(term: &[u8]) -> Option<String> {
     let [_, key, what] = workflow_about(term)?;
     let name = match shape::predicate(what)? {
-        ("wake", 0) => "mail",
+        ("wake", _) => "mail",
+        ("work", 0) => "task",
+        ("$until", 2) => "condition",
         ("expire", 0) => "expiry",
         (_, 2) => "deadline",
         _ => "activity",
@@ -86,22 +109,6 @@ fn line(key: &str, text: String, hidden: Option<Term>) -> String {
     let hidden = hidden.and_then(|it| it.encode().ok()).unwrap_or_default();
     let digest = blake3::hash(&[text.as_bytes(), &hidden].concat()).to_hex();
     format!("workflow {key}: {} #{}", cut(text, MAX_BYTES), &digest[..8])
-}
-
-/// Keeps only the module of each clause, and only the goal of each mark.
-fn without_places(mut term: Term) -> Term {
-    let mut open = vec![&mut term];
-    while let Some(part) = open.pop() {
-        if let Term::Compound(name, args) = part {
-            match (&**name, &mut args[..]) {
-                ("$in", [Term::Compound(_, env), _]) => env.truncate(1),
-                ("$at", [site, line, _]) => (*site, *line) = (Term::EMPTY, Term::EMPTY),
-                _ => {}
-            }
-        }
-        open.extend(part.parts_mut());
-    }
-    term
 }
 
 #[cfg(test)]
@@ -133,5 +140,19 @@ mod tests {
         ] {
             assert_eq!(line(from, to) == first, is_same, "{from}");
         }
+    }
+
+    #[test]
+    fn a_lost_choice_has_the_same_line_wherever_its_wait_stands() {
+        let line = |place| {
+            let error = format!(
+                "error(error(permission_error(backtrack, member/2, wait(p/0, {place})), why))"
+            );
+            let stored = format!(
+                "w(k-branch(0), n, branch(1, forward, parked({error}, ready), none, k(p, _, fail)))"
+            );
+            super::fact("", &read(&stored, Dialect::Scryer).unwrap().encode().unwrap()).unwrap()
+        };
+        assert_eq!(line("a:1"), line("b:2"));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::census;
 use super::listing::keys_at;
-use super::stored::{Run, opened, parts, runs_of, slot_in, slots_of};
+use super::stored::{Reader, Run, opened, parts, runs_of, slot_in, slots_of};
 use super::words::{short, whole};
 use crate::context::{AgentHandle, Context};
 use crate::engine::{Engine, EngineError};
@@ -16,7 +16,9 @@ use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_prolog::frame::{End, FromEngine, GoalContext, GoalKind, GoalText, Member, ToEngine};
 use synod_prolog::workflow::MAIN;
+use synod_prolog::workflow::branch::{is_packed, unpack};
 use synod_prolog::workflow::calls::{Call, calls};
+use synod_prolog::workflow::parts::expand;
 use synod_space::Space;
 use synod_term::{Term, shape};
 use tokio::task::spawn_blocking;
@@ -110,6 +112,8 @@ struct Survey {
     /// For each fault, the digests of the keys that it concerns, and the first keys.
     concerned: BTreeMap<String, (BTreeSet<u64>, Vec<Term>)>,
     unstarted: BTreeSet<u64>,
+    /// The keys and ids of the branches whose parts are still to be read.
+    large: Vec<(Term, Term)>,
 }
 
 /// Returns a sentence for each predicate that stored goals use, and that the program in `engine` lacks or migrates.
@@ -175,6 +179,22 @@ pub(crate) async fn problems(
 impl Survey {
     async fn take(mut self, space: &Space, agent: &str) -> Result<Self, ErrorBody> {
         self = self.pass(space, slots_of(agent)).await?;
+        for (key, id) in std::mem::take(&mut self.large) {
+            let (keys, agent) = (space.subjects().get(), agent.to_owned());
+            let look = space.read_state_mut(move |state| {
+                let mut reader = Reader::new(state, keys, &agent);
+                let run = reader.run(&key)?;
+                let outline =
+                    reader.slot(&run, Term::structure("branch", [id.clone()]), 1).pop()?;
+                Some((key, outline, reader.parts(&run, &id)))
+            });
+            let Some((key, outline, all)) = look.await.ok_or_else(stopping)? else { continue };
+            let read = spawn_blocking(move || {
+                self.add_value(&key, &unpack(&outline, &all).unwrap_or(outline));
+                self
+            });
+            self = read.await.map_err(|_| stopping())?;
+        }
         if self.unstarted.is_empty() { Ok(self) } else { self.pass(space, runs_of(agent)).await }
     }
 
@@ -198,7 +218,7 @@ impl Survey {
                     let first = fact.slice_ref(shape::argument(fact, 1)?);
                     let first = keys.open(&first).of(&first)?;
                     let slot = shape::predicate(shape::argument(&first, 2)?)?.0;
-                    Some(matches!(slot, "branch" | "compensation" | "mail"))
+                    Some(matches!(slot, "branch" | "compensation" | "mail" | "queued"))
                 };
                 let wanted = facts.iter().filter(|it| !has_slots || has_goals(&it.1) == Some(true));
                 wanted.filter_map(|it| opened(&keys, &it.1)).for_each(|it| self.add_fact(&it));
@@ -215,13 +235,26 @@ impl Survey {
         if let Some(run) = Run::read(fact).filter(|it| self.unstarted.contains(&digest(&it.key))) {
             self.add_goal(&run.key, MAIN, &run.goal);
         }
-        let Some([key, _, value]) = slot_in(fact) else { return };
+        match slot_in(fact) {
+            Some([key, slot, value]) if is_packed(value) => {
+                self.large.extend(slot.parts().map(|id| (key.clone(), id.clone())))
+            }
+            Some([key, _, value]) => self.add_value(key, value),
+            None => {}
+        }
+    }
+
+    fn add_value(&mut self, key: &Term, value: &Term) {
         match parts(value) {
+            ("goals", [.., module, goals]) => {
+                let goals = expand(goals).unwrap_or(Term::EMPTY);
+                goals.parts().for_each(|goal| self.add_goal(key, parts(module).0, goal));
+            }
             ("start", []) => drop(self.unstarted.insert(digest(key))),
             ("compensation", [module, goal, ..]) => self.add_goal(key, parts(module).0, goal),
             // A parked branch takes its rest from the new program, which may be the fix for a call of something unknown.
             ("branch", [_, _, wait, _, next]) if parts(wait).0 != "parked" => {
-                next.parts().skip(2).for_each(|rest| self.add_goal(key, MAIN, rest));
+                next.parts().skip(2).take(1).for_each(|rest| self.add_goal(key, MAIN, rest));
                 if let ("activity", [work, ..]) = parts(wait)
                     && work.predicate() != Some(("http", 2))
                 {

@@ -152,7 +152,17 @@ pub(super) async fn find(
         );
         return Err(error(Code::Ambiguous, text));
     }
-    found.pop().ok_or_else(|| unknown(space, key))
+    if let Some(found) = found.pop() {
+        return Ok(found);
+    }
+    let (mut why, mut early) = (unknown(space, key), Vec::new());
+    for agent in agents(space, agent).await? {
+        early.extend(view::early_signals(space, &agent, key).await);
+    }
+    if !early.is_empty() {
+        why.message += &format!(". These signals wait for its start: {}", early.join(", "));
+    }
+    Err(why)
 }
 
 fn unknown(space: &Space, key: &Term) -> ErrorBody {

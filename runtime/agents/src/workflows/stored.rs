@@ -4,12 +4,13 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::workflows::WorkflowStatus;
-use synod_core::agenda::{Entry, WORKFLOW, WORKFLOW_FACTS, ended_in};
+use synod_core::agenda::{Entry, WORKFLOW, WORKFLOW_FACTS, ended_in, workflow_about};
 use synod_core::apply::{Goal, State};
-use synod_core::kb::Indicator;
+use synod_core::kb::{Indicator, Position};
 use synod_core::subject::Subjects;
 use synod_prolog::workflow::facts_of;
-use synod_term::Term;
+use synod_prolog::workflow::parts::{Parts, name_of};
+use synod_term::{Term, spelling};
 
 /// The subject of a key that names none.
 const NOBODY: &str = "$nobody";
@@ -72,6 +73,15 @@ pub(super) fn slot_in(fact: &Term) -> Option<[&Term; 3]> {
     Some([key, slot, value])
 }
 
+/// Returns a piece of mail without its stamp, and a signal without its start.
+pub(super) fn item_of(mail: &Term) -> Term {
+    let ("m", [_, item]) = parts(mail) else { return mail.clone() };
+    match parts(item) {
+        ("signal", [signal, _]) => Term::structure("signal", [signal.clone()]),
+        _ => item.clone(),
+    }
+}
+
 /// Reads one workflow of an agent from a state.
 pub(super) struct Reader<'a> {
     state: &'a mut State,
@@ -87,18 +97,60 @@ impl<'a> Reader<'a> {
         Self { state, keys, agent, bytes_left: MAX_BYTES, is_cut: false }
     }
 
-    pub(super) fn run(&mut self, key: &Term) -> Option<Run> {
+    fn subjects(&self, key: &Term) -> Vec<Term> {
         // Only the subjects that the agent's own program declares count, and the space knows those of all programs.
         let mut subjects = vec![Term::atom(NOBODY)];
         self.keys.declared.each_subject(key, |it| subjects.push(it.clone()));
+        subjects
+    }
+
+    pub(super) fn run(&mut self, key: &Term) -> Option<Run> {
         let of = runs_of(self.agent);
-        subjects.iter().find_map(|subject| Run::read(self.facts(&of, key, subject, 1).first()?))
+        self.subjects(key)
+            .iter()
+            .find_map(|subject| Run::read(self.facts(&of, key, subject, 1).first()?))
+    }
+
+    /// Returns the first signals that are kept for a key, whether or not a workflow has it.
+    pub(super) fn signals(&mut self, key: &Term, max: usize) -> Vec<Term> {
+        for subject in self.subjects(key) {
+            let mut found = self.values(key, &subject, Term::atom("signal"), max);
+            let kept = self.values(key, &subject, Term::atom("kept"), max - found.len());
+            found.extend(kept.iter().filter_map(|it| item_of(it).parts().next().cloned()));
+            if !found.is_empty() {
+                return found;
+            }
+        }
+        Vec::new()
+    }
+
+    /// Returns the parts of a large branch.
+    pub(super) fn parts(&mut self, run: &Run, id: &Term) -> Parts {
+        let all = self.slot(run, Term::structure("part", [id.clone()]), usize::MAX);
+        all.into_iter().filter_map(|it| Some((name_of(&it)?, it))).collect()
+    }
+
+    /// Returns the positions of the dead letters that are triggers of a workflow, each with its reason.
+    pub(super) fn letters(&self, run: &Run) -> Vec<(Position, String)> {
+        let key = run.key.clone().normalized().encode().unwrap_or_default();
+        let is_own = |trigger: &Bytes| {
+            let opened = self.keys.open(trigger).of(trigger)?;
+            Some(*spelling::normal(workflow_about(&opened)?[1]) == *key)
+        };
+        let all = self.state.agents().get(self.agent).into_iter().flat_map(|it| &it.letters);
+        all.filter(|(_, it)| is_own(&it.event) == Some(true))
+            .map(|(at, it)| (*at, it.reason.clone()))
+            .collect()
     }
 
     /// Returns the first values of a slot.
     pub(super) fn slot(&mut self, run: &Run, slot: Term, max: usize) -> Vec<Term> {
-        let first = Term::structure("-", [run.key.clone(), slot]);
-        let facts = self.facts(&slots_of(self.agent), &first, &run.subject, max);
+        self.values(&run.key, &run.subject, slot, max)
+    }
+
+    fn values(&mut self, key: &Term, subject: &Term, slot: Term, max: usize) -> Vec<Term> {
+        let first = Term::structure("-", [key.clone(), slot]);
+        let facts = self.facts(&slots_of(self.agent), &first, subject, max);
         facts.iter().filter_map(|it| Some(slot_in(it)?[2].clone())).collect()
     }
 

@@ -1,13 +1,18 @@
 //! Puts together what is shown of one workflow, from one state.
 
-use super::stored::{Reader, Run, parts, runs_of};
+use super::stored::{Reader, Run, item_of, parts, runs_of};
 use super::words::{self, short, whole};
 use crate::stopping;
 use std::sync::Arc;
-use synod_api::workflows::{WorkflowBranch, WorkflowInfo, WorkflowResult, WorkflowStep};
+use synod_api::workflows::{
+    WorkflowBranch, WorkflowInfo, WorkflowLetter, WorkflowResult, WorkflowStatus, WorkflowStep,
+};
 use synod_api::{ErrorBody, json, rfc3339};
 use synod_core::agenda::SCHEDULES;
+use synod_core::kb::Position;
 use synod_prolog::activity::Progress;
+use synod_prolog::workflow::branch::{is_packed, unpack};
+use synod_prolog::workflow::parts::is_compressed;
 use synod_space::Space;
 use synod_term::Term;
 
@@ -31,9 +36,29 @@ pub(super) async fn read(
         let index = state.index();
         let mut reader = Reader::new(state, subjects.get(), &agent);
         let run = reader.run(&key)?;
-        Some(View { reader, run: &run, max }.fill(outline(&agent, &run, index)))
+        let letters = reader.letters(&run);
+        Some((View { reader, run: &run, max }.fill(outline(&agent, &run, index)), letters))
     });
-    look.await.ok_or_else(stopping)
+    let letter = |(at, reason): (Position, String)| {
+        let reason = space.subjects().open_text(&reason).unwrap_or_default();
+        WorkflowLetter {
+            position: at.to_string(),
+            reason: synod_agent_core::reason_and_place(&reason).0.to_owned(),
+        }
+    };
+    Ok(look.await.ok_or_else(stopping)?.map(|(info, letters)| WorkflowInfo {
+        dead_letters: letters.into_iter().take(max).map(letter).collect(),
+        ..info
+    }))
+}
+
+/// Returns the first signals that are kept for a key without a workflow.
+pub(super) async fn early_signals(space: &Space, agent: &str, key: &Term) -> Vec<String> {
+    let (subjects, agent, key) = (Arc::clone(space.subjects()), agent.to_owned(), key.clone());
+    let look = space.read_state_mut(move |state| {
+        Reader::new(state, subjects.get(), &agent).signals(&key, BRIEF)
+    });
+    look.await.unwrap_or_default().iter().map(short).collect()
 }
 
 /// Returns what the one fact of a workflow tells.
@@ -43,7 +68,16 @@ pub(super) fn outline(agent: &str, run: &Run, index: u64) -> WorkflowInfo {
         ("ended", [time, result]) => {
             let value = result.parts().next().map(json::of).unwrap_or_default();
             let (ok, time) = (parts(result).0 == "ok", time_of(time, 1e6));
-            (None, Some(WorkflowResult { ok, text: whole(result), value, time }))
+            (
+                None,
+                Some(WorkflowResult {
+                    ok,
+                    text: whole(result),
+                    value,
+                    time,
+                    untaken_signals: Vec::new(),
+                }),
+            )
         }
         _ => (None, None),
     };
@@ -58,6 +92,8 @@ pub(super) fn outline(agent: &str, run: &Run, index: u64) -> WorkflowInfo {
         compensations: Vec::new(),
         signals: Vec::new(),
         mail: Vec::new(),
+        dead_letters: Vec::new(),
+        unchanged: None,
         timeline: Vec::new(),
         is_cut: false,
         index,
@@ -81,9 +117,15 @@ struct View<'a> {
 
 impl View<'_> {
     fn fill(mut self, mut info: WorkflowInfo) -> WorkflowInfo {
-        info.mail = self.values("mail").iter().map(short).collect();
+        let mail: Vec<Term> = self.values("mail").iter().map(item_of).collect();
+        info.mail = mail.iter().map(short).collect();
         info.branches = self.branches();
-        info.signals = self.values("signal").iter().map(short).collect();
+        info.signals = self.reader.signals(&self.run.key, self.max).iter().map(short).collect();
+        if let Some(result) = &mut info.result {
+            let unread = mail.iter().filter(|it| parts(it).0 == "signal").flat_map(Term::parts);
+            result.untaken_signals =
+                info.signals.iter().cloned().chain(unread.map(short)).collect();
+        }
         info.compensations = self
             .values("compensation")
             .iter()
@@ -94,6 +136,10 @@ impl View<'_> {
         if !info.mail.iter().any(|it| it == "start") {
             let steps = self.reader.slot(self.run, Term::atom("timeline"), FULL);
             self.reader.is_cut |= steps.len() > self.max;
+            let kinds = steps.iter().rev().filter_map(|it| it.parts().nth(2));
+            let mut since_resume = kinds.take_while(|it| parts(it).0 != "resume");
+            let unchanged = since_resume.find(|it| parts(it).0 == "unchanged").map(words::wait);
+            info.unchanged = unchanged.filter(|_| info.status == WorkflowStatus::Parked);
             info.timeline =
                 steps[steps.len().saturating_sub(self.max)..].iter().filter_map(step).collect();
         }
@@ -125,12 +171,24 @@ impl View<'_> {
 
     /// Describes a branch, and adds the ids of those below it to `open`.
     fn branch(&mut self, id: &Term, open: &mut Vec<Term>) -> Option<WorkflowBranch> {
-        let stored = self.of_branch("branch", id)?;
+        let mut stored = self.of_branch("branch", id)?;
+        if is_packed(&stored) {
+            // A very large branch would keep the space's commands waiting.
+            let all = Some(self.reader.parts(self.run, id))
+                .filter(|all| !all.values().any(is_compressed));
+            let whole = all.and_then(|all| unpack(&stored, &all));
+            self.reader.is_cut |= whole.is_none();
+            stored = whole.unwrap_or(stored);
+        }
         let [n, phase, wait, place, next] = parts(&stored).1 else { return None };
-        let mut clauses = words::clauses(next.parts().nth(2)?);
+        let mut clauses = words::clauses(next.parts().nth(2).unwrap_or(next));
         let mut branch = WorkflowBranch {
             depth: std::iter::successors(id.parts().next(), |it| it.parts().next()).count() as u32,
-            phase: short(phase),
+            // The other phases are those of a join whose branches are being abandoned.
+            phase: match parts(phase).0 {
+                known @ ("forward" | "compensating" | "ending") => known.to_owned(),
+                _ => "stopping".to_owned(),
+            },
             waits_for: words::wait(wait),
             place: words::place(place),
             clauses: clauses.by_ref().take(self.max).collect(),
@@ -143,17 +201,24 @@ impl View<'_> {
                 (branch.parked, branch.waits_for) = (Some(words::fault(ending)), words::wait(last))
             }
             ("time", _) => self.add_planned(&mut branch, SCHEDULES, schedule("due")),
-            ("signal", [_, timeout]) if parts(timeout).0 != "none" => {
+            ("signal" | "until", [_, timeout]) if parts(timeout).0 != "none" => {
                 self.add_planned(&mut branch, SCHEDULES, schedule("timeout"))
             }
-            ("activity", [_, _, name]) => {
-                let [group, digest] = parts(name).1 else { return None };
+            ("activity", [_, _, name]) if let [group, digest] = parts(name).1 => {
                 let what = Term::structure(parts(group).0, [id, n, digest].map(Term::clone));
                 self.add_planned(&mut branch, self.reader.agent, what);
             }
             ("join", _) => {
                 let join = self.of_branch("join", id)?;
-                let [kind, Term::Integer(count), left, _] = parts(&join).1 else { return None };
+                let [kind, Term::Integer(count), left, setback, ..] = parts(&join).1 else {
+                    return None;
+                };
+                branch.decided = match (parts(kind).0, parts(setback).0) {
+                    (_, "none") | ("first", "failed") => None,
+                    (_, "failed") if branch.phase == "stopping" => None,
+                    (_, "won") => Some("a success".to_owned()),
+                    _ => Some(words::fault(setback)),
+                };
                 branch.waits_for = format!("{kind} of {count} goals ({left} left)");
                 let numbers = 1..=(*count).min((self.max * PROBES_PER_BRANCH) as i64);
                 open.extend(
@@ -181,7 +246,8 @@ impl View<'_> {
 fn step(entry: &Term) -> Option<WorkflowStep> {
     let [time, place, what, outcome] = parts(entry).1 else { return None };
     let outcome = match (parts(what).0, parts(outcome)) {
-        ("signal", ("failed", [])) => Some("timeout".to_owned()),
+        (_, ("not_begun", [])) => Some("left out".to_owned()),
+        ("signal" | "until", ("failed", [])) => Some("timeout".to_owned()),
         ("join", ("ok", _)) => None,
         ("parked" | "compensate", _) => Some(words::fault(outcome)),
         (_, ("ok", [value])) => Some(short(value)).filter(|it| it != "true"),

@@ -31,6 +31,15 @@ pub(super) fn wait(wait: &Term) -> String {
             format!("{kind} {}", short(what))
         }
         ("join", [kind, _, goals]) => format!("{kind} of {}", short(goals)),
+        ("until", [goal, _]) => format!("condition {}", short(goal)),
+        ("end", [key]) => format!("the end of {}", short(key)),
+        ("untaken", [signal]) => format!("signal {} was not taken", short(signal)),
+        ("untaken_before", [signal]) => format!("signal {} was not taken by the run before", short(signal)),
+        ("unchanged", [why]) => match parts(why) {
+            ("clause", [of]) => format!("the old rest of {} stays, since no clause is the same up to its wait", short(of)),
+            _ => "a goal that was written inside await_all/1, await_first/1 or compensate/1 stays as it was given".to_owned(),
+        },
+        ("stop", []) => "its cancellation".to_owned(),
         ("ready", []) => "its turn".to_owned(),
         _ => short(wait),
     }
@@ -85,7 +94,9 @@ pub(super) fn clauses(rest: &Term) -> impl Iterator<Item = WorkflowClause> {
         let ([_, predicate, file, bindings], Some(line)) = frame else { return None };
         let bindings = bindings.parts().filter_map(|it| match parts(it).1 {
             [variable, value] if !matches!(value, Term::Var(_)) => {
-                Some((name(variable), short(value)))
+                let shown =
+                    if let ("$omitted", [beginning]) = parts(value) { beginning } else { value };
+                Some((name(variable), short(shown)))
             }
             _ => None,
         });

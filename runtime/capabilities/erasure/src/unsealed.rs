@@ -99,7 +99,8 @@ impl Plain {
         while let Some((_, command)) = commands.next_command()? {
             index += 1;
             // The spellings of kept answers are hidden in byte strings.
-            if !self.may_be_in(&command) && !Command::may_keep_answers(&command) {
+            let is_hidden = Command::may_keep_answers(&command) || Command::is_compressed(&command);
+            if !is_hidden && !self.may_be_in(&command) {
                 continue;
             }
             for (kind, term) in terms_of(&command).iter().filter(|(_, term)| self.is_in(term)) {

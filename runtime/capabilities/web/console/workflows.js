@@ -10,8 +10,9 @@ const PENDING = ['parked', 'compensating', 'cancelling', 'running'];
 /**
  * @typedef {{predicate: string, place: string, bindings: Record<string, string>}} Clause
  * @typedef {{depth: number, phase: string, waits_for: string, place?: string, due?: string, attempts?: number, last_error?: string,
- *   is_over: boolean, parked?: string, clauses: Clause[]}} Branch
- * @typedef {{agent: string, key: string, status: string, goal: string, compensates_for?: string, result?: {text: string},
+ *   is_over: boolean, parked?: string, decided?: string, clauses: Clause[]}} Branch
+ * @typedef {{agent: string, key: string, status: string, goal: string, compensates_for?: string,
+ *   result?: {text: string, untaken_signals?: string[]}, dead_letters?: {position: string, reason: string}[],
  *   branches: Branch[], compensations: string[], signals: string[], mail: string[], is_cut: boolean,
  *   timeline: {time: string, place?: string, what: string, outcome?: string}[]}} Workflow
  */
@@ -42,6 +43,7 @@ export function workflows(api, result, refresh) {
         const { workflow, setback, is_read: isRead } = await api.ask('/v1/workflows/command', { space, agent, key, command, term });
         if (term) typed.value = '';
         if (setback) problem.fail(setback);
+        else if (!isRead && workflow.dead_letters?.length) result.say('The command is stored, and waits behind a dead letter.');
         else if (!isRead) result.say(`The command is stored, and takes effect when ${agent} reads it.`);
         else result.say(workflow.result ? `${key} has ended with ${workflow.result.text}.` : `${key} is ${workflow.status}.`);
         refresh();
@@ -67,8 +69,10 @@ export function workflows(api, result, refresh) {
       if (now === last) return;
       last = now;
       const main = it.branches.find((branch) => branch.parked) ?? it.branches.find((branch) => branch.last_error) ?? it.branches[0];
+      const letter = it.dead_letters?.[0];
+      const doing = letter ? `waits for the dead letter at ${letter.position}` : main && wait(main);
       fill(summary, h('code', {}, key), ' ', h('strong', {}, it.status),
-        h('span', { class: 'muted' }, ` · ${agent} · ${it.result?.text ?? (main ? wait(main) : 'not started yet')}`));
+        h('span', { class: 'muted' }, ` · ${agent} · ${it.result?.text ?? doing ?? 'not started yet'}`));
       fill(body, ...details(it));
       form.hidden = Boolean(it.result);
       resume.hidden = it.status !== 'parked';
@@ -102,6 +106,7 @@ function wait(it) {
     it.place,
     it.last_error && `attempt ${it.attempts} failed: ${it.last_error}`,
     it.due && `${it.last_error ? 'next at' : 'until'} ${local(it.due)}`,
+    it.decided && `ends with ${it.decided} once these have stopped`,
     it.is_over && 'the wait is over, and the agent has yet to go on',
   ].filter(Boolean).join(' · ');
 }
@@ -114,13 +119,15 @@ function details(it) {
   const lists = {
     Goal: [code(it.goal)],
     'Compensates after': it.compensates_for ? [code(it.compensates_for)] : [],
+    'Dead letters': (it.dead_letters ?? []).map(({ position, reason }) => code(`${position}: ${reason}`)),
     Branches: it.branches.map((branch) => {
       const item = h('li', {}, wait(branch), h('ul', {}, ...branch.clauses.map(clause)));
       item.style.marginLeft = `${Math.min(branch.depth, 6)}em`;
       return item;
     }),
     Compensations: it.compensations.map(code),
-    'Kept signals': it.signals.map(code),
+    'Kept signals': it.result ? [] : it.signals.map(code),
+    'Untaken signals': (it.result?.untaken_signals ?? []).map(code),
     'Unread mail': it.mail.map(code),
     Timeline: it.timeline.map(({ time, place, what, outcome }) => h('li', {}, h('span', { class: 'muted' }, `${local(time)} ${place ?? ''} `),
       h('code', {}, outcome ? `${what}: ${outcome}` : what))),

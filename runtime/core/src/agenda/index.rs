@@ -1,7 +1,7 @@
 //! Finds entries by their keys and by their times. It follows from the stored entries, and is not stored itself.
 
 use super::notes::{Ended, Head};
-use super::workflows::workflow_in;
+use super::workflows::{Errand, workflow_in};
 use super::{SCHEDULES, is_held};
 use crate::kb::{Indicator, Position};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +39,8 @@ pub struct Summary {
     pub plain: usize,
     /// When the first is due; `u64::MAX` if all have ended.
     pub due: u64,
+    /// How many of them are an [`Errand::Until`], and the number of the last.
+    pub conditions: (usize, i64),
     last: i64,
 }
 
@@ -51,6 +53,11 @@ impl Agenda {
     /// Returns the numbers of an agent's activities that have ended, by the positions of their results.
     pub fn ended(&self, owner: &str) -> impl Iterator<Item = (i64, Ended)> + use<'_> {
         self.owners.get(owner).into_iter().flat_map(|it| it.ended.values().copied())
+    }
+
+    /// Returns an agent's errands of one kind. They are among its queues, too.
+    pub fn errands(&self, owner: &str, kind: Errand) -> Option<&Queue> {
+        self.owners.get(owner)?.queues.get(&Some(kind.queue()))
     }
 
     /// Returns an owner's entries without the waits of workflows: the first `max` of each queue, and of those that have ended.
@@ -78,7 +85,10 @@ impl Agenda {
             let due = it.queues.values().filter_map(Queue::first).min().map_or(u64::MAX, |it| it.0);
             let (len, plain) =
                 (it.numbers.len(), it.numbers.len().saturating_sub(it.of_workflows.len()));
-            (owner.clone(), Summary { len, plain, due, last: it.last })
+            let until = it.queues.get(&Some(Errand::Until.queue()));
+            let conditions =
+                until.and_then(|all| Some((all.len(), all.last()?.1))).unwrap_or_default();
+            (owner.clone(), Summary { len, plain, due, conditions, last: it.last })
         };
         self.owners.iter().filter(|(owner, _)| !is_held(owner)).map(of).collect()
     }

@@ -22,13 +22,15 @@ pub use notes::{
     Ended, Entry, ONCE, cancelled, cancelled_in, ended, ended_in, handled, is_bookkeeping,
     owner_in, predicate, result, result_in, retried, taken, time, time_in,
 };
-pub(crate) use notes::{Head, Instruction, PLANNED, RESULT, needs_third_level};
+pub(crate) use notes::{
+    Head, Instruction, PLANNED, RESULT, is_delayed, needs_third_level, with_due_time,
+};
 pub(crate) use origins::origin_in;
 pub use origins::{
     BY_DECLARATION, BY_START, Displaced, author_by, author_in, derive_origin, is_marked_for_space,
     marked_for_space, origin, schedule_cause, schedule_progress,
 };
-pub use workflows::{WORKFLOW, WORKFLOW_FACTS, workflow_about, workflow_in};
+pub use workflows::{Errand, WORKFLOW, WORKFLOW_FACTS, workflow_about, workflow_in};
 
 /// The owner of all schedules. That of an activity is its agent.
 pub const SCHEDULES: &str = "";

@@ -88,6 +88,16 @@ impl Entry {
         Term::structure(PLANNED, [Term::atom(owner), key, Term::integer(due), rule, work, progress])
     }
 
+    /// The same for an entry that is due so many microseconds after the commit of the note.
+    pub fn delayed_note(self, delay: u64) -> Term {
+        let mut note = self.note();
+        note.parts_mut()
+            .nth(2)
+            .into_iter()
+            .for_each(|it| *it = Term::integer(-1 - i128::from(delay)));
+        note
+    }
+
     /// Reads such a note, which is also how the entry is stored.
     pub fn decode(note: &[u8]) -> Option<Self> {
         let Head { owner, due, .. } = Head::of(note)?;
@@ -95,6 +105,24 @@ impl Entry {
         let [_, key, _, rule, work, progress] = args.try_into().ok()?;
         Some(Self { owner: owner.to_owned(), key, due, rule: rule.normalized(), work, progress })
     }
+}
+
+fn delay_in(note: &[u8]) -> Option<u64> {
+    let due = shape::argument(note, 3).filter(|_| shape::predicate(note) == Some((PLANNED, 6)));
+    u64::try_from(-1 - integer(due?)?).ok()
+}
+
+/// Whether a note is an [`Entry::delayed_note`], which needs the fourth level.
+pub(crate) fn is_delayed(note: &[u8]) -> bool {
+    delay_in(note).is_some()
+}
+
+/// Returns such a note as it counts at the time of its commit.
+pub(crate) fn with_due_time(note: &[u8], now: u64) -> Option<Vec<u8>> {
+    let due = now.saturating_add(delay_in(note)?).min(i64::MAX as u64);
+    let mut note = Term::decode_spelled(note).ok()?;
+    *note.parts_mut().nth(2)? = Term::integer(due);
+    note.encode().ok()
 }
 
 /// Returns the note that removes the entry with a key, if there is one.
@@ -208,7 +236,8 @@ impl<'a> Instruction<'a> {
                 let (owner, key) = (shape::predicate(args.next()?)?.0, args.next()?);
                 let when = args.next()?;
                 let (due, ended) = match integer(when) {
-                    Some(due) => (u64::try_from(due).ok()?, None),
+                    // A delay gets its time when it is applied.
+                    Some(due) => (u64::try_from(due).unwrap_or(0), None),
                     None => (0, Some(Ended::read(when)?)),
                 };
                 Self::Plan(Head { owner, key, due, ended, rule: args.next()?, work: args.next()? })

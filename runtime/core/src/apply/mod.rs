@@ -439,7 +439,8 @@ impl State {
             Op::Emit { event } => Some(Effect::Emitted { event: Bytes::copy_from_slice(event) }),
             Op::Note { note } if RangeRead::is_one(note) => None,
             Op::Note { note } => {
-                let note = Bytes::copy_from_slice(note);
+                let timed = crate::agenda::with_due_time(note, self.time);
+                let note = timed.map_or_else(|| Bytes::copy_from_slice(note), Bytes::from);
                 *displaced = self.follow_note(Position { index, n }, &note);
                 self.follow_record(Position { index, n }, &note);
                 Some(Effect::Noted { note })

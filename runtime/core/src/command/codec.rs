@@ -1,10 +1,12 @@
 //! The encoding of commands. A command is a CBOR array that begins with its kind.
 
+use super::compression::{COMPRESSED, compress, expand};
 use super::{Admit, Checkpoint, Configure, Exchange, IssueTicket, MAX_PEER_BYTES, MAX_REVOKED};
 use super::{Claim, Command, Declaration, Letter, MAX_DECLARATIONS, MAX_MODULE_BYTES};
 use super::{Layout, MAX_PARTITIONS, MAX_RULE_BYTES, Recover, Rewind};
 use super::{MAX_ADMITTED, MAX_LETTERS, MAX_NAME_BYTES, MAX_REASON_BYTES};
 use super::{Mode, OnCommit, Op, Origin, Reservation, Transaction};
+use crate::agenda::{WORKFLOW, WORKFLOW_FACTS};
 use crate::kb::{Indicator, MAX_KEYS, Position};
 use crate::level::Level;
 use bytes::Bytes;
@@ -42,7 +44,12 @@ impl Command {
             Self::OpenSession { label, nonce } => {
                 w.array(3).uint(OPEN_SESSION).text(label).bytes(nonce);
             }
-            Self::Transact(transaction) => transaction.write(&mut w),
+            Self::Transact(transaction) => {
+                transaction.write(&mut w);
+                if transaction.is_compressed {
+                    return compress(w.into_vec().into());
+                }
+            }
             Self::Reserve(reservation) => reservation.write(w.array(6).uint(RESERVE)),
             Self::Unreserve { id, seen } => drop(w.array(3).uint(UNRESERVE).uint(*id).uint(*seen)),
             Self::Claim(claim) => write_claim(&mut w, claim),
@@ -147,6 +154,15 @@ impl Command {
                 let writes = Transaction::read(&mut r, bytes)?;
                 let on_commit = OnCommit::read(&mut r, len - 6)?;
                 Self::Transact(Transaction { on_commit, ..writes })
+            }
+            COMPRESSED => {
+                expect(3)?;
+                let plain =
+                    Some(expand(&mut r, MAX_COMMAND_BYTES)?).filter(|it| is_plain_transaction(it));
+                match Self::decode(&plain.ok_or_else(|| r.invalid("no compressed transaction"))?)? {
+                    Self::Transact(it) => Self::Transact(Transaction { is_compressed: true, ..it }),
+                    other => other,
+                }
             }
             RESERVE => {
                 expect(6)?;
@@ -467,4 +483,25 @@ pub(crate) fn read_flag(r: &mut Reader<'_>, is_there: bool) -> Result<bool, Erro
     } else {
         Ok(is_there)
     }
+}
+
+impl Command {
+    /// Compresses an encoded transaction that concerns workflows. The result needs the fourth level, as do the facts that
+    /// workflows write from then on.
+    pub fn compressed_if_of_workflows(command: Bytes) -> Bytes {
+        let has = |name: &str| memchr::memmem::find(&command, name.as_bytes()).is_some();
+        let is_wanted = is_plain_transaction(&command)
+            && command.len() <= MAX_COMMAND_BYTES
+            && (has(WORKFLOW) || has(WORKFLOW_FACTS));
+        if is_wanted { compress(command) } else { command }
+    }
+
+    /// Whether an encoded command is compressed, so that its bytes do not show its terms.
+    pub fn is_compressed(command: &[u8]) -> bool {
+        matches!(command, [0x83, kind, ..] if u64::from(*kind) == COMPRESSED)
+    }
+}
+
+fn is_plain_transaction(command: &[u8]) -> bool {
+    matches!(command, [0x86..=0x88, kind, ..] if u64::from(*kind) == TRANSACT)
 }

@@ -5,7 +5,7 @@ use super::invariants::{DECLARES, has_dialect, is_in_dialect};
 use super::membership::SETTINGS_REGISTRY;
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
-use crate::agenda::needs_third_level;
+use crate::agenda::{is_delayed, needs_third_level};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
@@ -25,7 +25,9 @@ impl Command {
         let declares = |ops: &[Op]| {
             ops.iter().any(|op| matches!(op, Op::Assert { fact, .. } if has_dialect(fact)))
         };
+        let is_fourth = |op: &Op| matches!(op, Op::Note { note } if is_delayed(note));
         match self {
+            Self::Transact(it) if it.is_compressed || it.ops.iter().any(is_fourth) => Level::FOURTH,
             Self::Exchange(it) if it.checked.as_ref().is_some_and(|it| declares(&it.ops)) => {
                 Level::THIRD
             }
@@ -72,6 +74,9 @@ impl Command {
 
     /// The level at which a command may be proposed. A plain transaction, as nearly all commands are, is not decoded for it.
     pub fn level_of(command: &Bytes) -> Level {
+        if Self::is_compressed(command) {
+            return Level::FOURTH;
+        }
         if command.starts_with(&[0x86, TRANSACT as u8])
             && !may_have_note(command)
             && !may_be_packed(command)

@@ -6,6 +6,7 @@
 mod batch;
 mod checkpoint;
 pub(crate) mod codec;
+mod compression;
 mod draft;
 mod history;
 pub(crate) mod invariants;
@@ -171,12 +172,14 @@ pub struct Transaction {
     pub ops: Vec<Op>,
     /// What else happens if it commits.
     pub on_commit: OnCommit,
+    /// Whether its encoding is compressed, which needs the fourth level.
+    pub is_compressed: bool,
 }
 
 impl Transaction {
     /// Returns a transaction that does nothing beside its writes.
     pub fn new(origin: Origin, version: u64, reads: Vec<u64>, ops: Vec<Op>) -> Self {
-        Self { origin, version, reads, ops, on_commit: OnCommit::NONE }
+        Self { origin, version, reads, ops, on_commit: OnCommit::NONE, is_compressed: false }
     }
 }
 

@@ -186,6 +186,7 @@ fn with_reservation() -> impl Strategy<Value = Command> {
     let answers = vec(any::<Vec<u8>>().prop_map(Bytes::from), 0..3);
     let transact = (origin(), draft(), answers, any::<Option<u64>>()).prop_map(
         |(origin, Draft { version, reads, ops }, answers, ends)| Transaction {
+            is_compressed: version % 4 == 1,
             origin,
             version,
             reads,
@@ -401,6 +402,7 @@ fn retractions(predicates: u32) -> Command {
     let retract = |n: u32| Op::Retract { predicate: Indicator::new("p", n), order: 0 };
     Command::Transact(Transaction {
         on_commit: OnCommit::NONE,
+        is_compressed: false,
         origin: Origin::Session { id: 1, seq: 1, acked: 0 },
         version: 0,
         reads: vec![],
@@ -523,6 +525,7 @@ fn a_fact_that_is_none_or_not_canonical_does_not_pass() {
             on_commit: OnCommit::NONE,
             origin: Origin::Session { id: 1, seq: 1, acked: 0 },
             version: 0,
+            is_compressed: false,
             reads: vec![],
             ops: vec![Op::Assert { end: End::Last, fact: fact.into() }],
         })

@@ -94,6 +94,13 @@ pub struct Savepoint {
     bytes: usize,
 }
 
+impl Savepoint {
+    /// The bytes that count towards [`MAX_TRANSACTION_BYTES`] up to here.
+    pub fn bytes(self) -> usize {
+        self.bytes
+    }
+}
+
 impl View {
     /// The maximum number of facts that a cursor examines at once.
     const LOOKAHEAD: usize = 128;
@@ -365,6 +372,11 @@ impl View {
     /// What was read of each predicate.
     pub fn readings(&self) -> Vec<Reading> {
         self.reads.by_predicate()
+    }
+
+    /// The same, and forgets it. The view cannot be committed afterwards.
+    pub fn take_readings(&mut self) -> Vec<Reading> {
+        std::mem::take(&mut self.reads).by_predicate()
     }
 
     /// For each of these keys that was read, returns one of the calls that read it, encoded.

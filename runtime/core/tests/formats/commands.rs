@@ -214,7 +214,7 @@ fn answered(ends: Option<u64>) -> Command {
     let answer = KeptAnswer { text: "X = 1".to_owned(), bindings, residuals: vec![] };
     let on_commit = OnCommit { answers: vec![answer.encode().into()], ends };
     let origin = Origin::Session { id: 1, seq: 9, acked: 1 };
-    Command::Transact(Transaction { origin, version: 1, reads: vec![], ops: vec![], on_commit })
+    Command::Transact(Transaction { on_commit, ..Transaction::new(origin, 1, vec![], vec![]) })
 }
 
 fn checkpoint() -> Checkpoint {
@@ -307,6 +307,7 @@ fn state() -> (State, Vec<Change>) {
         0,
         Command::Transact(Transaction {
             on_commit: OnCommit::NONE,
+            is_compressed: false,
             origin: Origin::Session { id, seq: 4, acked: 1 },
             version: 10_000,
             reads: vec![],

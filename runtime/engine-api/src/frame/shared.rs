@@ -11,6 +11,8 @@ wire_struct! {
         pub more: bool,
         /// The time of the space, in microseconds since 1970. With triggers, it is that of those without a position.
         pub time: u64,
+        /// The feature level of the space.
+        pub level: u32,
         /// The path of a newer base, which takes the place of the changes up to its index.
         pub base: Option<String>,
         /// A CBOR sequence of `synod_core::apply::Change`, each with its index.
@@ -45,13 +47,27 @@ wire_struct! {
         pub needs_clause: bool,
         /// When a past run is repeated: the encoded list of what that run took from outside. Empty if nothing is recorded.
         pub taken: Vec<u8>,
+        /// When a past run is repeated: the time of its commit. 0 for any other.
+        pub committed_at: u64,
+        /// The feature level that the space had at that commit.
+        pub committed_level: u32,
     }
 }
 
 impl Position {
     /// Returns a position without an origin.
     pub const fn new(index: u64, n: u32, time: u64) -> Self {
-        Self { index, n, time, origin: 0, is_traced: false, needs_clause: false, taken: Vec::new() }
+        Self {
+            index,
+            n,
+            time,
+            origin: 0,
+            is_traced: false,
+            needs_clause: false,
+            taken: Vec::new(),
+            committed_at: 0,
+            committed_level: 0,
+        }
     }
 }
 

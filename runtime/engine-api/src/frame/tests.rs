@@ -3,7 +3,8 @@ use proptest::prelude::*;
 
 /// One of each frame, and inside them one of each type and most variants.
 fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
-    let changes = Changes { to: 7, more: true, base: None, sequence: vec![0x80], time: 0 };
+    let changes =
+        Changes { to: 7, more: true, base: None, sequence: vec![0x80], time: 0, level: 4 };
     let position = Position::new(6, 1, 0);
     let text = || "anna".to_owned();
     let term = || vec![0x01];

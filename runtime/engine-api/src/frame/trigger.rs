@@ -76,6 +76,13 @@ macro_rules! triggers {
                 }
             }
 
+            /// The same, to be changed.
+            pub fn position_mut(&mut self) -> Option<&mut Position> {
+                match self {
+                    $(Self::$variant { $($($field),*)? } => None $($(.or(<dyn Any>::downcast_mut($field)))*)?,)*
+                }
+            }
+
             /// Returns the argument of `on/1`.
             pub fn value(&self) -> Value<'_> {
                 match self {

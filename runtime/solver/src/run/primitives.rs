@@ -79,6 +79,7 @@ impl Run {
                 let text = writer.text;
                 written.is_some() && self.store.unify_text(chars, &text)?
             }
+            Primitive::Print if !world.shows_output() => true,
             Primitive::Print => {
                 let text =
                     self.store.chars(first).filter(|_| program.printing.prints).ok_or(Beyond)?;

@@ -96,7 +96,7 @@ fn a_folder_of_another_version_is_refused_by_name() {
 fn a_damaged_file_is_named_with_its_remedy() {
     let files = [
         ("node.json", "the name that the node had"),
-        ("version", "write 6 into it"),
+        ("version", "write 7 into it"),
         ("spaces/local/genesis.json", "restore a backup"),
     ];
     for (file, remedy) in files {

@@ -8,6 +8,9 @@ pub(super) fn summary(it: &WorkflowInfo) -> String {
     let branch = it.branches.iter().min_by_key(|it| (it.parked.is_none(), it.last_error.is_none()));
     match (&it.result, branch) {
         (Some(result), _) => result.text.clone(),
+        _ if let Some(letter) = it.dead_letters.first() => {
+            format!("waits for the dead letter at {}", letter.position)
+        }
         (None, Some(branch)) => wait(branch),
         (None, None) => format!("waits for the agent {} to start it", it.agent),
     }
@@ -29,6 +32,7 @@ fn wait(it: &WorkflowBranch) -> String {
     text.extend(failed.map(|(n, why)| format!("; attempt {n} failed: {why}")));
     let word = if it.attempts.is_some() { "; next at" } else { " until" };
     text.extend(it.due.iter().map(|due| format!("{word} {due}")));
+    text.extend(it.decided.iter().map(|how| format!("; ends with {how} once these have stopped")));
     text.extend(it.is_over.then_some("; the wait is over, and the agent has yet to go on"));
     text
 }
@@ -41,6 +45,12 @@ pub(crate) fn details(it: &WorkflowInfo) -> String {
     ];
     lines.extend(it.result.iter().map(|it| format!("result: {} at {}", it.text, it.time)));
     lines.extend(it.compensates_for.iter().map(|why| format!("compensates after: {why}")));
+    for letter in &it.dead_letters {
+        lines.push(format!(
+            "dead letter at {}: {}; see `synod agent letters {}`",
+            letter.position, letter.reason, it.agent
+        ));
+    }
     for branch in &it.branches {
         let indent = "  ".repeat(branch.depth as usize);
         lines.push(format!("{indent}{}", wait(branch)));
@@ -58,7 +68,7 @@ pub(crate) fn details(it: &WorkflowInfo) -> String {
     }
     for (name, all) in [
         ("compensation", &it.compensations),
-        ("kept signal", &it.signals),
+        (if it.result.is_some() { "untaken signal" } else { "kept signal" }, &it.signals),
         ("unread mail", &it.mail),
     ] {
         lines.extend(all.iter().map(|it| format!("{name}: {it}")));

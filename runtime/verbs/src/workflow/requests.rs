@@ -148,6 +148,12 @@ impl<'a> Asker<'a> {
             }));
         };
         out.either(it, &result.text)?;
+        if !result.untaken_signals.is_empty() {
+            say(format_args!(
+                "synod: it has not taken these signals: {}",
+                result.untaken_signals.join(", ")
+            ));
+        }
         Ok(if result.ok { Verdict::Yes } else { Verdict::No })
     }
 
@@ -242,6 +248,12 @@ impl<'a> Asker<'a> {
 }
 
 fn unread(it: &WorkflowInfo) -> String {
+    if let Some(letter) = it.dead_letters.first() {
+        return format!(
+            "the command is stored, and waits behind the dead letter at {}: see `synod agent letters {}`",
+            letter.position, it.agent
+        );
+    }
     format!(
         "the command is stored, and takes effect when the agent {} reads it: see `synod status`",
         it.agent

@@ -5,6 +5,7 @@
 use crate::engine::host::Host;
 use crate::engine::host::tape::{Key, Value};
 use crate::engine::secrets::{Secrets, is_concealed};
+use crate::engine::test_actors::Thing;
 use crate::frame::{Ask, Called};
 use crate::terms::arguments::encoded;
 use crate::terms::errors::{self, Ball};
@@ -49,7 +50,9 @@ impl Host {
     pub(in crate::engine::host) fn begin_outside(&mut self, key: &Term) -> Result<Term, Ball> {
         let (goal, on_tape) = (self.taking.outside_goal.take(), key_of(key)?);
         if self.run.recorded.is_some() {
-            let known = self.run.test_answers.get(&*normal(&encoded(key)?)).cloned();
+            let key = normal(&encoded(key)?).to_vec();
+            let known = self.run.test_answers.get(&key).cloned();
+            self.run.test_agenda.uses.change(Thing::Named(key));
             return Ok(known.map_or(Term::atom("none"), |it| Term::structure("done", [it])));
         }
         self.check_call(true)?;

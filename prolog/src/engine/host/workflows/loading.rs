@@ -56,7 +56,11 @@ impl Host {
     fn compile_workflows(&mut self, mut source: Source, is_in_place: bool) {
         let main = source.main.clone();
         for of in self.facts.replica.predicates() {
-            source.define(&main, (&of.name, of.arity as usize));
+            source.define(&main, (&of.name, of.arity as usize)).is_replicated = true;
+        }
+        // The search for discarded choices has to see each call of facts.
+        if matches!(self.start.role, Role::Agent { .. }) {
+            self.facts.allow_copies(false);
         }
         source.analyse();
         let missing = source.declared.iter().filter(|(name, n)| !source.has((name, *n as usize)));

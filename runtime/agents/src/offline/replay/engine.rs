@@ -215,7 +215,7 @@ impl Engine {
         let mut handled = new();
         self.batches += 1;
         let sequence = std::mem::take(&mut self.pending).into_vec();
-        let changes = Changes { to: version, more: false, time, base: None, sequence };
+        let changes = Changes { time, sequence, ..offline::no_changes(version) };
         let (batch, watched) = (self.batches, Vec::new());
         self.process.send(&ToEngine::Triggers {
             batch,
@@ -338,7 +338,8 @@ impl Engine {
             }
             .write(&mut w);
             let (more, to) = (n < last, if n < last { 0 } else { version });
-            let changes = Changes { to, more, time: 0, base: None, sequence: w.into_vec() };
+            let changes =
+                Changes { more, time: 0, sequence: w.into_vec(), ..offline::no_changes(to) };
             self.process.send(&ToEngine::Changes { changes })?;
             if more {
                 self.expect_pull()?;

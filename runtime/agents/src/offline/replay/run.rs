@@ -125,7 +125,13 @@ impl Line {
 
 /// Returns the lines of both runs, each with its mark.
 pub(super) fn marked(was: &[Line], would: &[Line]) -> Vec<(Mark, String)> {
-    diff(was, would).into_iter().map(|(mark, line)| (mark, line.0)).collect()
+    // The order in which a step writes the facts of its workflow means nothing, and differs between versions.
+    let in_order = |lines: &[Line]| {
+        let mut lines = lines.to_vec();
+        lines.sort_by_cached_key(|it| it.0.starts_with("workflow ").then(|| it.0.clone()));
+        lines
+    };
+    diff(&in_order(was), &in_order(would)).into_iter().map(|(mark, line)| (mark, line.0)).collect()
 }
 
 /// Size of the table from which the longest common subsequence is read, at most. It is the product of both lengths.

@@ -1,0 +1,68 @@
+%%%% The signals that the agent has read. The slot `kept` has those that no wait has taken, and `signal` those of version 0.4.0.
+
+receive(Key, Stamp, Item) :-
+    arg(1, Item, Signal),
+    (   first(Key, listener, listener(_, _, Signal), listener(Id, N, _)) ->
+        (   stop_if_due(Key, Id) -> receive(Key, Stamp, Item)
+        ;   take(Key, listener, listener(Id, _, _), _), deliver(Key, Id, N, _, ok(Signal), Stamp)
+        )
+    ;   ( Stamp == none -> add(Key, signal, Signal) ; add(Key, kept, m(Stamp, Item)) ),
+        ( first(Key, run, Status-run(_, _, N, _)) -> true ; Status = unused, N = 0 ),
+        (   Status \== unused, Status \== ended -> true
+        ;   Item = signal(_, start(Goal, Keep)) -> create(Key, Goal, Keep, Status, N)
+        ;   Status == ended -> record(Key, none, untaken(Signal), ok(true))
+        ;   default_keep(Seconds), schedule(Key, after(Seconds), expire)
+        )
+    ).
+
+take_signal(Key, Pattern, Signal, Stamp) :-
+    (   take(Key, signal, Pattern, Signal) -> Stamp = none
+    ;   take(Key, kept, m(_, signal(Pattern, _)), m(Stamp, signal(Signal, _)))
+    ).
+
+% The signal of a step that is undone counts as untaken. No wait gets it again, or a loop might try it for ever.
+give_back(Key, Wait, Outcome) :-
+    (   Wait = signal(_, _), Outcome = ok(Signal), is_current, has_stored_form(Signal) -> add(Key, kept, m(none, signal(Signal)))
+    ;   true
+    ).
+
+untaken(Key, Slot, Max, Signal) :-
+    value(Key, Slot, Max, Value),
+    ( Slot == signal -> Signal = Value ; opened(Value, _, Item), functor(Item, signal, _), arg(1, Item, Signal) ).
+
+% The sender of an unread signal has been told of its commit, so the agent reads that signal before a deadline.
+has_unread_signal(Key) :-
+    first(Key, listener, _),
+    member(Mail, [m(_, signal(_, _)), signal(_)]),
+    first(Key, mail, Mail, _).
+
+record_untaken(Key, Slots) :-
+    forall(( member(Slot, Slots), untaken(Key, Slot, 10, Signal) ), record(Key, none, untaken(Signal), ok(true))).
+
+% The untaken signals stay with the result. The unread ones join them when their events come.
+leave_signals(Key) :-
+    (   is_current -> record_untaken(Key, [signal, kept])
+    ;   record_untaken(Key, [signal, mail]), clear(Key, signal), clear(Key, mail)
+    ).
+
+start_next_run(Key) :-
+    (   first(Key, kept, m(_, signal(_, start(_, _))), m(_, signal(_, start(Goal, Keep)))), first(Key, run, ended-run(_, _, N, _)) ->
+        create(Key, Goal, Keep, ended, N)
+    ;   true
+    ).
+
+% A new run gets only those signals of the earlier one that have come with a start. Fails if others are left.
+drop_earlier_signals(Key) :-
+    forall(
+        ( untaken(Key, signal, 10, Signal) ; value(Key, kept, 10, m(_, Item)), member(Item, [signal(Signal, none), signal(Signal)]) ),
+        record(Key, none, untaken_before(Signal), ok(true))
+    ),
+    purge(Key, signal, _),
+    purge(Key, kept, m(_, signal(_))),
+    purge(Key, kept, m(_, signal(_, none))).
+
+% Each signal starts at most one run, even if no wait ever takes it.
+use_up_start(Key) :-
+    (   take(Key, kept, m(_, signal(_, start(_, _))), m(Stamp, signal(Signal, _))) -> push(Key, kept, m(Stamp, signal(Signal, none)))
+    ;   true
+    ).
