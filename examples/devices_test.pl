@@ -27,3 +27,10 @@ test(readings_expire_after_a_week) :-
     event(reading(pump, Now, 2)),
     event(inspect),
     expect(last_ten(pump, [Now-2])).
+
+test(the_newest_reading_counts_in_every_order) :-
+    explore([event(reading(pump, 10, 9)), event(reading(pump, 20, 1)), event(reading(fan, 15, 5))], [
+        always(\+ silent(_)),
+        finally(top_ten([fan-5, pump-1])),
+        finally(last_ten(pump, [20-1, 10-9]))
+    ]).

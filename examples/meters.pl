@@ -25,14 +25,15 @@ same file on further members of the space, and they take their share of the part
 :- agent(partitions(4)).
 
 :- replicated(meter/2).     % Meter, what it has last shown
+:- replicated(newest/2).    % Meter, the position of its last reading
 :- replicated(silent/1).    % Meter
 
 %% partition_key(+Event, -Key).
 partition_key(reading(Meter, _), Meter).
-partition_key(overdue(Meter), Meter).
+partition_key(overdue(Meter, _), Meter).
 
 %% on(+Trigger).
-on(event(_, _, reading(Meter, Shown))) :-
+on(event(Position, _, reading(Meter, Shown))) :-
     (   retract(meter(Meter, Before)) -> true
     ;   Before = 0
     ),
@@ -41,8 +42,15 @@ on(event(_, _, reading(Meter, Shown))) :-
     ),
     assertz(meter(Meter, Shown)),
     retractall(silent(Meter)),
-    schedule_event(after(3600), overdue(Meter)),
+    (   retract(newest(Meter, Earlier)) -> cancel_event(overdue(Meter, Earlier))
+    ;   true
+    ),
+    assertz(newest(Meter, Position)),
+    schedule_event(after(3600), overdue(Meter, Position)),
     Used is Shown - Before,
     reply(used(Used)).
-on(event(_, schedule, overdue(Meter))) :-
-    assertz(silent(Meter)).
+% A deadline may already be in the log when a newer reading cancels it.
+on(event(_, schedule, overdue(Meter, Position))) :-
+    (   newest(Meter, Position) -> assertz(silent(Meter))
+    ;   true
+    ).

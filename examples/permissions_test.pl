@@ -35,3 +35,10 @@ test(a_suspended_user_may_do_nothing) :-
 test(a_variable_gives_nobody_a_right) :-
     catch((event(allow(_, read, doc7)), fail), failed(_), true),
     expect(\+ grant(_, _, _)).
+
+test(a_suspension_outweighs_new_rights_in_every_order) :-
+    office,
+    explore([event(join(guests, editors)), event(allow(bob, write, doc7)), event(suspend(bob))], [
+        always(\+ ( suspended(bob), may(bob, _, _) )),
+        finally(( within(bob, staff), \+ may(bob, _, _), may(ann, read, doc7) ))
+    ]).

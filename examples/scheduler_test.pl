@@ -3,6 +3,13 @@
     $ synod test examples/scheduler.pl
 */
 
+is_double_booked(Person) :-
+    agenda(Person, Meetings),
+    nextto(Hour-Name, Next-_, Meetings),
+    meeting(Name, Meeting),
+    get_dict(hours, Meeting, Hours),
+    Next < Hour + Hours.
+
 test(a_meeting_makes_room_for_one_that_cannot_move) :-
     event(book(review, _{hours: 2, people: [ann, bob]})),
     event(book(standup, _{people: [bob], until: 10})),
@@ -24,3 +31,12 @@ test(bad_wishes_are_refused) :-
     event(book(review, _{hours: "two"})),
     expect(effect(refuse(malformed))),
     expect(\+ meeting(_, _)).
+
+% Only one plan has room for all three.
+test(the_plan_is_found_in_every_order) :-
+    explore([event(book(review, _{hours: 2, people: [ann, bob], until: 13})),
+             event(book(standup, _{people: [bob], until: 10})),
+             event(book(demo, _{people: [bob], until: 11}))], [
+        always(\+ is_double_booked(bob)),
+        finally(agenda(bob, [9-standup, 10-demo, 11-review]))
+    ]).

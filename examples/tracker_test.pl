@@ -27,3 +27,10 @@ test(others_do_not) :-
     given(issue(1, ada, "Tea", null, open)),
     called_by(user(eve), [roles=array(["reader"])]),
     catch((resolve(1), fail), refused(object([error=forbidden|_])), true).
+
+test(reports_and_a_resolution_do_not_mix_in_any_order) :-
+    explore([[called_by(user(ada), [roles=array(["maintainer"])]), report("Cold tea", null, Tea), resolve(Tea)],
+             [called_by(user(bob)), report("Cold room", null, Room)]], [
+        always(forall(issue(Id, _, Title, _, _), search("cold", Id, Title))),
+        finally(( issue(Tea, ada, "Cold tea", _, closed), issue(Room, bob, "Cold room", _, open) ))
+    ]).

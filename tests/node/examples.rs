@@ -197,9 +197,24 @@ fn meetings_are_scheduled() {
     }
 }
 
+/// It searches the folders, so that no new file of tests is forgotten.
 #[test]
-fn the_tests_of_orders_pass() {
-    World::new().run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/orders.pl")]);
+fn the_tests_of_all_examples_pass() {
+    let world = World::on_loopback();
+    let mut open = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("examples")];
+    while let Some(path) = open.pop() {
+        let name = path.to_str().unwrap();
+        if path.is_dir() && !name.ends_with("node_modules") {
+            open.extend(path.read_dir().unwrap().map(|it| it.unwrap().path()));
+        } else if let Some(stem) = name.strip_suffix("_test.pl") {
+            let program = format!("{stem}.pl");
+            let needs_swi = std::fs::read_to_string(&program).unwrap().contains("engine(swi)");
+            if !needs_swi || has_swi("examples::the_tests_of_all_examples_pass") {
+                let said = world.run_ok(["test", &program]);
+                assert!(said.contains("explore: "), "{name} tries no orders: {said}");
+            }
+        }
+    }
 }
 
 /// The bench fails unless stock, money and the replay are exact. `tests/long/orders` has 10,000 orders.

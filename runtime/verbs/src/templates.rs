@@ -11,10 +11,34 @@ use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
 const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
-    ("hello", &[("hello.pl", include_str!("../../../examples/hello.pl"))]),
-    ("counter", &[("counter.pl", include_str!("../../../examples/counter.pl"))]),
-    ("bank", &[("bank.pl", include_str!("../../../examples/bank.pl"))]),
-    ("meters", &[("meters.pl", include_str!("../../../examples/meters.pl"))]),
+    (
+        "hello",
+        &[
+            ("hello.pl", include_str!("../../../examples/hello.pl")),
+            ("hello_test.pl", include_str!("../../../examples/hello_test.pl")),
+        ],
+    ),
+    (
+        "counter",
+        &[
+            ("counter.pl", include_str!("../../../examples/counter.pl")),
+            ("counter_test.pl", include_str!("../../../examples/counter_test.pl")),
+        ],
+    ),
+    (
+        "bank",
+        &[
+            ("bank.pl", include_str!("../../../examples/bank.pl")),
+            ("bank_test.pl", include_str!("../../../examples/bank_test.pl")),
+        ],
+    ),
+    (
+        "meters",
+        &[
+            ("meters.pl", include_str!("../../../examples/meters.pl")),
+            ("meters_test.pl", include_str!("../../../examples/meters_test.pl")),
+        ],
+    ),
     ("words", &[("words.pl", include_str!("../../../examples/words.pl"))]),
     (
         "orders",
@@ -50,7 +74,9 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
         "accounts",
         &[
             ("after.pl", include_str!("../../../examples/accounts/after.pl")),
+            ("after_test.pl", include_str!("../../../examples/accounts/after_test.pl")),
             ("before.pl", include_str!("../../../examples/accounts/before.pl")),
+            ("before_test.pl", include_str!("../../../examples/accounts/before_test.pl")),
         ],
     ),
     (
@@ -85,6 +111,7 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
         "library",
         &[
             ("library.pl", include_str!("../../../examples/library/library.pl")),
+            ("library_test.pl", include_str!("../../../examples/library/library_test.pl")),
             ("reader.pl", include_str!("../../../examples/library/reader.pl")),
         ],
     ),
@@ -92,6 +119,7 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
         "prices",
         &[
             ("prices.pl", include_str!("../../../examples/prices/prices.pl")),
+            ("prices_test.pl", include_str!("../../../examples/prices/prices_test.pl")),
             ("sender.pl", include_str!("../../../examples/prices/sender.pl")),
         ],
     ),

@@ -1,0 +1,19 @@
+/** The tests of rates.pl.
+
+    $ synod test examples/chain/rates.pl
+*/
+
+sent(Position, Text, trigger(datagram(Position, ip(239,0,0,2):20005, ip(192,168,1,10):5001, bytes(Text)))).
+
+is_latest(Currency) :-
+    findall(Cents, tick(Currency, Cents), Ticks),
+    findall(Cents, price(Currency, Cents), [Price]),
+    append(_, [Price], Ticks).
+
+test(the_price_is_the_last_tick_in_every_order) :-
+    sent(1-1, "eur 108", A), sent(2-1, "eur 109", B), sent(3-1, "usd 92", C),
+    explore([A, B, C], [
+        always(\+ ( tick(Currency, _), \+ is_latest(Currency) )),
+        finally(( tick(eur, 108), tick(eur, 109), tick(usd, 92) )),
+        finally(findall(Text, effect(datagram_send(_, bytes([o,k,' '|Text]))), [_, _, _]))
+    ]).
