@@ -31,7 +31,9 @@ solve_step(Answer, Rest, Out) :-
         flush_search(_),
         host_do(workflow(end_search)),
         Outs = [wait(Request, Place, k(Copy, Outcome, Whole))],
-        settled(Whole, Found, Place, Kept),
+        % Version 0.4.0 would take the alternative for a call of an unknown predicate.
+        ( Found \== [], is_current -> Lost = Found ; Lost = [] ),
+        settled(Whole, Lost, Place, Kept),
         Out = wait(Request, Place, k(Copy, Outcome, Kept))
     ;   Outs = [Out]
     ).

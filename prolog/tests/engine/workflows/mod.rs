@@ -24,6 +24,7 @@ use synod_prolog::frame::{Position, Trigger};
 
 crate::tests! {
     generated_workflows_do_as_their_model_does
+    a_step_below_the_fourth_level_stores_no_discarded_choice
 }
 
 const GOALS: usize = 25;
@@ -98,6 +99,28 @@ fn generated_workflows_do_as_their_model_does() {
         .map(|(kind, (count, report))| format!("== {count} runs: {kind}\n{report}\n"))
         .collect();
     assert!(told.is_empty(), "{}", told.concat());
+}
+
+fn a_step_below_the_fourth_level_stores_no_discarded_choice() {
+    for (committed_level, has_choice) in [(3, false), (4, true)] {
+        let flow = "flow(_, _) :- two(_), await_signal(go, []).";
+        let mut node = Node::start(&format!("{HEAD}{flow}"), Options::agent());
+        node.state.apply(0, &Command::Raise { level: Level::SUPPORTED, last_id: 0 }.encode());
+        for text in ["client(start_workflow(k, flow(1, k)))", "'$workflow'(anna, k, wake)"] {
+            let position = Position { committed_level, ..Position::new(node.state.index(), 0, 1) };
+            node.handle(vec![Trigger::Event {
+                position,
+                from: "anna".into(),
+                term: encoded(text),
+            }]);
+        }
+        let facts = node.facts("workflow:anna", 3).concat();
+        assert_eq!(
+            (facts.contains("branch("), facts.contains("$lost")),
+            (true, has_choice),
+            "{facts}"
+        );
+    }
 }
 
 fn play(seed: u64) -> Vec<Run> {

@@ -18,8 +18,6 @@ impl Host {
         let described = match calls.goals {
             _ if has_written => Ok(Term::atom("written")),
             _ if calls.has_others => Ok(Term::atom("unknown")),
-            // A member with Synod 0.4.0 could not check them.
-            _ if !self.has_current_workflows() => Ok(Term::structure("read", [Term::EMPTY])),
             goals => list_of(goals.iter().map(|it| self.with_digest(it)))
                 .map(|it| Term::structure("read", [it])),
         };
