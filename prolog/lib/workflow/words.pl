@@ -38,8 +38,7 @@ meaning(compensate(Goal), Module, '$await'(compensate(Module, Goal), _)) :-
 % A wait would discard the other solutions of the condition, so all are found first.
 meaning(forall(Condition, Action), Module, ( findall(Action, Condition, Actions), maplist(once, Actions) )) :-
     !,
-    may_wait(Action, Module),
-    ( assigns(Action) -> throw(error(permission_error(wait, nb_setarg/3, forall/2), 'a wait copies terms: use foldl/4')) ; true ).
+    may_wait(Action, Module).
 meaning(ignore(Goal), _, ( Goal -> true ; true )) :- !.
 meaning(not(Goal), _, \+ Goal) :- !.
 meaning(foldl(Closure, List, S0, S), Module, Meaning) :-
@@ -75,10 +74,6 @@ must_be_goal(Goal, Context) :-
 has_cut(Goal) :-
     nonvar(Goal),
     ( Goal == ! -> true ; ( Goal = (A, B) ; Goal = (A ; B) ; Goal = (A -> B) ) -> ( has_cut(A) -> true ; has_cut(B) ) ).
-
-assigns(Goal) :-
-    nonvar(Goal),
-    ( Goal = nb_setarg(_, _, _) -> true ; ( Goal = (A, B) ; Goal = (A ; B) ; Goal = (A -> B) ), ( assigns(A) ; assigns(B) ) ).
 
 columns([], [], [], [], []).
 columns([_|Lists], [[]|Empty], [[X|Xs]|Pairs], [X|Heads], [Xs|Tails]) :-

@@ -3,6 +3,7 @@
 //! An engine sends all clauses to a `Source`. That finds the predicates that may wait, reports waits that cannot work, and
 //! marks the others with their places.
 
+mod assignments;
 pub mod branch;
 mod brief;
 pub mod calls;

@@ -11,15 +11,18 @@ use synod_term::Term;
 impl Source {
     /// Returns the problems of all clauses, each with the call that it is about. `exports` have the form `name/arity`.
     pub(crate) fn problems(&self, exports: &[&str]) -> Vec<(Problem, Culprit)> {
-        let mut found = Vec::new();
+        let (mut found, assigned) = (Vec::new(), self.assigned_arguments());
         for (n, of) in self.predicates.iter().enumerate() {
             let is_export = exports.contains(&&*format!("{}/{}", of.name, of.arity))
                 && self.resolve(MAIN, (&of.name, of.arity)) == Some(n);
-            for (number, Clause { body, file, line, .. }) in (1..).zip(&of.clauses) {
+            for (number, Clause { head, body, file, line, .. }) in (1..).zip(&of.clauses) {
                 let calls = self.calls(&of.module, body);
                 let errors = calls
                     .iter()
                     .filter_map(|it| Some((*it, Severity::Error, self.error(of, is_export, it)?)));
+                let assignment = self.lost_assignment(head, &calls, &assigned);
+                let errors = errors
+                    .chain(assignment.map(|it| (it, Severity::Error, LOST_ASSIGNMENT.to_owned())));
                 let branches =
                     calls.iter().filter_map(|it| match (it.key()?.0, arguments(it.goal)) {
                         (";", [first, _]) => Some(first),
@@ -76,6 +79,8 @@ impl Source {
     }
 }
 
+const LOST_ASSIGNMENT: &str = "a wait copies terms, so this assignment to one from before the wait would be lost: \
+     pass the new value on, as foldl/4 does";
 const LOST_CHOICE: &str = "a wait discards choice points, so this timeout parks the workflow: write \
      `( await_signal(…) -> Then ; Else )`";
 

@@ -69,3 +69,29 @@ fn the_search_for_choices_changes_no_local_clause() {
         assert_eq!(ends, ["A = direct([2]), B = called([2])"], "{engine}");
     }
 }
+
+#[test]
+fn an_assignment_that_a_wait_would_lose_is_refused() {
+    let program = ":- workflow([direct/1, called/1, looped/1, fresh/1]).
+direct(N) :- S = s(0), tick, nb_setarg(1, S, 1), arg(1, S, N).
+called(N) :- S = s(0), tick, add(S), arg(1, S, N).
+looped(N) :- S = s(0), forall(member(_, [a, b]), ( add(S), tick )), arg(1, S, N).
+fresh(N) :- tick, S = s(0), add(S), add(S), arg(1, S, N), tick.
+add(S) :- arg(1, S, A), B is A+1, setarg(1, S, B).
+tick :- await_time(after(0)).
+";
+    if engines().any(|it| it == "swi") {
+        let world = World::new();
+        let ran = world.run([
+            "check",
+            &world.program("a.pl", &format!("{HEAD}{program}")),
+            "--engine",
+            "swi",
+        ]);
+        let said = ran.stdout + &ran.stderr;
+        let refused = said.lines().filter(|it| it.contains("a wait copies terms"));
+        let lines: Vec<_> =
+            refused.filter_map(|it| it.split("a.pl:").nth(1)?.split(':').next()).collect();
+        assert_eq!(lines, ["4", "5", "6"], "{said}");
+    }
+}
