@@ -8,8 +8,12 @@ mod retry;
 
 pub use record::{Host, Origin, Record, Source, Trust};
 pub use retry::Retry;
+use std::time::Duration;
 use synod_api::Version;
 use synod_core::time::Time;
+
+/// How long the other nodes leave a first version to the node on which it was deployed.
+const HEAD_START: Duration = Duration::from_secs(10);
 
 /// What a node has of an agent.
 #[derive(Clone, Debug, Default)]
@@ -113,7 +117,7 @@ pub struct Decision<'a> {
     pub is_done: bool,
 }
 
-/// Decides what a node does about an agent.
+/// Decides what a node does about an agent. `now` counts from when it has first seen the record.
 pub fn decide<'a>(
     record: &Record<'a>,
     host: &Host<'_>,
@@ -129,11 +133,20 @@ pub fn decide<'a>(
         || record.is_placed
         || matches!((local.phase, local.has_version), (Phase::Busy, _) | (Phase::Alive, true));
     Decision {
-        step: wanted.filter(is_due),
+        step: wanted.filter(is_due).filter(|_| !is_left_to_author(record, host, local, now)),
         chore,
         is_left_out: is_left_out(record, host, local, retry),
         is_done: !is_watched && wanted.is_none() && chore.is_none(),
     }
+}
+
+/// The first claim says which permissions the agent needs. A node that has none must not win it.
+fn is_left_to_author(record: &Record<'_>, host: &Host<'_>, local: &Local, now: Time) -> bool {
+    let first = record.deployment.pending().filter(|_| record.deployment.current().is_none());
+    let author = first.and_then(|it| it.author.rsplit_once('@'));
+    author.is_some_and(|(_, node)| node != host.node)
+        && (local.phase, local.owner, record.holder) == (Phase::Absent, Owner::Space, None)
+        && now < Time::ZERO + HEAD_START
 }
 
 fn step<'a>(record: &Record<'a>, host: &Host<'_>, local: &Local) -> Option<Step<'a>> {
@@ -204,4 +217,31 @@ fn is_left_out(record: &Record<'_>, host: &Host<'_>, local: &Local, retry: &Retr
         && host.takes(current)
         && !retry.has_failed(current);
     !has(current) && !record.deployment.pending().is_some_and(has) && !is_coming
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use synod_api::Deployment;
+
+    #[test]
+    fn other_nodes_leave_a_first_version_to_its_author_for_a_while() {
+        let starts = |node, index, seconds| {
+            let version =
+                Version { version: 1, author: "ada@a".to_owned(), index, ..Version::default() };
+            let deployment = Deployment { versions: vec![version] };
+            let record = Record {
+                deployment: &deployment,
+                removed: None,
+                holder: None,
+                is_unsettled: false,
+                is_placed: false,
+            };
+            let host = Host { node, trust: Trust::Deploys, ..Host::default() };
+            let now = Time::ZERO + Duration::from_secs(seconds);
+            decide(&record, &host, &Local::default(), &Retry::default(), now).step.is_some()
+        };
+        assert!(starts("a", None, 0) && !starts("b", None, 0));
+        assert!(starts("b", Some(7), 0) && starts("b", None, 10));
+    }
 }
