@@ -178,7 +178,7 @@ fn the_nodes_log_is_prose_and_as_loud_as_was_asked() {
         let mut command = world.command(["up"]);
         command.env("SYNOD_LOG", level);
         let mut up = Process::start(command, true);
-        up.until("listening on");
+        up.until_ready(&world.data);
         let mut run = Process::start(world.command(["run", &program]), false);
         run.until("open");
         run.signal(Signal::INT);

@@ -24,7 +24,7 @@ fn three_terminals_share_a_bank() {
     };
     let start = |place: &Place, entry: &[&str]| {
         let mut terminal = type_in(place, entry);
-        terminal.until("listening on");
+        terminal.until("[node] listening on");
         terminal
     };
     let mut terminals = vec![start(&places[0], &["--space", "bank", "--create"])];
@@ -82,7 +82,7 @@ fn three_terminals_share_a_bank() {
     let mut first = type_in(&places[0], &["--space", "bank", "--create"]);
     first.until("waits until a majority of its space's voters is reachable");
     let _second = start(&places[1], &["--join", ticket.trim()]);
-    first.until("listening on");
+    first.until("[node] listening on");
     assert_eq!(query(&places[0], "total(X)"), "X = 100.\n");
 }
 

@@ -278,7 +278,7 @@ fn damage_in_the_log_is_named_and_a_torn_end_is_cut() {
     let mut command = world.command(["up"]);
     command.env("SYNOD_VERBOSE", "1");
     let mut process = Process::start(command, true);
-    process.until("listening on");
+    process.until_ready(&world.data);
     let seen = process.rest().join("\n");
     assert!(seen.contains("cut"), "{seen}");
     let (_, status) = ask(&world.data, "GET", "/v1/status", &Value::Null).unwrap();

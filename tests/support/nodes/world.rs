@@ -232,6 +232,12 @@ impl Process {
         }
     }
 
+    /// Waits until a node whose log is read takes commands. Its network says "listening on" before that.
+    pub(crate) fn until_ready(&mut self, data: &Path) {
+        self.until("listening on");
+        wait_for("the control socket", || UnixStream::connect(data.join("control.sock")).is_ok());
+    }
+
     /// Sends a signal.
     pub(crate) fn signal(&self, signal: rustix::process::Signal) {
         kill(self.pid(), signal);
@@ -314,7 +320,7 @@ impl Node {
     /// Starts a node by a command that also runs a program, and prints what its agent does.
     pub(crate) fn run_with(command: Command, data: &Path) -> Self {
         let mut process = Process::start(command, true);
-        process.until("listening on");
+        process.until_ready(data);
         Self { process, data: data.to_owned() }
     }
 
