@@ -13,16 +13,16 @@ To serve the devices of several sites, leave out --multicast, and let a tunnel o
 see docs/guides/tunnels.md.
 */
 
+:- use_module(library(lists)).
 :- use_module(library(swi)).
 :- use_module(library(synod)).
 
 :- agent(record(all)).
 :- replicated(device/2).    % Name, Number
 
-on(datagram(Group, From, bytes(Bytes))) :- heard(Group, From, Bytes).       % with --multicast
-on(datagram(_, Group, From, bytes(Bytes))) :- heard(Group, From, Bytes).    % from a tunnel with --order
-
-heard(Group, From, Bytes) :-
+on(datagram(bytes(Bytes), Details)) :-
+    memberchk(group(Group), Details),
+    memberchk(from(From), Details),
     (   string_codes(Bytes, [1|Name]) ->
         number_of(Name, Group, Number),
         send_number(From, 2, Number, [])

@@ -4,9 +4,9 @@
 */
 
 asks(Port, Bytes) :-
-    trigger(datagram(ip(239,0,0,7):4007, ip(192,168,1,10):Port, bytes(Bytes))).
+    trigger(datagram(bytes(Bytes), [group(ip(239,0,0,7):4007), from(ip(192,168,1,10):Port)])).
 
-request(Port, Bytes, trigger(datagram(ip(239,0,0,7):4007, ip(192,168,1,10):Port, bytes(Bytes)))).
+request(Port, Bytes, trigger(datagram(bytes(Bytes), [group(ip(239,0,0,7):4007), from(ip(192,168,1,10):Port)]))).
 
 told(Port, Answer) :-
     effect(datagram_send(_:Port, bytes(Answer))).

@@ -12,9 +12,10 @@
 :- replicated([price/2, tick/2]).       % the latest price of each currency, and every price
 :- exported(price/2).
 
-on(datagram(_Position, _Group, Sender, bytes(Text))) :-     % one transaction, exactly once
+on(datagram(bytes(Text), Details)) :-                       % one transaction, exactly once
     append(Name, [' '|Digits], Text),
     atom_chars(Currency, Name), number_chars(Cents, Digits),
     retractall(price(Currency, _)), assertz(price(Currency, Cents)),
     assertz(tick(Currency, Cents)),
+    memberchk(from(Sender), Details),
     datagram_send(Sender, bytes([o,k,' '|Text])).           % sent after the commit

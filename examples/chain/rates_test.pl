@@ -3,7 +3,7 @@
     $ synod test examples/chain/rates.pl
 */
 
-sent(Position, Text, trigger(datagram(Position, ip(239,0,0,2):20005, ip(192,168,1,10):5001, bytes(Text)))).
+sent(Text, trigger(datagram(bytes(Text), [from(ip(192,168,1,10):5001)]))).
 
 is_latest(Currency) :-
     findall(Cents, tick(Currency, Cents), Ticks),
@@ -11,7 +11,7 @@ is_latest(Currency) :-
     append(_, [Price], Ticks).
 
 test(the_price_is_the_last_tick_in_every_order) :-
-    sent(1-1, "eur 108", A), sent(2-1, "eur 109", B), sent(3-1, "usd 92", C),
+    sent("eur 108", A), sent("eur 109", B), sent("usd 92", C),
     explore([A, B, C], [
         always(\+ ( tick(Currency, _), \+ is_latest(Currency) )),
         finally(( tick(eur, 108), tick(eur, 109), tick(usd, 92) )),

@@ -22,6 +22,9 @@ machine, or where there is no route at all (the sender says so), give it one of 
 `239.0.0.2:20005%IF` hears it on an interface whatever the routes say: one that the senders do not
 send by brings nothing.
 
+The same program hears what a tunnel with --order appends to its space, from any site. It then needs
+no --multicast.
+
 Multicast is best effort, and a datagram that is lost is lost. Once it is an agreed fact, it is not.
 */
 
@@ -34,7 +37,7 @@ Multicast is best effort, and a datagram that is lost is lost. Once it is an agr
 %
 % The newest price of a currency takes the place of the last one. A price that is sent again, as
 % senders over UDP do, writes nothing.
-on(udp(_Scope, _From, price(Currency, Price))) :-
+on(datagram(term(price(Currency, Price)), _Details)) :-
     atom(Currency),
     integer(Price),
     (   price(Currency, Price) -> true

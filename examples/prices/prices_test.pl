@@ -3,7 +3,7 @@
     $ synod test examples/prices/prices.pl
 */
 
-sent(Currency, Cents, trigger(udp(subnet, ip(192,168,1,10):20005, price(Currency, Cents)))).
+sent(Currency, Cents, trigger(datagram(term(price(Currency, Cents)), []))).
 
 test(a_currency_has_its_latest_price_in_every_order) :-
     sent(eur, 108, Old), sent(eur, 109, New), sent(usd, 92, Other),

@@ -25,12 +25,12 @@ mod channel {
                 window.send(now);
             }
             match Packet::read(packet) {
-                Some(Packet::Ack(ack)) => window.acknowledge(ack, now),
+                Some(Packet::Ack(ack) | Packet::Counted(ack)) => window.acknowledge(ack, now),
                 Some(Packet::Data { body: Body::Piece(piece), .. }) => {
                     let message = assembly.add(piece, now).unwrap_or_default();
                     assert!(message.len() <= synod_capability::MAX_MESSAGE_BYTES);
                 }
-                Some(Packet::Data { .. }) | None => {}
+                Some(Packet::Data { .. } | Packet::Count(_)) | None => {}
             }
         }
         assert!(window.is_overdue(now + Duration::from_secs(3600)));

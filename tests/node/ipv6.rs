@@ -72,10 +72,6 @@ fn link_local_sources_are_heard_and_answered_as_they_are() {
         (&json!({}), &json!(0)),
         "{other}"
     );
-    // Ordered tunnels do not support IPv6 groups yet.
-    let ordered = json!({"name": "o", "groups": ["ff02::d"], "ports": ["1"], "order": "s"});
-    let (status, why) = hosts.node(0).ask("POST", "/v1/tunnels", &ordered).unwrap();
-    assert!(status == 400 && why.to_string().contains("only with IPv4 groups"), "{status} {why}");
     hosts.remove(0);
     assert!(!hosts.sites.kernel(0).contains("synod_"), "something is left");
 }

@@ -8,6 +8,7 @@ mod places;
 mod real_link;
 mod sites;
 mod stock;
+mod three_sites;
 mod upnp;
 
 use crate::hosts::{GROUP, LARGEST, TO, is_silent, pattern, receive};

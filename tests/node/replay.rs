@@ -110,6 +110,14 @@ fn programs_that_die_loop_or_do_not_load_end_in_a_report() {
     let ran = world.run(["replay", "--agent", &broken, "--name", "bank"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.stderr.contains("broken.pl:"), "{ran:?}");
+    let shop =
+        world.program("shop.pl", ":- use_module(library(synod)).\n:- replicated(quoted/2).\n");
+    let ran = world.run(["replay", "--agent", &shop]);
+    assert!(
+        ran.code == 2 && ran.stdout.is_empty() && ran.stderr.contains("--name bank"),
+        "{ran:?}"
+    );
+    world.run_ok(["replay", "--agent", &world.program("renamed.pl", BANK)]);
     let ran = world.run(["replay", "--agent", &broken, "--name", "nobody"]);
     assert!(ran.stderr.contains("the log has: bank"), "{ran:?}");
 }

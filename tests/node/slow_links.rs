@@ -139,6 +139,16 @@ fn the_leader_outlasts_a_flood_of_a_tunnel_by_udp() {
     println!("{}", write_during(&hosts, Path::Tcp, vec![transfer]));
 }
 
+#[test]
+fn the_leader_outlasts_a_flood_of_a_private_network_by_udp() {
+    let Some(hosts) = voters(Path::Tcp) else { return };
+    hosts.sites.filter(ROUTER, "flush ruleset");
+    let transfer = traffic::network(&hosts, 1_500_000);
+    wait_for("a direct path", || hosts.synod(0, "net show office").contains("direct"));
+    println!("{}", write_during(&hosts, Path::Tcp, vec![transfer]));
+    assert!(hosts.network(0)["drops"]["congested"].as_u64() > Some(0), "{}", hosts.network(0));
+}
+
 macro_rules! on_paths {
     ($($module:ident: $path:ident),*) => {
         $(mod $module {

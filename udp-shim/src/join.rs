@@ -292,6 +292,22 @@ impl JoinSpec {
     }
 }
 
+/// Opens a socket that only sends by IPv6, on an interface or by the route, from a port that other sockets may share.
+pub fn voice_v6(interface: &Interface, port: u16) -> Result<UdpSocket, JoinError> {
+    let socket = Socket::new(Domain::IPV6, Type::DGRAM.nonblocking(), Some(Protocol::UDP))
+        .map_err(kernel("opening a UDP socket"))?;
+    socket.set_only_v6(true).map_err(kernel("setting IPV6_V6ONLY"))?;
+    socket.set_reuse_address(true).map_err(kernel("setting SO_REUSEADDR"))?;
+    socket.set_reuse_port(true).map_err(kernel("setting SO_REUSEPORT"))?;
+    let name = find_interface(interface)?.map(|found| found.name);
+    socket
+        .bind_device(name.as_deref().map(str::as_bytes))
+        .map_err(kernel("setting SO_BINDTODEVICE"))?;
+    let at = SocketAddr::from((std::net::Ipv6Addr::UNSPECIFIED, port));
+    socket.bind(&at.into()).map_err(kernel("binding to the port"))?;
+    Ok(socket.into())
+}
+
 impl AsFd for Join {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()

@@ -42,6 +42,7 @@ pub mod tunnel;
 
 pub use join::{
     Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
+    voice_v6,
 };
 pub use recent::Recent;
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};

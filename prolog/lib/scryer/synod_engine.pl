@@ -119,12 +119,21 @@ dispatched(Module) :-
 % There may be very many datagrams that are events, so the node sends them only to programs that may have a clause for
 % them.
 report_datagrams(Module) :-
+    findall(
+        Name/Arity,
+        (   member(Name/Arity, [datagram/2, datagram/3, datagram/4, udp/3, udp/4]),
+            \+ \+ ( synod_program:handler_head(Trigger), nonvar(Trigger), functor(Trigger, Name, Arity) )
+        ),
+        Forms
+    ),
+    host_do(datagram_forms(Forms)),
     (   may_handle_datagrams(Module) -> host_do(datagrams(true))
     ;   true
     ).
 
 may_handle_datagrams(_) :-
     (   synod_program:handler_head(datagram(_, _, _, _)) -> true
+    ;   synod_program:handler_head(datagram(_, _)) -> true
     ;   synod_program:handler_head(udp(_, _, _, _)) -> true
     ;   synod_calls:expanded(term, _)
     ).

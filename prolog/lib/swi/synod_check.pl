@@ -129,8 +129,16 @@ is_meant_to_last(_) :-
     ( handler_head(_) ; synod_loader:declared(_, exported(_), _) ).
 
 report_triggers(Module) :-
+    findall(
+        Name/Arity,
+        (   member(Name/Arity, [datagram/2, datagram/3, datagram/4, udp/3, udp/4]),
+            \+ \+ ( handler_head(Trigger), compound(Trigger), compound_name_arity(Trigger, Name, Arity) )
+        ),
+        Forms
+    ),
+    host_do(datagram_forms(Forms)),
     (   current_predicate(Module:on/1), predicate_property(Module:on(_), dynamic) -> host_do(datagrams(true))
-    ;   ( ( handler_head(datagram(_, _, _, _)) ; handler_head(udp(_, _, _, _)) ) -> host_do(datagrams(true)) ; true ),
+    ;   ( member(Form, [datagram(_, _), datagram(_, _, _, _), udp(_, _, _, _)]), handler_head(Form) -> host_do(datagrams(true)) ; true ),
         (   handler_head(event(_, _, Any)), \+ ( callable(Any), \+ is_list(Any) ) -> true
         ;   findall(Name/Arity, ( handler_head(event(_, _, Event)), functor(Event, Name, Arity, _) ), Events),
             host_do(events(Events))

@@ -53,10 +53,11 @@ regardless of module. Declare them in each module that uses them.
 | `message(Topic, From, Term)` | Term was published on a subscribed topic | at most once |
 | `sent(From, Term)` | Term was sent with `send/2` | at most once |
 | `group(Name, Change)` | another node joins or leaves a group; see `group_join/2` | at most once |
-| `udp(Scope, From, Term)` | SWI-Prolog's `udp_broadcast` sent Term; see `udp_send/2` | at most once |
-| `datagram(Group:Port, From, bytes(Bs))` | another program sent a multicast datagram; see `datagram_send/2` | at most once |
-| `udp(Index-N, Scope, From, Term)` | as `udp/3`, ordered by a tunnel | in order, exactly once |
-| `datagram(Index-N, Group:Port, From, bytes(Bs))` | as `datagram/3`, ordered by a tunnel | in order, exactly once |
+| `datagram(Message, Details)` | a program sent a UDP datagram to a group; see [below](#datagrams) | with `--order`: in order, exactly once; with `--multicast`: at most once |
+| `udp(Scope, From, Term)` | [older](older-ways.md#datagram-handlers): a term, with `--multicast` | at most once |
+| `datagram(Group, From, bytes(Bs))` | older: bytes, with `--multicast` | at most once |
+| `udp(Index-N, Scope, From, Term)` | older: a term, with `--order` | in order, exactly once |
+| `datagram(Index-N, Group, From, bytes(Bs))` | older: bytes, with `--order` | in order, exactly once |
 | `gap(From, To)` | retention removed log entries From to To before the agent handled them | in order |
 
 - A trigger is one call of `on/1`: only the first clause that succeeds counts. Writes of an earlier clause that failed
@@ -68,11 +69,26 @@ regardless of module. Declare them in each module that uses them.
   subscriptions do not survive a restart, so set them up in `on(start)`. Guard one-time setup with a fact.
 - After a gap, only events are missing; the facts are complete. Without a `gap/2` clause, the agent logs an error.
   `synod space retain` sets how much log a node keeps.
-- `synod run --multicast` selects the agent's multicast groups. `synod tunnel add --order` delivers datagrams in order
-  to all agents of a space. Group and From are `ip(A,B,C,D)` with a port, Scope is an atom such as `'239.0.0.2:20005'`,
-  and Bs is a string of the characters 0 to 255.
+
+### Datagrams
+
+`on(datagram(Message, Details))` hears the groups of the agent's `--multicast`, and all that a tunnel with
+[`--order`](../guides/tunnels.md#datagrams-as-events) appends to its space. With both, it gets an ordered datagram from the log
+only, provided that the agent's node has that tunnel, too.
+
+Message is `term(Term)` if SWI-Prolog's `udp_broadcast` sent it, and otherwise `bytes(Bs)`, with a string of the characters
+0 to 255. Details is a list, to be searched with `memberchk/2`:
+
+| detail | meaning |
+|---|---|
+| `group(Address)` | where it was sent: `ip(A,B,C,D):Port`, or `ip6("ff02::fb"):Port` with `--order` |
+| `from(Address)` | its sender. Devices at two sites may have the same address |
+| `node(Name)` | the node whose tunnel captured it; without one, the agent's node |
+| `site(Name)` | the `--site` of that tunnel; by default, the node's name |
+| `position(Index-N)` | its place in the log, if it is ordered |
+
 - For broadcast, use `--multicast 255.255.255.255:20005`. It covers the subnets that the host has when the agent starts,
-  and its Group is `ip(255,255,255,255)`. Give a subnet's broadcast address to use only that subnet.
+  and its group is `ip(255,255,255,255)`. Give a subnet's broadcast address to use only that subnet.
 
 ### Where a handler has failed
 

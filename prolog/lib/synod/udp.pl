@@ -3,8 +3,8 @@
 %% udp_send(+Scope, +Term) is det.
 %
 % Sends Term, after the commit, to SWI-Prolog programs that use `library(udp_broadcast)`, like their
-% `broadcast(udp(Scope, Term))`. Scope is one of the agent's `--multicast` groups, as an atom. Delivery is best effort
-% and unordered.
+% `broadcast(udp(Scope, Term))`. Scope is a destination of `datagram_send/2`, or an atom such as `'239.0.0.2:20005'`.
+% Delivery is best effort and unordered. The agent hears what it sends to its own groups.
 %
 % Scryer sends `[a,b]` and `"ab"` as strings, and `""` and `'[]'` as `[]`. A reply returns the subterms of its request
 % unchanged.
@@ -18,7 +18,9 @@
 %    error(instantiation_error,udp_send/2).
 % ```
 udp_send(Scope, Term) :-
-    must_be(atom, Scope),
+    (   nonvar(Scope), Scope = _:_ -> true
+    ;   must_be(atom, Scope)
+    ),
     must_be_bound(Term, udp_send/2),
     host_do(udp_send(Scope, Term)).
 
@@ -63,13 +65,13 @@ udp_request(Scope, Term, Reply, Options) :-
 %% datagram_send(+To, +Data) is det.
 %
 % Sends one UDP datagram after the commit, at most once. Data is `bytes(Bs)`: a string of the characters 0 to 255, or a
-% list of such integers. To is `ip(A,B,C,D):Port`, as the triggers `datagram` and `udp` give it:
+% list of such integers. To is an address as the [details of a datagram](#datagrams) give it:
 %
 % - a group of the agent's `--multicast`, or one that a tunnel orders into the agent's space;
 % - the sender of a datagram that the agent has recently got on this node, wherever that sender is.
 %
-% Nothing goes to other addresses, and the agent's log says so. The agent does not get its own datagrams as `datagram/3`.
-% An ordered one is an event like any other, but the datagrams of its handler are dropped, so there is no endless echo.
+% Nothing goes to other addresses, and the agent's log says so. With `--multicast`, the agent does not hear its own
+% datagrams. An ordered one is an event like any other. [Endless answers](../guides/tunnels.md#echoes) are cut off.
 %
 % Errors: `resource_error(datagram_bytes)` above 65,507 bytes, and for invalid arguments:
 %

@@ -252,6 +252,16 @@ on(T) :- writeq(T), nl.
     let position = Position::new(9, 2, 0);
     let (from, term) = (|| "bert".to_owned(), || encoded("f(X,Y,X)"));
     node.handle(vec![Trigger::Start]);
+    let heard = |from: &str, is_term, payload| Heard {
+        group: "239.0.0.2:20005".into(),
+        from: from.into(),
+        node: "n".into(),
+        site: "s".into(),
+        payload,
+        is_term,
+        mark: 0,
+        has_details: false,
+    };
     node.handle(vec![Trigger::Engine]);
     node.handle(vec![
         Trigger::Event { position: position.clone(), from: from(), term: term() },
@@ -259,25 +269,17 @@ on(T) :- writeq(T), nl.
         Trigger::Message { topic: "news".into(), from: from(), term: encoded("\"text\"") },
         Trigger::Sent { from: from(), term: encoded("[]") },
         Trigger::Timer { term: encoded("'hello world'") },
+        Trigger::Datagram { heard: heard("10.0.0.1:4711", false, b"%-prolog-\n\0\xff".to_vec()) },
         Trigger::Datagram {
-            group: "239.0.0.2".into(),
-            port: 20005,
-            from: "10.0.0.1:4711".into(),
-            bytes: b"%-prolog-\n\0\xff".to_vec(),
+            heard: Heard { group: "subnet".into(), ..heard("[::1]:5", true, encoded("1.5")) },
         },
-        Trigger::Udp { scope: "subnet".into(), from: "[::1]:5".into(), term: encoded("1.5") },
         Trigger::OrderedDatagram {
             position: position.clone(),
-            group: "239.0.0.2".into(),
-            port: 20005,
-            from: "127.64.0.1:4711".into(),
-            bytes: b"\0\xff".to_vec(),
+            heard: heard("127.64.0.1:4711", false, b"\0\xff".to_vec()),
         },
-        Trigger::OrderedUdp {
+        Trigger::OrderedDatagram {
             position,
-            scope: "239.0.0.2:20005".into(),
-            from: "127.64.0.1:4711".into(),
-            term: encoded("g(\"\")"),
+            heard: heard("127.64.0.1:4711", true, encoded("g(\"\")")),
         },
         Trigger::Gap { from: 3, to: 7 },
     ]);

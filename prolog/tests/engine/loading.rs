@@ -319,6 +319,7 @@ fn who_surely_has_no_clause_for_datagrams_that_are_events_says_so() {
         ("p.", false),
         ("on(datagram(_, _, _, bytes(_))).", true),
         ("on(udp(_, _, _, _)).", true),
+        ("on(datagram(term(_), _)).", true),
         ("on(Any) :- write(Any).", true),
         (":- dynamic(on/1).", true),
         ("term_expansion(a, on(datagram(_, _, _, _))).\na.", true),

@@ -16,6 +16,7 @@
 mod action;
 pub mod agenda;
 mod agent;
+pub mod echoes;
 mod failures;
 pub mod goals;
 mod held;
@@ -35,7 +36,7 @@ pub use action::{Action, Failure, Interest, LettersFirst, Note, Order, Question}
 pub use agent::{Agent, MAX_CURSOR_LAG, Settings};
 pub use input::{Answer, Input, LoadReason, Release, Request, Unread, Verdict, View};
 pub use letters::{UNRECORDED, letters_of, reason_and_place};
-pub use selection::{Watches, swi_message, swi_term, trigger_of};
+pub use selection::{Watches, heard, swi_message, trigger_of};
 pub use standing::{Holder, Outdated, Standing};
 pub use tenure::{Program, Tenure};
 pub use triggers::{MAILBOX_BYTES, Mailbox, Read, Steps};

@@ -1,11 +1,13 @@
 //! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
+use crate::echoes::mark;
+use core::net::SocketAddr;
 use std::collections::BTreeMap;
 use synod_core::agenda::{SENDER, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Indicator;
-use synod_engine_api::frame::{self, Trigger, What};
+use synod_engine_api::frame::{self, Heard, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
 use synod_term::text::{self, Dialect};
 
@@ -79,28 +81,35 @@ pub fn trigger_of(
     (Trigger::Changed { position, what, fact: fact.to_vec() }, None)
 }
 
-/// The same for a datagram of a tunnel: a term if `udp_broadcast` sent it, else its bytes.
+/// The same for a datagram of a tunnel.
 fn ordered(
     position: frame::Position,
-    datagram: Datagram,
+    Datagram { by, to, from, bytes }: Datagram,
     is_swi: bool,
 ) -> (Trigger, Option<String>) {
-    let Datagram { tunnel: _, node: _, to, from, bytes } = datagram;
-    let from = from.to_string();
-    let why = match swi_term(&bytes, is_swi) {
-        Ok(Some(term)) => {
-            let scope = to.to_string();
-            return (Trigger::OrderedUdp { position, scope, from, term }, None);
-        }
-        Ok(None) => None,
-        Err(why) => Some(format!("from {from}: {why}")),
-    };
-    let group = to.ip.map(|octet| octet.to_string()).join(".");
-    (Trigger::OrderedDatagram { position, group, port: to.port, from, bytes }, why)
+    let site = by.site.unwrap_or_else(|| by.node.clone());
+    let (heard, why) = heard([to, from], [site, by.node], bytes, is_swi);
+    (Trigger::OrderedDatagram { position, heard }, why)
+}
+
+/// Returns a datagram as handlers get it: a term if `udp_broadcast` sent it, else its bytes. Also returns why a term could
+/// not be read.
+pub fn heard(
+    [group, from]: [SocketAddr; 2],
+    [site, node]: [String; 2],
+    bytes: Vec<u8>,
+    is_swi: bool,
+) -> (Heard, Option<String>) {
+    let (term, mark) = (swi_term(&bytes, is_swi), mark(from.port(), &bytes));
+    let why = term.as_ref().err().map(|why| format!("from {from}: {why}"));
+    let term = term.ok().flatten();
+    let (group, from, is_term) = (group.to_string(), from.to_string(), term.is_some());
+    let payload = term.unwrap_or(bytes);
+    (Heard { group, from, node, site, payload, is_term, mark, has_details: false }, why)
 }
 
 /// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.
-pub fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
+fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
     match swi_message(bytes, is_swi) {
         Ok(Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) => {
             term.encode().map(Some).map_err(|e| e.to_string())
@@ -129,38 +138,28 @@ pub fn swi_message(bytes: &[u8], is_swi: bool) -> Result<Swi, DatagramError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_core::datagrams::Endpoint;
+    use synod_core::datagrams::Capturer;
     use synod_term::Term;
 
     #[test]
     fn one_that_is_an_event_is_a_term_or_bytes_as_any_other() {
-        let of = |bytes: &[u8]| {
-            let to = Endpoint { ip: [239, 0, 0, 2], port: 20005 };
-            let from = Endpoint { ip: [127, 64, 0, 1], port: 7 };
-            let (tunnel, node) = ("t".to_owned(), "n".to_owned());
-            let bytes = bytes.to_vec();
-            ordered(
-                frame::Position::new(4, 2, 0),
-                Datagram { tunnel, node, to, from, bytes },
-                false,
-            )
+        let of = |bytes: &[u8], site: Option<&str>| {
+            let (to, from) = (([239, 0, 0, 2], 20005).into(), ([127, 64, 0, 1], 7).into());
+            let by = Capturer { tunnel: "t".into(), node: "n".into(), site: site.map(Into::into) };
+            let datagram = Datagram { by, to, from, bytes: bytes.to_vec() };
+            let (trigger, why) = ordered(frame::Position::new(4, 2, 0), datagram, false);
+            (trigger.heard().unwrap().clone(), why)
         };
-        let position = frame::Position::new(4, 2, 0);
-        let from = "127.64.0.1:7".to_owned();
-        let term = Term::atom("caf\u{e9}").encode().unwrap();
-        let (trigger, why) = of(b"%-prolog-\nsend('caf\xe9')");
-        let scope = "239.0.0.2:20005".to_owned();
-        assert_eq!(why, None);
-        let expected =
-            Trigger::OrderedUdp { position: position.clone(), scope, from: from.clone(), term };
-        assert_eq!(trigger, expected);
+        let (heard, why) = of(b"%-prolog-\nsend('caf\xe9')", Some("north"));
+        assert_eq!((heard.is_term, why), (true, None));
+        assert_eq!(heard.payload, Term::atom("caf\u{e9}").encode().unwrap());
+        let names = [heard.group, heard.from, heard.site, heard.node];
+        assert_eq!(names, ["239.0.0.2:20005", "127.64.0.1:7", "north", "n"]);
         for (bytes, is_told) in [(&b"\0\xff"[..], false), (b"", false), (b"%-prolog-\nsend(", true)]
         {
-            let (trigger, why) = of(bytes);
+            let (heard, why) = of(bytes, None);
             assert_eq!(why.is_some_and(|why| why.starts_with("from 127.64.0.1:7: ")), is_told);
-            let (group, port) = ("239.0.0.2".to_owned(), 20005);
-            let (position, from, bytes) = (position.clone(), from.clone(), bytes.to_vec());
-            assert_eq!(trigger, Trigger::OrderedDatagram { position, group, port, from, bytes });
+            assert_eq!((heard.is_term, &*heard.payload, &*heard.site), (false, bytes, "n"));
         }
     }
 }

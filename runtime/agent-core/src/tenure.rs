@@ -35,6 +35,8 @@ pub struct Program {
     pub events: bool,
     /// Whether it may have a clause for ordered datagrams.
     pub datagrams: bool,
+    /// Whether it gets datagrams as `datagram(Message, Details)`.
+    pub wants_details: bool,
 }
 
 impl Program {

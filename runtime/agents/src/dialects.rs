@@ -8,6 +8,7 @@ use bytes::Bytes;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::invariant::{Definition, is_in_dialect};
 use synod_core::level::Level;
+use synod_prolog::frame::wants_details;
 use synod_prolog::invariant::{legacy_invariant, legacy_key_rule, relation};
 use synod_space::Space;
 
@@ -28,7 +29,7 @@ pub(crate) async fn invariants_of(
         };
         let stored = match keeps_dialects {
             true => it,
-            false => legacy_invariant(&it).map_err(|_| too_new(space, &what))?,
+            false => legacy_invariant(&it).map_err(|_| too_new(space, &what, Level::THIRD))?,
         };
         facts.extend(stored.fact(agent).ok().filter(|fact| !facts.contains(fact)));
     }
@@ -56,7 +57,15 @@ pub(crate) async fn key_rule_of(
     match legacy {
         Some(legacy) if !keeps_dialects || claimed.as_ref() == Some(&legacy) => Ok(legacy),
         _ if keeps_dialects => Ok(reported.into()),
-        _ => Err(too_new(space, &format!("partition_key/2 {CALLS_NEW}"))),
+        _ => Err(too_new(space, &format!("partition_key/2 {CALLS_NEW}"), Level::THIRD)),
+    }
+}
+
+/// Refuses a handler of `datagram/2` while a member may run Synod 0.4, which would take the agent over and skip its datagrams.
+pub(crate) async fn check_datagram_forms(space: &Space, forms: &[String]) -> Result<(), ErrorBody> {
+    match wants_details(forms) && !has_level(space, Level::FOURTH).await {
+        true => Err(too_new(space, "the program has a handler of datagram/2", Level::FOURTH)),
+        false => Ok(()),
     }
 }
 
@@ -65,8 +74,8 @@ pub(crate) async fn has_dialects(space: &Space) -> bool {
     has_level(space, Level::THIRD).await
 }
 
-fn too_new(space: &Space, what: &str) -> ErrorBody {
+fn too_new(space: &Space, what: &str, needed: Level) -> ErrorBody {
     let how = space.level_remark().unwrap_or_else(|| "see `synod space members`".to_owned());
-    let text = format!("{what}, so it needs feature level 3: {how}");
+    let text = format!("{what}, so it needs feature level {needed}: {how}");
     error(Code::Refused, text)
 }

@@ -75,6 +75,7 @@ use futures_util::stream::BoxStream;
 pub use http::check_node_grants;
 pub use letters::Letters;
 pub use lifecycle::drain::Drained;
+pub use lifecycle::hearing::datagram_warnings;
 pub use lifecycle::in_space::{Presence, agents_in};
 pub use lifecycle::pauses::observe_agents;
 pub use lifecycle::retention::{agents_behind, hold_retention, overtaken_warnings};

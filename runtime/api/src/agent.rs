@@ -261,6 +261,9 @@ pub struct AgentInfo {
     /// for `on(gap(From, To))`.
     #[serde(default)]
     pub missed: u64,
+    /// Datagrams that were not sent, since agents answered each other without end.
+    #[serde(default)]
+    pub echoes: u64,
     /// The number of its dead letters.
     pub letters: u64,
     /// The maximum number of dead letters.

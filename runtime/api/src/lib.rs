@@ -459,6 +459,9 @@ pub struct SpaceInfo {
     /// Limits that are almost reached, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub near: Vec<String>,
+    /// The deployed agents that this node does not accept, each with the number of its version. Only `status` has them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub declined: BTreeMap<String, u64>,
     /// Why writes are refused, if so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_only: Option<String>,

@@ -3,6 +3,7 @@
 use crate::{AgentInfo, ExportInfo};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The members and the agents of a space.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -13,6 +14,9 @@ pub struct Overview {
     pub members: Vec<MemberOverview>,
     /// Its agents.
     pub agents: Vec<AgentOverview>,
+    /// The voters that are up, and without any one of which nothing could be written.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub indispensable: Vec<String>,
     /// What is wrong with them, apart from what this node says of itself.
     pub warnings: Vec<String>,
 }
@@ -35,6 +39,12 @@ pub struct MemberOverview {
     /// Its own retention of the space, if it has set one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_retain: Option<String>,
+    /// As in its [`SpaceInfo`](crate::SpaceInfo).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub declined: BTreeMap<String, u64>,
+    /// Those of them for which it has another program.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outdated: Vec<String>,
 }
 
 /// An agent of a space. One that runs on each node has an entry for each.

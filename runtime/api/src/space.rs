@@ -199,6 +199,9 @@ pub struct RetainRequest {
 pub struct VotersRequest {
     /// How many members vote.
     pub voters: usize,
+    /// Whether members get votes only so that their number is odd: with two voters, neither may fail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub odd: bool,
 }
 
 /// The retention of a space.

@@ -31,8 +31,10 @@ pub use listening::{Listening, mark_listening};
 pub use metrics::{Kind, Metric, Metrics};
 pub use private_network::PrivateNetwork;
 pub use routes::{Access, AccessTable, Reach, Role, Routes};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_api::{ErrorBody, Finding, GoalRequest, Members, RunRequest, Solved};
 pub use synod_api::{lock, names_space};
 use synod_cli::{Client, Failure, Verb};
@@ -40,6 +42,7 @@ use synod_net::{Net, Service};
 use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
+use synod_udp_shim::tunnel::Origin;
 pub use term::{read_text, text_of};
 pub use threads::blocking;
 
@@ -128,6 +131,16 @@ pub trait Part: Service {
         None
     }
 
+    /// Where a datagram for a group comes from, if this part carries the group.
+    fn origin(&self, _space: &Space, _group: SocketAddrV4, _source: Ipv4Addr) -> Option<Origin> {
+        None
+    }
+
+    /// Whether some member may append datagrams to a space, if this part knows of such things.
+    fn may_order(&self, _space: &Space) -> Option<bool> {
+        None
+    }
+
     /// Returns its warnings for `status`.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
@@ -139,6 +152,11 @@ pub trait Part: Service {
     /// Called when the node stops.
     fn shut_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
+    }
+
+    /// Says what it has lost by the stop.
+    fn lost_at_stop(&self) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -161,6 +179,9 @@ pub trait Host: Send + Sync {
 
     /// Whether the node is ready for requests, as `synod status --ready` asks.
     fn is_ready(&self) -> BoxFuture<'static, bool>;
+
+    /// How long an orderly stop waits for work that is under way.
+    fn drain_time(&self) -> Duration;
 
     /// Returns a space by its name, or why it is not available.
     fn space(&self, name: &str) -> Result<Space, ErrorBody>;

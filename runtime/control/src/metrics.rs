@@ -121,6 +121,9 @@ const AGENTS: &[Metric<AgentInfo>] = &[
         Some(f64::from(u8::from(a.state == "paused")))
     }),
     ("lag_seconds", Kind::Gauge, "Time since it was up to date.", |a| Some(a.lag_seconds)),
+    ("echoes_total", Kind::Counter, "Datagrams not sent, since agents answered each other.", |a| {
+        Some(a.echoes as f64)
+    }),
     ("missed_commands_total", Kind::Counter, "Commands deleted before it handled them.", |a| {
         Some(a.missed as f64)
     }),

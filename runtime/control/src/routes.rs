@@ -150,7 +150,8 @@ async fn prometheus(State(node): State<Node>) -> Response {
 async fn shutdown(State(node): State<Node>) -> Json<Value> {
     node.stop.request();
     node.shutdown().await;
-    Json(json!({}))
+    let lost: Vec<String> = node.parts.iter().flat_map(|part| part.lost_at_stop()).collect();
+    Json(if lost.is_empty() { json!({}) } else { json!({ "lost": lost }) })
 }
 
 async fn open_session(

@@ -117,7 +117,7 @@ async fn voters(
     JsonBody(request): JsonBody<VotersRequest>,
 ) -> Reply<Members> {
     let roster = node.memberships.roster(Some(&name?.0)).await?;
-    Ok(Json(voters::set_voters(&roster, request.voters).await?))
+    Ok(Json(voters::set_voters(&roster, request).await?))
 }
 
 async fn correct_time(State(node): State<Node>, name: InPath) -> Reply<LogPlace> {

@@ -16,7 +16,7 @@ impl Level {
     pub const SECOND: Self = Self(2);
     /// Changes how activities end and are retried; `docs/reference/formats.md` has the list.
     pub const THIRD: Self = Self(3);
-    /// Adds compressed transactions, and the second version of workflows.
+    /// Adds compressed transactions, the second version of workflows, and datagrams with a site or of IPv6.
     pub const FOURTH: Self = Self(4);
     /// The highest level that this build supports.
     pub const SUPPORTED: Self = Self::FOURTH;

@@ -227,6 +227,11 @@ impl Directory {
         self.nodes.get(peer).filter(|known| is_live(known, at))
     }
 
+    /// Whether a record of a peer has ever arrived.
+    pub(crate) fn has_known(&self, peer: &[u8]) -> bool {
+        self.nodes.contains_key(peer)
+    }
+
     /// The nodes that observe a space, each with its last applied index.
     pub(crate) fn observers<'a>(
         &'a self,

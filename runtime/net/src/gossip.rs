@@ -12,6 +12,8 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 /// How long to wait for the bridge's listening addresses.
 const LISTENING_TIMEOUT: Duration = Duration::from_millis(100);
+/// How long a peer that is there may go without a record arriving.
+const SILENCE: Duration = directory::PUBLISH_INTERVAL.saturating_mul(3);
 
 impl Net {
     /// Handles a gossiped message, unless this node has published it.
@@ -101,8 +103,18 @@ impl Net {
     /// Whether a peer's records still arrive. Its connection outlasts a cut by many seconds.
     pub fn is_heard(&self, peer: &[u8]) -> bool {
         let at = self.started.elapsed();
-        let is_recent = |heard| at.saturating_sub(heard) < 3 * directory::PUBLISH_INTERVAL;
+        let is_recent = |heard| at.saturating_sub(heard) < SILENCE;
         self.directory().get(peer, at).is_some_and(|known| is_recent(known.at))
+    }
+
+    /// Whether a peer's records have stopped arriving, and no new connection says that it is back.
+    pub fn has_fallen_silent(&self, peer: PeerId) -> bool {
+        let id = peer.to_bytes();
+        if !self.directory().has_known(&id) || self.is_heard(&id) {
+            return false;
+        }
+        let connections = self.bridge().map(Bridge::connections).unwrap_or_default();
+        !connections.iter().any(|it| it.peer == peer && it.since.elapsed() < SILENCE)
     }
 
     /// The nodes whose records match.

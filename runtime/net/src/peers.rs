@@ -70,7 +70,8 @@ impl Net {
     /// The network's part of `synod status`.
     pub fn info(&self) -> NetInfo {
         let (served, busy) = self.observed.counts();
-        let (peer, connected) = (self.me.to_string(), self.connected().len() as u64);
+        let heard = self.connected().into_iter().filter(|it| !self.has_fallen_silent(*it));
+        let (peer, connected) = (self.me.to_string(), heard.count() as u64);
         NetInfo {
             peer,
             connected,

@@ -4,8 +4,10 @@ use super::outcome::stopping_error;
 use super::spaces::left_keys::destroy_left_keys;
 use super::{Jobs, Node};
 use futures_util::future::{BoxFuture, join_all};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
 use synod_capability::{
@@ -15,6 +17,7 @@ use synod_net::Net;
 use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
+use synod_udp_shim::tunnel::Origin;
 
 /// Creates the parts of a node.
 pub(super) fn parts(
@@ -75,9 +78,21 @@ impl Capabilities for Handle {
             Arc::clone(part.ok_or_else(missing)?).solve(host(&node), call).await
         })
     }
+
+    fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin> {
+        self.node().ok()?.parts.iter().find_map(|part| part.origin(space, group, source))
+    }
+
+    fn may_order(&self, space: &Space) -> Option<bool> {
+        self.node().ok()?.parts.iter().find_map(|part| part.may_order(space))
+    }
 }
 
 impl Host for Handle {
+    fn drain_time(&self) -> Duration {
+        self.node().map(|node| node.agents.drain_time()).unwrap_or_default()
+    }
+
     fn net(&self) -> BoxFuture<'static, Result<Arc<Net>, ErrorBody>> {
         let node = self.node();
         Box::pin(async move { node?.network.join().await })

@@ -21,7 +21,8 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
         let mut spaces = Vec::new();
         for space in node.spaces.all().values() {
             let workflows = synod_agents::workflows::counts(space).await;
-            let info = space.info().await.map(|info| SpaceInfo { workflows, ..info });
+            let declined = synod_agents::placement::declined(&node.agents, space).await;
+            let info = space.info().await.map(|info| SpaceInfo { workflows, declined, ..info });
             spaces.extend(info.map(|info| with_members(&node.network, space, info)));
         }
         let forecast = node.spaces.disk_forecast();
@@ -58,6 +59,7 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
             .extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
         warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
         warnings.extend(module_users::failures(&node.agents).await);
+        warnings.extend(synod_agents::datagram_warnings(&node.agents));
         warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
         for agent in &agents {
             if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {

@@ -109,6 +109,7 @@ impl Space {
                 overdue_ms: first.map_or(0, |it| self.time().saturating_sub(it.due) / 1000),
                 activities,
                 workflows: BTreeMap::new(),
+                declined: BTreeMap::new(),
                 log_bytes: shared.log_bytes(),
                 first: shared.first_index(),
                 retain: retention.in_force().to_string(),

@@ -56,8 +56,7 @@ impl Space {
 
     /// Checks the level of a command that is about to be proposed.
     pub(super) fn provide_level(&self, command: &Bytes) -> Result<(), NotProposed> {
-        let membership = self.inner.shared.membership();
-        if membership.level() == Level::SUPPORTED {
+        if self.inner.shared.membership().level() == Level::SUPPORTED {
             return Ok(());
         }
         let level = Command::level_of(command);
@@ -71,6 +70,12 @@ impl Space {
             }
             why => why,
         })?;
+        self.raise_if_alone(level)
+    }
+
+    /// Raises a space without members before a command that needs a level. Most commands show that themselves.
+    pub fn raise_if_alone(&self, level: Level) -> Result<(), NotProposed> {
+        let membership = self.inner.shared.membership();
         if level <= membership.level() || !self.is_alone() {
             return Ok(());
         }

@@ -451,7 +451,7 @@ struct Opened {
     snapshot_time: Option<u64>,
     since_snapshot: u64,
     retention: Option<Retention>,
-    target_voters: usize,
+    target_voters: synod_core::group::VoterTarget,
 }
 
 /// Applies a batch of the log.

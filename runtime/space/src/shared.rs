@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use synod_api::lock;
 use synod_core::apply::{MemberRole, Membership};
-use synod_core::group::TARGET_VOTERS;
+use synod_core::group::VoterTarget;
 use synod_core::group::{Findings, Listed, Proposals};
 use synod_core::log::disk::Disk;
 use synod_core::order::{Members, Progress};
@@ -63,7 +63,7 @@ pub(super) struct Shared {
     log_bytes: AtomicU64,
     first_index: AtomicU64,
     pub(super) retention: super::retention_policy::Policy,
-    target_voters: AtomicUsize,
+    target_voters: Mutex<VoterTarget>,
     /// The listed replicas, if this is the space of the node's cluster.
     pub(super) listed: Mutex<Option<Arc<Listed>>>,
     /// The pending proposals of this node.
@@ -131,7 +131,7 @@ impl Shared {
             log_bytes: AtomicU64::new(0),
             first_index: AtomicU64::new(1),
             retention: Default::default(),
-            target_voters: AtomicUsize::new(TARGET_VOTERS),
+            target_voters: Mutex::default(),
             listed: Mutex::default(),
             needed_from: AtomicU64::new(0),
             proposals: Mutex::default(),
@@ -549,12 +549,12 @@ impl Shared {
         self.inbox_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    pub(super) fn target_voters(&self) -> usize {
-        self.target_voters.load(Ordering::Relaxed)
+    pub(super) fn target_voters(&self) -> VoterTarget {
+        *lock(&self.target_voters)
     }
 
-    pub(super) fn set_target_voters(&self, voters: usize) {
-        self.target_voters.store(voters, Ordering::Relaxed);
+    pub(super) fn set_target_voters(&self, voters: VoterTarget) {
+        *lock(&self.target_voters) = voters;
     }
 
     pub(super) fn retention(&self) -> Retention {

@@ -5,21 +5,26 @@ use super::{OpenSpaceError, Space, Unavailable, setting};
 use std::sync::Arc;
 use synod_api::lock;
 use synod_core::command::Command;
-use synod_core::group::{Listed, TARGET_VOTERS};
+use synod_core::group::{Listed, VoterTarget};
 use synod_core::log::disk::DiskError;
 use synod_core::order::MAX_VOTERS;
 use synod_store::FsDisk;
 use synod_store::files::VOTERS;
 
+/// Follows the number if no even number of members is to vote.
+const ODD: &str = " odd";
+
 /// Reads the setting.
-pub(super) fn read(disk: &FsDisk) -> Result<usize, OpenSpaceError> {
+pub(super) fn read(disk: &FsDisk) -> Result<VoterTarget, OpenSpaceError> {
     let path = disk.root().join(VOTERS);
     let why = match setting::read(&path) {
-        Ok(Some(value)) => match value.parse() {
-            Ok(voters @ 1..=MAX_VOTERS) => return Ok(voters),
+        Ok(Some(value)) => match value.trim_end_matches(ODD).parse() {
+            Ok(count @ 1..=MAX_VOTERS) => {
+                return Ok(VoterTarget { count, is_odd: value.ends_with(ODD) });
+            }
             _ => format!("the value is not a number from 1 to {MAX_VOTERS}"),
         },
-        Ok(None) => return Ok(TARGET_VOTERS),
+        Ok(None) => return Ok(VoterTarget::default()),
         Err(why) => why,
     };
     Err(OpenSpaceError::Voters { path, why })
@@ -65,14 +70,15 @@ impl Space {
     }
 
     /// The number of voters up to which this node promotes learners while it leads.
-    pub fn target_voters(&self) -> usize {
+    pub fn target_voters(&self) -> VoterTarget {
         self.inner.shared.target_voters()
     }
 
     /// Changes that number. Blocks.
-    pub fn set_target_voters(&self, voters: usize) -> Result<(), DiskError> {
+    pub fn set_target_voters(&self, voters: VoterTarget) -> Result<(), DiskError> {
         let shared = &self.inner.shared;
-        setting::write(shared.disk(), VOTERS, voters)?;
+        let odd = if voters.is_odd { ODD } else { "" };
+        setting::write(shared.disk(), VOTERS, format_args!("{}{odd}", voters.count))?;
         shared.set_target_voters(voters);
         Ok(())
     }

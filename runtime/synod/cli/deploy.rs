@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_agents::sources;
 use synod_api::{
-    DeployPlan, DeployRequest, Deployed, Deployment, Overview, RollbackRequest, Status,
+    DeployPlan, DeployRequest, Deployed, Deployment, MemberOverview, Overview, RollbackRequest,
+    Status,
 };
 use synod_capability::MAX_BODY_BYTES;
 use synod_cli::{
@@ -364,14 +365,18 @@ async fn tell(
         let lacking = members.iter().filter(|it| {
             !runs.contains(&it.node) && !standby.contains(&it.node) && !is_named(&it.node)
         });
-        if lacking.clone().any(|it| it.up) && Instant::now() < end {
+        let declines = |member: &MemberOverview| member.declined.get(name) == Some(version);
+        // A member that accepts no deployments, such as a laptop, matters only if it has another program for the agent.
+        let lacking = lacking.filter(|it| !declines(it) || it.outdated.iter().any(|it| it == name));
+        if lacking.clone().any(|it| it.up && !declines(it)) && Instant::now() < end {
             sleep(INTERVAL).await;
             continue;
         }
         for member in lacking {
-            let why = if member.up {
-                "the node is still loading the program, cannot load it, or needs `--accept \
-                 members`: see `synod status`"
+            let why = if declines(member) {
+                "the node keeps its own program until it is started with `--accept members`"
+            } else if member.up {
+                "the node is still loading the program, or cannot load it: see `synod status` there"
             } else {
                 "the node is unreachable"
             };

@@ -7,7 +7,7 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde_json::Value;
 use std::time::Duration;
 use synod_api::Status;
-use synod_cli::{CallError, Client, Failure, Global, Verdict};
+use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
 
 /// How long the process of the node may take to exit, beyond the time for which it waits for calls to other systems.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,16 +25,16 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
     let Status { pid, drain_ms, .. } = client.check("/v1/status").await?;
     let limit = EXIT_TIMEOUT + Duration::from_millis(drain_ms);
     if client.url().is_some() {
-        client.post::<Value>("/v1/shutdown", &Value::Null).await?;
+        shut_down(client).await?;
         return Ok(Verdict::Yes);
     }
     // The pid that the node reports is that of its own namespace.
     let process = client.pid().await.and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
     // Opened before the node stops, since its pid can then be reused.
     let process = process.and_then(|pid| pidfd_open(pid, PidfdFlags::empty()).ok());
-    match client.post::<Value>("/v1/shutdown", &Value::Null).await {
+    match shut_down(client).await {
         // The node may have ended before its reply was sent.
-        Ok(_) | Err(CallError::NoReply(_)) => {}
+        Ok(()) | Err(CallError::NoReply(_)) => {}
         Err(error) => return Err(error.into()),
     }
     let has_stopped = match process {
@@ -49,6 +49,13 @@ pub async fn stop(client: &Client) -> Result<Verdict, Failure> {
         )));
     }
     Ok(Verdict::Yes)
+}
+
+async fn shut_down(client: &Client) -> Result<(), CallError> {
+    let done = client.post::<Value>("/v1/shutdown", &Value::Null).await?;
+    let lost = done["lost"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    lost.for_each(|text| say(format_args!("synod: {text}")));
+    Ok(())
 }
 
 async fn has_closed(client: &Client, limit: Duration) -> bool {

@@ -190,7 +190,7 @@ impl Space {
             Self::Transfer(member) => member.change(&client, "transfer", global).await,
             Self::Voters(Voters { name, voters }) => {
                 let path = format!("/v1/spaces/{}/voters", encode(&name));
-                show(&client.post(&path, &VotersRequest { voters }).await?, global)
+                show(&client.post(&path, &VotersRequest { voters, odd: false }).await?, global)
             }
             Self::Retain(retain) => set_retention(&client, retain, global).await,
             Self::CorrectTime { name } => correct_time(&client, &name, global).await,

@@ -212,6 +212,12 @@ fn whole(out: &mut Out, of: &Overview) -> Result<(), Failure> {
         );
     }
     table.print(out)?;
+    if !of.indispensable.is_empty() {
+        let nodes = of.indispensable.join(" or ");
+        out.line(format_args!(
+            "losing {nodes} would stop all writes: it takes three voters to spare one"
+        ))?;
+    }
     let mut table =
         Table::new(["AGENT", "STATE", "ON", "STANDBY", "VERSION", "LAG", "EVENTS/S", "LETTERS"]);
     for it in &of.agents {

@@ -255,6 +255,7 @@ pub(super) const REFUSALS: &[Refusal] = &[
         r#"{"name": "u", "broadcast": true, "ports": ["1"], "space": "s", "lans": ["lo"]}"#,
         "multicast",
     ),
+    ("POST /v1/tunnels/change", "", r#"{"options": {"name": "u", "lo": true}}"#, "not_found"),
     ("POST /v1/tunnels/scan", "", r#"{"lan": "lo", "time_ms": 3600000}"#, "bad_request"),
     ("POST /v1/tunnels/scan", "", r#"{"lan": "lo"}"#, "multicast"),
     ("POST /v1/tunnels/{name}/rules", "/v1/tunnels/u/rules", r#"{"device": "all"}"#, "not_found"),

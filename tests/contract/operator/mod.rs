@@ -19,6 +19,7 @@ mod clients;
 mod derived;
 mod history;
 mod imports;
+mod meters;
 mod operations;
 mod oracle;
 mod rebuilds;
@@ -40,8 +41,8 @@ use std::sync::Mutex;
 const TEST: &str = "contract::operator::routine_operations_lose_nothing";
 /// Its short walk has the riskiest operations: restores, rebuilds, a rollback and a lost volume.
 const USUAL_SEED: u64 = 184;
-/// Adds a mount namespace, so that the replicas' volumes end with the test.
-const WITH_OWN_MOUNTS: &str = r#"exec unshare --mount "$0" "$@""#;
+/// Adds a route for multicast, and a mount namespace, so that the replicas' volumes end with the test.
+const WITH_OWN_MOUNTS: &str = r#"ip route add 224.0.0.0/4 dev lo; exec unshare --mount "$0" "$@""#;
 
 #[test]
 fn routine_operations_lose_nothing() {

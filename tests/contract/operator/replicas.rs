@@ -96,7 +96,7 @@ impl Replicas {
     }
 
     fn web_address(&self, n: usize) -> String {
-        format!("127.0.0.1:{}", self.first_port + MAX_REPLICAS + n)
+        format!("127.0.0.1:{}", self.port(n))
     }
 
     /// Starts a replica, and does not wait for it. Only the name and the ports differ between the replicas.
@@ -131,6 +131,21 @@ impl Replicas {
 
     pub(super) fn is_running(&self, n: usize) -> bool {
         self.all[n].process.lock().unwrap().as_ref().is_some_and(|it| is_running(it.pid()))
+    }
+
+    /// Calls a function with a replica's process id, while the operator cannot stop it.
+    pub(super) fn while_running<T>(&self, n: usize, with: impl FnOnce(u32) -> T) -> Option<T> {
+        self.all[n].process.lock().unwrap().as_ref().map(|it| with(it.pid()))
+    }
+
+    /// A port of this replica alone.
+    pub(super) fn port(&self, n: usize) -> u16 {
+        (self.first_port + MAX_REPLICAS + n) as u16
+    }
+
+    /// All that a replica has logged.
+    pub(super) fn log(&self, n: usize) -> String {
+        std::fs::read_to_string(self.all[n].place.world.path().join("log")).unwrap()
     }
 
     /// Gives a stopped replica an empty volume.
@@ -208,7 +223,7 @@ impl Replicas {
     /// Returns what the started replicas say of themselves, for the report of a failure.
     pub(super) fn describe(&self) -> String {
         let describe = |n: usize| {
-            let log = std::fs::read_to_string(self.all[n].place.world.path().join("log")).unwrap();
+            let log = self.log(n);
             let lines: Vec<_> = log.lines().filter(|it| !it.contains("connected ")).collect();
             let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
             let tail = LOG_LINES.to_string();

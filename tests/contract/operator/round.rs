@@ -10,7 +10,7 @@ use super::shop::{self, SHOP, Version};
 use super::tills::{self, Till};
 use super::trips::{self, Trips};
 use super::violation::{Checked, Rule, eventually};
-use super::{history, versions};
+use super::{history, meters, versions};
 use crate::provider::Provider;
 use crate::support::setting;
 use crate::world::{RunOutput, SetOnDrop};
@@ -116,6 +116,7 @@ impl Round<'_> {
         if self.replicas.has_declarations {
             tills::open(self, "till")?;
             trips::open(self)?;
+            meters::open(self)?;
         }
         self.issue_token()?;
         oracle::check(self)
@@ -124,12 +125,16 @@ impl Round<'_> {
     fn work(&mut self, plan: &Plan) -> Checked {
         let (clients, rng, is_over) = (self.clients, self.rng.fork(), AtomicBool::new(false));
         let (tills, replicas) = (self.tills.clone(), self.replicas);
+        let readings = meters::Sent::default();
         std::thread::scope(|scope| {
+            scope.spawn(|| meters::keep_busy(replicas, &readings, &is_over));
             scope.spawn(|| tills::keep_busy(&tills, replicas, clients, &is_over));
             let load = scope.spawn(|| clients.keep_busy(rng, &is_over));
             let end_load = SetOnDrop(&is_over);
-            let stepped =
-                plan.steps.iter().try_for_each(|operation| self.step(plan.number, *operation));
+            let stepped = plan
+                .steps
+                .iter()
+                .try_for_each(|operation| self.step(plan.number, *operation, &readings));
             drop(end_load);
             stepped.and(load.join().unwrap())
         })?;
@@ -139,15 +144,19 @@ impl Round<'_> {
         if self.replicas.has_declarations { history::check(self) } else { Ok(()) }
     }
 
-    fn step(&mut self, number: u16, operation: Operation) -> Checked {
+    fn step(&mut self, number: u16, operation: Operation, readings: &meters::Sent) -> Checked {
         let begun = Instant::now();
         self.steps.push(operation);
         self.note(&format!("== {operation}"));
         tills::restock(self)?;
         trips::before(self, operation)?;
+        if self.replicas.has_declarations {
+            meters::before(self)?;
+        }
         let outcome = operation.perform(self)?;
         oracle::check(self)?;
         trips::after(self, operation)?;
+        meters::after(self, operation, readings)?;
         self.outcomes.push((operation, outcome));
         eprintln!("round {number}: {operation}: {outcome:?} in {:.1?}", begun.elapsed());
         Ok(())

@@ -16,6 +16,7 @@ pub(super) enum Rule {
     ReadyServes,
     Derived,
     Repeatable,
+    Datagrams,
 }
 
 impl Rule {
@@ -43,6 +44,9 @@ impl Rule {
                 "all ready nodes are in one space, run the deployed version, and serve"
             }
             Self::Repeatable => "an unchanged program replays and rebuilds to the same facts",
+            Self::Datagrams => {
+                "each captured datagram is one event, or a count says that it is not"
+            }
             Self::Derived => "the answers of tabled rules and live goals follow from the facts",
         }
     }

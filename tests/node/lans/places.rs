@@ -1,4 +1,4 @@
-//! Two sites behind NAT, which are both 192.168.1.0/24 and have a switch that snoops, and an introducer between them. Each
+//! Two or three sites behind NAT, which are all 192.168.1.0/24 and have a switch that snoops, and an introducer between them. Each
 //! host is a network namespace, named by its site and the last number of its address: `a2`, `b10`.
 
 use crate::group::Place;
@@ -15,6 +15,8 @@ use std::sync::Arc;
 use synod_bench::{Impairment, LossyLink};
 
 const INTRODUCER: &str = "/ip4/203.0.113.1/tcp/4001";
+/// The sites, each with the last number of its public address.
+const SITES: [(&str, u8); 3] = [("a", 2), ("b", 3), ("c", 4)];
 pub(super) const ALIASES: &str = "192.168.1.200-192.168.1.209";
 
 pub(super) struct Places(BTreeMap<String, Place>);
@@ -29,7 +31,8 @@ impl Places {
             "net",
             "ip link add br0 type bridge; ip addr add 203.0.113.1/24 dev br0; ip link set br0 up",
         );
-        for (site, last) in [("a", 2), ("b", 3)] {
+        let has_third = hosts.iter().any(|it| it.starts_with('c'));
+        for (site, last) in SITES.into_iter().take(2 + usize::from(has_third)) {
             places.make(site);
             places.plug(site, "wan", "net", &format!("203.0.113.{last}"));
             places.sh(
@@ -76,8 +79,10 @@ impl Places {
     pub(super) fn impair(&self, how: Impairment) -> LossyLink {
         self.sh("net", "sysctl -qw net.ipv4.ip_forward=1");
         let link = LossyLink::start(&self.host("net").name, &["br0"], how).unwrap();
-        for (site, other) in [("a", 3), ("b", 2)] {
-            self.sh(site, &format!("ip route add 203.0.113.{other} via 203.0.113.1"));
+        for (site, own) in SITES.into_iter().filter(|it| self.0.contains_key(it.0)) {
+            for (_, other) in SITES.into_iter().filter(|it| it.1 != own) {
+                self.sh(site, &format!("ip route add 203.0.113.{other} via 203.0.113.1"));
+            }
             self.sh(&format!("{site}2"), "ip route change default via 192.168.1.1 congctl cubic");
         }
         link

@@ -15,7 +15,7 @@ fn commands(host: &str) -> Vec<&'static str> {
     let heading = match host {
         "net" => "1. On the server",
         "a2" => "2. On the first box",
-        "b2" => "3. On the second box",
+        "b2" | "c2" => "3. On the second box",
         _ => "On a laptop",
     };
     let section = PAGE.split("\n## ").find(|it| it.starts_with(heading)).unwrap();
@@ -95,7 +95,17 @@ fn the_commands_of_the_page_join_two_sites_and_a_laptop() {
     // The commands can be repeated, also if they have come only part of the way.
     site(&places, "a2", "", "");
     site(&places, "b2", &ticket, "");
-    places.synod("b2", "tunnel rm home");
+    places.synod("b2", "tunnel exclude home 192.168.1.31");
+    places.synod("b2", "tunnel change home --port 9302");
+    site(&places, "b2", &ticket, "--site south");
+    let tunnel = places.tunnel("b2");
+    assert_eq!(
+        (&tunnel["rules"][0]["device"], &tunnel["site"]),
+        (&json!("192.168.1.31"), &json!("south"))
+    );
+    assert!(
+        places.synod("b2", "tunnel rm home").contains("its rules for 192.168.1.31 are deleted")
+    );
     site(&places, "b2", &ticket, "");
     hears_ssdp(&places, "b10");
 
@@ -128,6 +138,9 @@ fn the_commands_of_the_page_join_two_sites_and_a_laptop() {
     let voters: Vec<_> = all.filter(|it| it["part"] == "voter").map(|it| &it["node"]).collect();
     assert_eq!(voters, [&json!("a2")]);
     assert!(!places.try_synod("a2", "space promote l --space home").0);
+    let program = places.world("l").program("a.pl", "a.\n");
+    let (has_deployed, why) = places.try_synod("l", &format!("deploy {program} --space home"));
+    assert!(!has_deployed && why.contains("get the right"), "{why}");
     for line in ["tunnel rm home", "net rm home", "space leave home"] {
         places.synod("l", line);
     }

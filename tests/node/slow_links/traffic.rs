@@ -144,8 +144,8 @@ pub(super) fn tunnel_by_udp(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
     datagrams(hosts, hosts.member(1), TO.into(), bytes)
 }
 
-/// The router passes no UDP of the private network, so that uses a stream.
-fn network(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
+/// It uses a stream unless the router passes its UDP.
+pub(super) fn network(hosts: &Hosts, bytes: usize) -> Transfer<'_> {
     let [_, address] = [0, 1].map(|n| hosts.take_part(n, json!({})));
     hosts.wait_ping(0, ip_of(&address));
     let receiver = hosts.socket(1, &format!("{}:0", ip_of(&address)));

@@ -151,6 +151,8 @@ fn a_node_that_accepts_nothing_runs_nothing_of_others() {
             );
             has_edition(&c, 1);
             assert!(!c.world.data.join("agents/app/deployed").exists());
+            let other = a.world.program("other.pl", "other.\n");
+            assert_eq!(a.world.run(["deploy", &other]).stderr, "");
         },
     );
 }

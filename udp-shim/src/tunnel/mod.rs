@@ -73,6 +73,19 @@ pub const NOTICE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED)
 /// The port from which tunnels send for agents, and by which agents know such datagrams in the log. Kernels assign only
 /// higher ports.
 pub const AGENTS_PORT: u16 = 27_083;
+/// The port of a group at which nodes tell each other what their agents answer.
+pub const ECHOES_PORT: u16 = 27_084;
+
+/// Where a datagram comes from that a socket of this host has received.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The node that has captured it, or else this one.
+    pub node: String,
+    /// The name of that node's site, if it has one.
+    pub site: Option<String>,
+    /// Whether that node also appends it to the space that was asked about.
+    pub is_ordered: bool,
+}
 
 /// A tunnel of this node.
 #[derive(Debug)]
@@ -281,6 +294,11 @@ impl Tunnel {
     pub fn reached(&self) -> Vec<Ipv4Addr> {
         let all: BTreeSet<_> = self.peers.values().flat_map(|peer| &peer.reached).collect();
         all.into_iter().copied().collect()
+    }
+
+    /// The virtual address of the peer whose host has an address.
+    pub fn host_at(&self, address: Ipv4Addr) -> Option<Ipv4Addr> {
+        self.peers.iter().find(|(_, peer)| peer.reached.contains(&address)).map(|(at, _)| *at)
     }
 
     /// Whether a peer takes part.

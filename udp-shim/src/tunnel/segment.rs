@@ -168,9 +168,13 @@ impl Segment {
 
     /// The address of such a box, if one is present. It carries what this host sends and hears, like that of any device.
     pub fn served_by(&self, now: Duration) -> Option<Ipv4Addr> {
-        let present =
-            self.boxes.values().find(|(_, at, _)| now.saturating_sub(*at) < BEACON_TIMEOUT);
-        present.map(|(.., address)| *address)
+        self.serving_box(now).map(|id| self.boxes[id].2)
+    }
+
+    /// The id of that box.
+    pub fn serving_box(&self, now: Duration) -> Option<&[u8]> {
+        let present = self.boxes.iter().find(|(_, it)| now.saturating_sub(it.1) < BEACON_TIMEOUT);
+        present.map(|(id, _)| &id[..])
     }
 
     /// Notes that this node has sent a beacon.

@@ -17,7 +17,7 @@ use super::{Host, Reply};
 use crate::engine::descriptors::{Descriptors, Left};
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, conflict, unexpected};
 use crate::engine::{diagnostics, exit};
-use crate::frame::{Effect, Failed, FromEngine, Place, Run, ToEngine, Trigger};
+use crate::frame::{Effect, Failed, FromEngine, Place, Run, ToEngine, Trigger, wants_details};
 use crate::terms::errors::{self, Ball};
 use past::is_of_client;
 use std::io::PipeWriter;
@@ -364,7 +364,9 @@ impl Host {
                 self.watchdog.start_timer();
                 self.facts.apply(&changes);
                 (self.batch.number, self.batch.time) = (batch, changes.time);
+                let has_details = wants_details(&self.loading.datagram_forms);
                 self.batch.items = items;
+                self.batch.items.iter_mut().for_each(|it| it.set_form(has_details));
                 self.batch.first = 0;
             }
             ToEngine::Locate { trigger, counts } => self.locate_overrun(trigger, counts)?,

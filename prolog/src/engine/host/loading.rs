@@ -47,6 +47,8 @@ pub(super) struct Loading {
     pub(super) max_batch: Option<usize>,
     /// Whether there may be a clause for datagrams that are events.
     pub(super) datagrams: bool,
+    /// The forms of datagrams that its clauses name.
+    pub(super) datagram_forms: Vec<String>,
     /// The predicates that can be called from elsewhere, if there is such a restriction.
     pub(super) exports: Vec<Export>,
     pub(super) access: Exports,
@@ -341,6 +343,7 @@ impl Host {
             records: self.loading.records,
             letters: self.loading.letters,
             datagrams: self.loading.datagrams,
+            datagram_forms: self.loading.datagram_forms.clone(),
             events: self.loading.events.take(),
             handlers: handlers::bounded(&std::mem::take(&mut self.loading.handlers)),
             schedules: schedules.collect(),

@@ -249,6 +249,7 @@ impl Host {
             ("batch", [max]) => self.loading.max_batch = Some(index(max)?),
             ("partitions", [count]) => self.loading.partitions = Some(take(count)),
             ("datagrams", [_]) => self.loading.datagrams = true,
+            ("datagram_forms", [list]) => self.loading.datagram_forms = indicator_texts(list),
             ("events", [list]) => self.loading.events = Some(indicator_texts(list)),
             ("written", [list]) => self.loading.written = indicator_texts(list),
             ("called", [list]) => self.loading.outward = outward_among(list),
@@ -258,10 +259,11 @@ impl Host {
             ("prepared", []) => self.end_preparing(),
             ("not_loaded", []) => self.report_not_loaded(),
             ("print_loaded", [_]) => self.print_loaded(),
-            ("datagram_send", [to, data]) => {
+            ("datagram_send" | "udp_send", [to, data]) => {
                 let trigger =
                     self.batch.handled_trigger().filter(|_| self.run.phase == Phase::Handler);
-                self.add_effect(Effect::datagram(to, data, trigger)?)?;
+                let effect = if name == "udp_send" { Effect::udp } else { Effect::datagram };
+                self.add_effect(effect(to, data, trigger)?)?;
             }
             (_, args) => self.add_effect(Effect::requested(name, args)?)?,
         }

@@ -282,7 +282,8 @@ impl Host {
 
     fn next_task(&mut self, trial: &mut Trial) -> Term {
         let (is_trace, mut has_trigger) = (matches!(trial.purpose, Purpose::Trace { .. }), false);
-        while !has_trigger && let Some(trigger) = trial.triggers.pop_front() {
+        while !has_trigger && let Some(mut trigger) = trial.triggers.pop_front() {
+            trigger.set_form(crate::frame::wants_details(&self.loading.datagram_forms));
             self.batch.set_only(trigger);
             has_trigger = copy::talking(|| self.carry_over()).is_none();
         }

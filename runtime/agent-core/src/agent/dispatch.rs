@@ -198,7 +198,9 @@ impl<C: Clone> Agent<C> {
         }
     }
 
-    pub(super) fn send(&mut self, view: &impl View, items: Vec<Item>) {
+    pub(super) fn send(&mut self, view: &impl View, mut items: Vec<Item>) {
+        // Letters and records keep what the program has got.
+        items.iter_mut().for_each(|it| it.trigger.set_form(self.program.wants_details));
         let triggers: Vec<Trigger> = items.iter().map(|item| item.trigger.clone()).collect();
         let mut named = BTreeSet::new();
         if let Some(subjects) = view.subjects() {

@@ -84,6 +84,7 @@ impl Driver {
             letters: false,
             events: true,
             datagrams: false,
+            wants_details: false,
         };
         let options = AgentOptions { max_time_ms: 1000, ..AgentOptions::default() };
         let tenure = Tenure { epoch: 1, ..Tenure::default() };

@@ -13,7 +13,7 @@ use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_core::kb::{Indicator, Position};
 use synod_core::migration::{Migration, applied};
 use synod_core::subject::Declared;
-use synod_engine_api::frame::Trigger;
+use synod_engine_api::frame::{Trigger, is_ordered_datagram};
 use synod_term::{Term, shape};
 
 /// What a rebuild is about.
@@ -148,7 +148,7 @@ impl Course {
                 ("start", 0) => {
                     !self.has_own_start() || self.survey.first_start != Some(commit.index)
                 }
-                ("event", 3) | ("activity", 2) | ("udp" | "datagram", 4) => {
+                of if matches!(of, ("event", 3) | ("activity", 2)) || is_ordered_datagram(term) => {
                     retried_by(commit).is_some_and(|at| self.waits_for_retry(at))
                 }
                 // Whether the log has a timer that wrote nothing depends on `record(true)`, and the facts must not.

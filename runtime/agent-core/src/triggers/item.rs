@@ -67,7 +67,7 @@ impl Item {
 }
 
 pub(super) fn size(trigger: &Trigger) -> usize {
-    TRIGGER_OVERHEAD + trigger.size()
+    TRIGGER_OVERHEAD + trigger.payload_size()
 }
 
 /// Returns how many of these triggers fit into a batch.

@@ -178,9 +178,7 @@ impl Scan {
     fn add_steps(&mut self, Steps { all, end, unrepeated }: Steps) {
         (self.end, self.unrepeated) = (end, unrepeated);
         for (trigger, step) in all {
-            let is_datagram =
-                matches!(trigger, Trigger::OrderedUdp { .. } | Trigger::OrderedDatagram { .. });
-            if step.at >= self.next && (self.datagrams || !is_datagram) {
+            if step.at >= self.next && (self.datagrams || trigger.heard().is_none()) {
                 let after = Position { n: step.at.n + 1, ..step.at };
                 let item = Item::positioned(trigger, step.at, after);
                 self.ready.push_back(Item { step: Some(step.into()), ..item });

@@ -1,7 +1,9 @@
 //! What an agent has lately heard and sent by UDP: whom the agent may answer, and which datagrams are its own. No I/O.
 
-use std::hash::{BuildHasher, RandomState};
-use std::net::SocketAddrV4;
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, SocketAddrV4};
+use std::time::Instant;
+use synod_agent_core::echoes::Sender;
 use synod_udp_shim::Recent;
 
 /// Senders that can be answered, at least.
@@ -14,7 +16,7 @@ pub(crate) type Event = (u64, u32);
 
 /// How an address was last heard of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum Way {
     /// At the agent's sockets for this group.
     InGroup(SocketAddrV4),
     /// As the source of an ordered datagram.
@@ -23,20 +25,23 @@ pub(crate) enum Heard {
 
 #[derive(Debug, Default)]
 pub(crate) struct Conversations {
-    pub(crate) heard: Recent<SocketAddrV4, Heard, MAX_SENDERS>,
-    /// Hashes of the port and the payload of what the agent has sent. Tunnels change a source's address.
-    sent: Recent<u64, (), MAX_ECHOES>,
-    hasher: RandomState,
+    /// The forms of datagrams that its program has clauses for, each as `name/arity`.
+    pub(crate) forms: Vec<String>,
+    /// Whether its program asserts and retracts nothing.
+    pub(crate) stores_nothing: bool,
+    pub(crate) heard: Recent<SocketAddr, Way, MAX_SENDERS>,
+    /// The marks of what the agent has sent.
+    pub(crate) sent: Recent<u64, (), MAX_ECHOES>,
+    /// What it has answered, by the port from which it sends.
+    pub(crate) senders: BTreeMap<u16, Sender>,
+    /// How many of its answers were dropped as echoes, and when the last one was.
+    pub(crate) echoes: u64,
+    pub(crate) last_echo: Option<Instant>,
 }
 
 impl Conversations {
-    /// Notes what the agent sends.
-    pub(crate) fn sent_from(&mut self, port: u16, bytes: &[u8]) {
-        self.sent.insert(self.hasher.hash_one((port, bytes)), ());
-    }
-
-    /// Whether the agent has sent this datagram.
-    pub(crate) fn is_echo(&self, port: u16, bytes: &[u8]) -> bool {
-        !self.sent.is_empty() && self.sent.get(&self.hasher.hash_one((port, bytes))).is_some()
+    /// Whether the agent has sent the datagram with this mark.
+    pub(crate) fn is_own(&self, mark: u64) -> bool {
+        self.sent.get(&mark).is_some()
     }
 }

@@ -24,11 +24,14 @@ const MAX_QUEUED_REPLIES: usize = 256;
 
 /// An agent's groups, with the tasks that receive from their sockets. Dropping them ends the tasks.
 #[derive(Debug, Default)]
-pub(crate) struct Groups(pub(crate) Vec<(Arc<Group>, AbortHandle)>);
+pub(crate) struct Groups {
+    pub(crate) all: Vec<Arc<Group>>,
+    pub(crate) tasks: Vec<AbortHandle>,
+}
 
 impl Drop for Groups {
     fn drop(&mut self) {
-        self.0.iter().for_each(|(_, receiving)| receiving.abort());
+        self.tasks.iter().for_each(AbortHandle::abort);
     }
 }
 
@@ -48,7 +51,7 @@ pub(crate) struct Group {
 impl Groups {
     /// Returns a group by its name in `on(udp(Scope, _, _))`.
     pub(crate) fn of(&self, scope: &str) -> Option<&Arc<Group>> {
-        self.0.iter().map(|(group, _)| group).find(|group| group.scope() == scope)
+        self.all.iter().find(|group| group.scope() == scope)
     }
 }
 
@@ -67,12 +70,6 @@ impl Group {
 
     pub(crate) fn scope(&self) -> String {
         self.address.to_string()
-    }
-
-    /// Sends a term to the group.
-    pub(crate) async fn send(&self, term: &[u8]) -> Result<(), String> {
-        let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
-        self.send_datagram(swi::write(&Swi::Send(term)), self.address.into()).await
     }
 
     pub(crate) async fn send_datagram(

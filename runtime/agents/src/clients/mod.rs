@@ -3,6 +3,7 @@
 pub(crate) mod call;
 pub(crate) mod goals;
 mod heads;
+pub(crate) mod multicast;
 pub(crate) mod predicates;
 mod receipts;
 mod results;

@@ -1,18 +1,19 @@
 //! SWI-Prolog's `library(udp_broadcast)` for agents. An agent has a socket of its own for each of its multicast
 //! groups. This opens them, delivers what they receive, and answers requests of others.
 
-use crate::agent::multicast;
+use super::multicast::{Ear, follow_echoes, socket_of};
 use crate::agent::udp_group::{Group, Groups, MAX_ANSWERING};
 use crate::context::{AgentHandle, Context};
 use crate::goal::frames::argument;
 use crate::goal::{Goal, GoalContext, SideEvent};
+use std::fmt::Display;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_agent_core::goals::Share;
 use synod_agent_core::swi_message;
-use synod_api::lock;
 use synod_term::Term;
 use synod_term::swi::{Asked, Swi};
 use synod_udp_shim::{Join, MAX_DATAGRAM_BYTES};
@@ -23,81 +24,78 @@ const NO_CLAUSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Replies to one request of others, at most.
 const MAX_REPLIES: usize = 1000;
 
-/// Opens an agent's sockets, and delivers what its groups receive until its mailbox is gone.
+/// Opens an agent's sockets, and delivers what they receive for as long as the agent is there.
 pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Context>) {
-    let mut groups = Vec::new();
+    let mut groups = Groups::default();
     for capture in captures {
-        let opened = capture.spec().voice().map_err(|e| e.to_string());
-        let opened =
-            opened.and_then(|socket| UdpSocket::from_std(socket).map_err(|e| e.to_string()));
-        let group = match opened {
-            Ok(socket) => Some(Arc::new(Group::new(capture.spec().clone(), socket))),
-            Err(e) => {
-                agent.log.line(
-                    "error",
-                    &format!("{}: cannot open a socket for sending: {e}", capture.spec()),
-                );
-                None
-            }
+        let spec = capture.spec().clone();
+        let log = |level, text: &dyn Display| agent.log.line(level, &format!("{spec}: {text}"));
+        capture.warnings().iter().for_each(|warning| log("warning", warning));
+        let voice = spec.voice().map_err(io::Error::other).and_then(UdpSocket::from_std);
+        let voice =
+            voice.inspect_err(|e| log("error", &format!("cannot open a socket for sending: {e}")));
+        let group = voice.ok().map(|socket| Arc::new(Group::new(spec.clone(), socket)));
+        let receiver = || Receiver {
+            ear: Ear::new(spec.group(), agent, context),
+            group: group.clone(),
+            agent: agent.definition.name.clone(),
+            context: Arc::downgrade(context),
         };
-        let (name, weak) = (agent.definition.name.clone(), Arc::downgrade(context));
-        let answering = group.clone();
-        let on_request = move |from: SocketAddr, request: Asked, term: Term| {
-            if let Some(group) = &answering {
-                group.answer(&weak, &name, from, request, term);
-            }
-        };
-        let status = Arc::downgrade(&agent.status);
-        let is_swi =
-            move || status.upgrade().is_some_and(|it| it.has_spellings.load(Ordering::Relaxed));
-        multicast::deliver(
-            capture,
-            &agent.mailbox,
-            &agent.log,
-            &agent.conversations,
-            is_swi,
-            on_request,
-        );
-        if let Some(group) = group {
-            let name = agent.definition.name.clone();
-            let receiving = receive(Arc::clone(&group), name, Arc::downgrade(context));
-            groups.push((group, tokio::spawn(receiving).abort_handle()));
+        let mut tasks = Vec::new();
+        match socket_of(&capture) {
+            Ok(socket) => tasks.push(tokio::spawn(receiver().of_group(socket))),
+            Err(e) => log("error", &e),
         }
+        if let Some(group) = &group {
+            group.socket.local_addr().iter().for_each(|at| context.echoes.add_own_port(at.port()));
+            tasks.push(tokio::spawn(receiver().of_agent(Arc::clone(group))));
+            tasks.push(tokio::spawn(follow_echoes(spec.clone(), Arc::downgrade(context))));
+        }
+        groups.tasks.extend(tasks.iter().map(|it| it.abort_handle()));
+        groups.all.extend(group);
     }
-    agent.set_groups(Groups(groups));
+    agent.set_groups(groups);
 }
 
-/// Receives what is sent to an agent's own socket, as long as the agent is there.
-async fn receive(group: Arc<Group>, agent: String, context: Weak<Context>) {
-    let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
-    loop {
-        // An error is about an earlier datagram, whose receiver is gone.
-        let Ok((len, from)) = group.socket.recv_from(&mut buffer).await else { continue };
-        let Some(handle) = context.upgrade().and_then(|context| context.agent(&agent)) else {
-            return;
-        };
-        if lock(&handle.conversations).is_echo(from.port(), &buffer[..len]) {
-            continue;
+/// The task of one of an agent's sockets.
+struct Receiver {
+    ear: Ear,
+    /// `None` if the agent cannot send there.
+    group: Option<Arc<Group>>,
+    agent: String,
+    context: Weak<Context>,
+}
+
+impl Receiver {
+    /// Receives what is sent to a group.
+    async fn of_group(self, socket: UdpSocket) {
+        let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
+        loop {
+            let (from, bytes) = self.ear.receive(&socket, &mut buffer).await;
+            if let Ok(Swi::Request { term, .. }) = swi_message(&bytes, self.ear.is_swi()) {
+                self.answer(from, &bytes, term);
+            }
+            self.ear.deliver(from, bytes, true);
         }
-        let is_swi = handle.status.has_spellings.load(Ordering::Relaxed);
-        match swi_message(&buffer[..len], is_swi) {
-            Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),
-            Ok(Swi::Reply { .. }) => {}
-            Ok(Swi::Request { term, .. }) => {
-                if let Ok(request) = Asked::read(&buffer[..len]) {
-                    group.answer(&context, &agent, from, request, term);
-                }
+    }
+
+    /// Receives what is sent to the agent's own socket.
+    async fn of_agent(self, group: Arc<Group>) {
+        let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
+        loop {
+            let (from, bytes) = self.ear.receive(&group.socket, &mut buffer).await;
+            match swi_message(&bytes, self.ear.is_swi()) {
+                Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),
+                Ok(Swi::Reply { .. }) => {}
+                Ok(Swi::Request { term, .. }) => self.answer(from, &bytes, term),
+                _ => self.ear.deliver(from, bytes, false),
             }
-            _ => {
-                let (from, bytes) = (from.to_string(), buffer[..len].to_vec());
-                handle.mailbox.put(multicast::trigger(
-                    &group.address,
-                    from,
-                    bytes,
-                    is_swi,
-                    &handle.log,
-                ));
-            }
+        }
+    }
+
+    fn answer(&self, from: SocketAddr, bytes: &[u8], term: Term) {
+        if let Some((group, request)) = self.group.as_ref().zip(Asked::read(bytes).ok()) {
+            group.answer(&self.context, &self.agent, from, request, term);
         }
     }
 }

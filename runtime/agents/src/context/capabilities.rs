@@ -1,10 +1,12 @@
 //! The node's capabilities, as programs see them.
 
 use std::fs::File;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::pin::Pin;
 use synod_api::ErrorBody;
 use synod_space::Space;
 use synod_term::Term;
+use synod_udp_shim::tunnel::Origin;
 
 /// The answer of a capability.
 pub type Solving = Pin<Box<dyn Future<Output = Result<Term, ErrorBody>> + Send>>;
@@ -13,4 +15,10 @@ pub type Solving = Pin<Box<dyn Future<Output = Result<Term, ErrorBody>> + Send>>
 pub trait Capabilities: Send + Sync {
     /// Solves a goal for an agent, with a file that its program has named and may read.
     fn solve(&self, agent: &str, space: &Space, goal: Term, file: Option<File>) -> Solving;
+
+    /// Where a datagram for a group comes from, if a tunnel of this node carries the group.
+    fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin>;
+
+    /// Whether some member may append datagrams to a space, if that can be known.
+    fn may_order(&self, space: &Space) -> Option<bool>;
 }

@@ -8,6 +8,7 @@ mod host;
 pub(crate) mod listeners;
 
 use crate::agent::conversations::Conversations;
+use crate::agent::echoes::Echoes;
 use crate::agent::mailbox::Mailbox;
 use crate::agent::outside_calls::OutsideCalls;
 use crate::agent::partitions::Partitions;
@@ -70,6 +71,8 @@ pub(crate) struct Context {
     pub(crate) listeners: Listeners,
     /// Notified when the topics with listeners on this node change.
     pub(crate) topics_changed: Arc<Notify>,
+    /// What agents have lately answered by UDP.
+    pub(crate) echoes: Echoes,
     /// Messages to agents of other nodes.
     pub(crate) outbox: Outbox,
     /// Streams to other nodes for the next calls.
@@ -136,6 +139,7 @@ impl Context {
             drain_time: Duration::ZERO,
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
+            echoes: Echoes::default(),
             outbox: Outbox::default(),
             call_streams: Arc::default(),
             locations: Arc::default(),
@@ -358,6 +362,11 @@ impl AgentHandle {
     /// Returns a multicast group of the agent.
     pub(crate) fn group(&self, scope: &str) -> Option<Arc<Group>> {
         self.groups.get()?.of(scope).cloned()
+    }
+
+    /// Whether it may get datagrams.
+    pub(crate) fn hears_datagrams(&self) -> bool {
+        !self.definition.options.multicast.is_empty() || !lock(&self.conversations).forms.is_empty()
     }
 
     pub(crate) fn subscribe(&self, topic: &str) {

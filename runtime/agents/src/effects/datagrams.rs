@@ -1,101 +1,173 @@
-//! `datagram_send/2`. A datagram leaves the way that its destination was heard: by the agent's own socket, or by the
-//! tunnel that has ordered the destination's datagram, on whichever node.
+//! `datagram_send/2` and `udp_send/2`. A datagram leaves the way that its destination was heard: by the agent's own
+//! socket, or by the tunnel that has ordered the destination's datagram, on whichever node.
 
-use crate::agent::conversations::{Event, Heard};
+use crate::agent::conversations::{Event, Way};
+use crate::agent::echoes::TOPIC;
 use crate::agent::udp_group::Group;
 use crate::ask::capability::ask_capability;
 use crate::context::{AgentHandle, Context};
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use synod_agent_core::echoes::{Said, mark};
 use synod_api::lock;
 use synod_core::apply::Effect;
-use synod_core::datagrams::{Datagram, Endpoint};
-use synod_prolog::frame::{Position, Trigger};
+use synod_core::datagrams::Datagram;
+use synod_net::Net;
+use synod_prolog::frame::{Cause, Trigger};
 use synod_space::Space;
 use synod_term::Term;
-use synod_udp_shim::tunnel::{AGENTS_PORT, needs_its_port};
+use synod_term::swi::{self, Swi};
+use synod_udp_shim::tunnel::{AGENTS_PORT, ECHOES_PORT, needs_its_port};
 
 const UNHEARD: &str =
     "an agent may send only to its groups, and to senders that it has recently heard on this node";
 const TOO_OLD: &str = "the datagram from that address is too old to be answered";
+/// What the agent's log and `status` say of echoes.
+pub(crate) const ECHO: &str = "agents answer each other's datagrams, which could go on without end: let the handler \
+    ignore answers, or send from a timer to go on with purpose";
+/// After this time without an echo, the next one is logged again.
+const ECHO_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Notes the datagrams among the triggers that an agent is about to handle.
 pub(crate) fn note_heard(agent: &AgentHandle, triggers: &[Trigger]) {
-    for trigger in triggers {
-        let (group, from) = match trigger {
-            Trigger::Datagram { group, port, from, .. }
-            | Trigger::OrderedDatagram { group, port, from, .. } => {
-                (group.parse().map(|ip| SocketAddrV4::new(ip, *port)), from)
-            }
-            Trigger::Udp { scope, from, .. } | Trigger::OrderedUdp { scope, from, .. } => {
-                (scope.parse(), from)
-            }
-            _ => continue,
-        };
-        let (Ok(group), Ok(from)) = (group, from.parse::<SocketAddrV4>()) else { continue };
-        let heard =
-            trigger.position().map_or(Heard::InGroup(group), |at| Heard::InLog((at.index, at.n)));
-        lock(&agent.conversations).heard.insert(from, heard);
-    }
-}
-
-/// Sends a datagram. `cause` is the ordered datagram whose handler has asked for that.
-pub(super) async fn send(
-    context: &Context,
-    agent: &AgentHandle,
-    to: &str,
-    bytes: &[u8],
-    cause: Option<Position>,
-) -> Result<(), String> {
-    let to = to.parse::<SocketAddrV4>().map_err(|e| e.to_string())?;
-    let space = &agent.space;
-    let cause = cause.map(|at| ordered_at(space, (at.index, at.n)).ok_or(TOO_OLD)).transpose()?;
-    // An answer to an agent's datagram could be answered again, without end.
-    if let Some(Datagram { from, bytes, .. }) = &cause
-        && (from.port == AGENTS_PORT || lock(&agent.conversations).is_echo(from.port, bytes))
-    {
-        return Ok(());
-    }
-    if let Some(group) = agent.group(&to.to_string()) {
-        return by_socket(agent, &group, to, bytes).await.map_err(|e| e.to_string());
-    }
-    let is_group = to.ip().is_multicast() || to.ip().is_broadcast();
-    let endpoint = Endpoint { ip: to.ip().octets(), port: to.port() };
-    let heard = lock(&agent.conversations).heard.get(&to);
-    let answered = match (cause.filter(|it| [it.from, it.to].contains(&endpoint)), heard) {
-        (Some(cause), _) => Some(cause),
-        (None, Some(Heard::InGroup(group))) => {
-            let group = agent.group(&group.to_string()).ok_or(UNHEARD)?;
-            return by_socket(agent, &group, to, bytes).await.map_err(|e| e.to_string());
+    for (trigger, heard) in triggers.iter().filter_map(|it| Some((it, it.heard()?))) {
+        let in_log = trigger.position().map(|at| Way::InLog((at.index, at.n)));
+        let way = in_log.or_else(|| heard.group.parse().ok().map(Way::InGroup));
+        if let Some((from, way)) = heard.from.parse().ok().zip(way) {
+            lock(&agent.conversations).heard.insert(from, way);
         }
-        (None, _) if is_group => None,
-        (None, Some(Heard::InLog(event))) => Some(ordered_at(space, event).ok_or(TOO_OLD)?),
-        (None, None) => return Err(UNHEARD.to_owned()),
-    };
-    if is_group && needs_its_port(to.into(), bytes) {
-        lock(&agent.conversations).sent_from(to.port(), bytes);
     }
-    let (node, group) = answered.map_or((String::new(), endpoint), |it| (it.node, it.to));
-    let payload = bytes.iter().copied().map(char::from).collect();
-    let arguments = [node, group.to_string(), to.to_string(), payload].map(Term::string);
-    let goal = Term::structure("tunnel_send", arguments).encode().map_err(|e| e.to_string())?;
-    ask_capability(context, &agent.definition.name, space, &goal, None).await.map(drop)
 }
 
-async fn by_socket(
-    agent: &AgentHandle,
-    group: &Group,
-    to: SocketAddrV4,
-    bytes: &[u8],
-) -> io::Result<()> {
-    let note = |port| lock(&agent.conversations).sent_from(port, bytes);
-    if needs_its_port(group.address.into(), bytes) {
-        let socket = group.spec.voice_at(group.address.port()).map_err(io::Error::other)?;
-        note(group.address.port());
-        return socket.send_to(bytes, to).map(drop);
+/// A datagram that an agent sends.
+pub(super) struct Outgoing<'a> {
+    pub(super) context: &'a Context,
+    pub(super) agent: &'a AgentHandle,
+    pub(super) to: &'a str,
+    /// The datagram whose handler has asked for it.
+    pub(super) cause: Option<Cause>,
+}
+
+impl Outgoing<'_> {
+    /// Sends an encoded term. As SWI-Prolog does, the agent hears what it sends to its own groups.
+    pub(super) async fn send_term(&self, term: &[u8]) -> Result<(), String> {
+        let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
+        let bytes = swi::write(&Swi::Send(term)).map_err(|e| e.to_string())?;
+        let Some(group) = self.agent.group(self.to) else { return self.send(&bytes).await };
+        let sent = self.by_socket(&group, group.address.into(), &bytes, false);
+        sent.await.map_err(|e| e.to_string())
     }
-    note(group.socket.local_addr()?.port());
-    group.socket.send_to(bytes, to).await.map(drop)
+
+    /// Sends bytes.
+    pub(super) async fn send(&self, bytes: &[u8]) -> Result<(), String> {
+        let Self { context, agent, .. } = *self;
+        let to: SocketAddr = self.to.parse().map_err(|_| UNHEARD)?;
+        let ordered = self.cause.as_ref().and_then(|it| Some((it, it.position.as_ref()?)));
+        if let Some((cause, _)) = ordered {
+            if lock(&agent.conversations).is_own(cause.mark) {
+                return Ok(());
+            }
+            // All agents that send through tunnels have this port, so their circles could not be told from a timer's.
+            if cause.port == AGENTS_PORT {
+                self.count_echo();
+                return Ok(());
+            }
+        }
+        let in_log = |event| ordered_at(&agent.space, event).ok_or(TOO_OLD);
+        let cause = ordered.map(|(_, at)| in_log((at.index, at.n))).transpose()?;
+        let by_socket = async |group: Option<Arc<Group>>| {
+            let group = group.ok_or(UNHEARD)?;
+            self.by_socket(&group, to, bytes, true).await.map_err(|e| e.to_string())
+        };
+        if let own @ Some(_) = agent.group(&to.to_string()) {
+            return by_socket(own).await;
+        }
+        let heard = lock(&agent.conversations).heard.get(&to);
+        let answered = match (cause.filter(|it| [it.from, it.to].contains(&to)), heard) {
+            (Some(cause), _) => Some(cause),
+            (None, Some(Way::InGroup(of))) => return by_socket(agent.group(&of.to_string())).await,
+            (None, _) if to.ip().is_multicast() || to.ip() == Ipv4Addr::BROADCAST => None,
+            (None, Some(Way::InLog(event))) => Some(in_log(event)?),
+            (None, None) => return Err(UNHEARD.to_owned()),
+        };
+        let (node, group) = answered.map_or((String::new(), to), |it| (it.by.node, it.to));
+        let port = if needs_its_port(group, bytes) { group.port() } else { AGENTS_PORT };
+        if !self.may_send((port, group), bytes, None, true) {
+            return Ok(());
+        }
+        let payload = bytes.iter().copied().map(char::from).collect();
+        let arguments = [node, group.to_string(), to.to_string(), payload].map(Term::string);
+        let goal = Term::structure("tunnel_send", arguments).encode().map_err(|e| e.to_string())?;
+        ask_capability(context, &agent.definition.name, &agent.space, &goal, None).await.map(drop)
+    }
+
+    async fn by_socket(
+        &self,
+        group: &Group,
+        to: SocketAddr,
+        bytes: &[u8],
+        is_unheard: bool,
+    ) -> io::Result<()> {
+        let address = SocketAddr::from(group.address);
+        let has_groups_port = needs_its_port(address, bytes);
+        let port = if has_groups_port { address } else { group.socket.local_addr()? }.port();
+        if !self.may_send((port, address), bytes, Some(group), is_unheard) {
+            return Ok(());
+        }
+        match has_groups_port {
+            true => group.spec.voice_at(port).map_err(io::Error::other)?.send_to(bytes, to),
+            false => group.socket.send_to(bytes, to).await,
+        }
+        .map(drop)
+    }
+
+    /// Returns false for an echo. Tells other nodes what they need to find theirs. `is_unheard` keeps the agent from
+    /// hearing the datagram itself.
+    fn may_send(
+        &self,
+        (port, group): (u16, SocketAddr),
+        bytes: &[u8],
+        socket: Option<&Group>,
+        is_unheard: bool,
+    ) -> bool {
+        let said = Said { port, mark: mark(port, bytes) };
+        // Devices send from the group's port, too.
+        let port_of = |it: &Cause| if it.port == group.port() { 0 } else { it.port };
+        let cause = self.cause.as_ref().map(|it| Said { port: port_of(it), mark: it.mark });
+        let verdict = {
+            let mut own = lock(&self.agent.conversations);
+            if is_unheard {
+                own.sent.insert(said.mark, ());
+            }
+            let stores_nothing = own.stores_nothing;
+            let sender = own.senders.entry(port).or_default();
+            self.context.echoes.judge(sender, (said, cause), stores_nothing)
+        };
+        // Notes may be lost, as datagrams are.
+        for note in &verdict.notes {
+            if let Some(Group { socket, .. }) = socket {
+                drop(socket.try_send_to(&note.encode(), SocketAddr::new(group.ip(), ECHOES_PORT)));
+            }
+            let net = self.context.net().filter(|_| !note.has_marks());
+            if let Some(bridge) = net.as_deref().and_then(Net::bridge) {
+                drop(bridge.publish(TOPIC, &note.encode()));
+            }
+        }
+        if verdict.is_echo {
+            self.count_echo();
+        }
+        !verdict.is_echo
+    }
+
+    fn count_echo(&self) {
+        let mut own = lock(&self.agent.conversations);
+        own.echoes += 1;
+        if own.last_echo.replace(Instant::now()).is_none_or(|at| at.elapsed() >= ECHO_INTERVAL) {
+            self.agent.log.line("warning", &format!("nothing was sent to {}: {ECHO}", self.to));
+        }
+    }
 }
 
 /// An ordered datagram, while the feed has it. The trigger lacks the node that has captured the datagram.

@@ -7,6 +7,7 @@ use crate::ask::capability::ask_capability;
 use crate::context::{AgentHandle, Context};
 use crate::log::level_name;
 use crate::remote::locate;
+use datagrams::Outgoing;
 use synod_net::Rights;
 use synod_prolog::frame::Effect;
 
@@ -33,19 +34,13 @@ pub(crate) async fn perform(
                 log.line("warning", &format!("nothing was sent to {to}: {why}"));
             }
         }
-        Effect::UdpSend { scope, term } => {
-            let sent = match agent.group(&scope) {
-                Some(group) => group.send(&term).await,
-                None => Err("the agent has not joined this multicast group: run the agent with \
-                     `--multicast`"
-                    .to_owned()),
-            };
-            if let Err(why) = sent {
-                log.line("error", &format!("nothing was sent to {scope}: {why}"));
+        Effect::UdpSend { scope: to, term, cause } => {
+            if let Err(why) = (Outgoing { context, agent, to: &to, cause }).send_term(&term).await {
+                log.line("error", &format!("nothing was sent to {to}: {why}"));
             }
         }
         Effect::Datagram { to, bytes, cause } => {
-            if let Err(why) = datagrams::send(context, agent, &to, &bytes, cause).await {
+            if let Err(why) = (Outgoing { context, agent, to: &to, cause }).send(&bytes).await {
                 log.line("error", &format!("nothing was sent to {to}: {why}"));
             }
         }

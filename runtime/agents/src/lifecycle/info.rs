@@ -43,6 +43,7 @@ pub(crate) async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let (memory, max_memory) =
         (pids.chain(run_state.pid).filter_map(resident).max(), agent.definition.max_memory());
     let dropped_triggers = agent.mailbox.lock().dropped();
+    let echoes = synod_api::lock(&agent.conversations).echoes;
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
     let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
     let dropped = agent.status.doubts().dropped_letters;
@@ -108,6 +109,7 @@ pub(crate) async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         failed_attempts: agent.status.failed_attempts.load(Ordering::Relaxed),
         restarts: agent.status.restarts(),
         missed: agent.status.missed(),
+        echoes,
         letters,
         max_letters: MAX_LETTERS as u64,
         dropped: dropped_triggers,

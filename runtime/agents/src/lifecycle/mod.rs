@@ -1,16 +1,17 @@
 //! Starts, lists, reloads and stops agents.
 
 pub(crate) mod drain;
+pub(crate) mod hearing;
 pub(crate) mod in_space;
 pub(crate) mod info;
 mod partitions;
 pub(crate) mod pauses;
 pub(crate) mod retention;
 
+use crate::agent::missed;
 use crate::agent::request::{Reply, request, tell};
-use crate::agent::{missed, multicast};
 use crate::begun::Begun;
-use crate::clients::udp;
+use crate::clients::{multicast, udp};
 use crate::context::AgentHandle;
 use crate::file_names::as_original;
 use crate::load::beginning;

@@ -12,7 +12,7 @@ pub(crate) mod subjects;
 use crate::agent::webhooks::secrets_of;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
-use crate::dialects::{has_dialects, key_rule_of};
+use crate::dialects::{check_datagram_forms, has_dialects, key_rule_of};
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::goal::frames::problems;
@@ -357,6 +357,7 @@ async fn load_once(
                     records,
                     letters,
                     datagrams,
+                    datagram_forms,
                     subjects,
                     events,
                     mut handlers,
@@ -377,6 +378,9 @@ async fn load_once(
                             return Ok(Err(LoadError::Program(vec![problem])));
                         }
                     };
+                    if let Err(why) = check_datagram_forms(space, &datagram_forms).await {
+                        return Ok(Err(LoadError::Invariants(why.into())));
+                    }
                     let declared = declared.into_iter().map(declaration).collect();
                     let (mode, mut warnings) = (mode_of(mode), problems(warnings));
                     warnings.extend(overruled(kind, options, &definition.program));
@@ -415,6 +419,7 @@ async fn load_once(
                         records,
                         letters,
                         datagrams,
+                        datagram_forms,
                         subjects,
                         events,
                         handlers: handlers.iter().filter_map(|it| Head::read(it)).collect(),

@@ -23,7 +23,7 @@ use synod_core::time::Time;
 use synod_space::Space;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
-pub use troubles::{missing, missing_grants, troubles};
+pub use troubles::{declined, missing, missing_grants, troubles};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after the space has not taken a write.

@@ -41,6 +41,22 @@ pub async fn missing(agents: &Agents, spaces: &BTreeMap<String, Space>) -> Vec<S
     all
 }
 
+/// Returns the deployed agents of a space that this node does not accept, each with the number of its version.
+pub async fn declined(agents: &Agents, space: &Space) -> BTreeMap<String, u64> {
+    let (context, mut all) = (&agents.context, BTreeMap::new());
+    if context.deployed.trust(space) == Trust::Deploys {
+        return all;
+    }
+    for name in recorded_in(space).await {
+        let seen = Seen::read(space, &name).await.unwrap_or_default();
+        let current = seen.deployment.current();
+        if let Some(version) = current.filter(|it| !context.host(space, &name, &seen).takes(it)) {
+            all.insert(name, version.version);
+        }
+    }
+    all
+}
+
 fn why_not(agent: &AgentHandle) -> Option<String> {
     agent.status.lacks().or_else(|| agent.status.why_not_running())
 }

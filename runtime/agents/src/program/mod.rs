@@ -56,6 +56,8 @@ pub(crate) struct Loaded {
     pub(crate) letters: bool,
     /// Whether the program may have a clause for ordered datagrams.
     pub(crate) datagrams: bool,
+    /// The forms of datagrams that its clauses name, each as `name/arity`.
+    pub(crate) datagram_forms: Vec<String>,
     /// Whether its engine tells spellings apart.
     pub(crate) has_spellings: bool,
     pub(crate) reading: Reading,
@@ -112,6 +114,7 @@ impl Loaded {
             letters,
             events,
             datagrams,
+            wants_details: frame::wants_details(&self.datagram_forms),
         }
     }
 

@@ -6,6 +6,7 @@ pub(crate) mod place;
 mod place_wire;
 
 use crate::Agents;
+use crate::agent::echoes;
 use crate::context::{AgentHandle, Context};
 use crate::effects::topics;
 use crate::peers::messages::{self, Message};
@@ -52,6 +53,10 @@ impl Service for Agents {
     }
 
     fn receive_gossip(&self, topic: &str, _: PeerId, bytes: &[u8]) -> Option<Result<(), String>> {
+        if topic == echoes::TOPIC {
+            self.context.echoes.receive(bytes, None);
+            return Some(Ok(()));
+        }
         let topic = messages::from_network(topic)?;
         Some(match Message::decode(bytes) {
             Ok(Message { agent, node, term }) => {
@@ -79,12 +84,17 @@ async fn subscribe(net: Weak<Net>, context: Arc<Context>) {
     let mut followed = BTreeSet::new();
     loop {
         let notified = context.topics_changed.notified();
-        let wanted = topics::listened_to(&context);
+        let listened = topics::listened_to(&context);
+        let mut wanted: BTreeSet<String> =
+            listened.iter().map(|it| messages::to_network(it)).collect();
+        if context.agents().iter().any(AgentHandle::hears_datagrams) {
+            wanted.insert(echoes::TOPIC.to_owned());
+        }
         {
             let Some(net) = net.upgrade() else { return };
             let Some(bridge) = net.bridge() else { return };
             for topic in followed.difference(&wanted) {
-                bridge.unsubscribe(&messages::to_network(topic)).await;
+                bridge.unsubscribe(topic).await;
             }
             let mut now = BTreeSet::new();
             for topic in wanted {
@@ -92,7 +102,7 @@ async fn subscribe(net: Weak<Net>, context: Arc<Context>) {
                     now.insert(topic);
                     continue;
                 }
-                match bridge.subscribe(&messages::to_network(&topic)).await {
+                match bridge.subscribe(&topic).await {
                     Ok(()) => drop(now.insert(topic)),
                     Err(e) => tracing::warn!(
                         "cannot subscribe to {topic} on the network, so only this node's \

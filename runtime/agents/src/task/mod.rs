@@ -226,6 +226,8 @@ impl Task {
         self.show_program();
         if is_other {
             self.context.live.solve_again(&self.handle.definition.name);
+            // The new program may be the fix for an echo.
+            synod_api::lock(&self.handle.conversations).senders.clear();
         }
     }
 
@@ -237,6 +239,14 @@ impl Task {
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
         self.handle.status.set_modules(self.loaded.modules.clone());
         self.handle.status.set_events(self.loaded.events.clone());
+        {
+            let mut conversations = synod_api::lock(&self.handle.conversations);
+            conversations.forms.clone_from(&self.loaded.datagram_forms);
+            conversations.stores_nothing = self.loaded.written.is_empty();
+        }
+        if self.handle.hears_datagrams() {
+            self.context.topics_changed.notify_one();
+        }
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
         self.handle.status.doubts().migrations.clone_from(&self.loaded.migrations);
         self.handle

@@ -122,7 +122,7 @@ impl Open {
             && let Some((stamp, command)) = self.commands.next_command()?
         {
             let steps = course.apply(stamp, &command);
-            bytes += command.len() + steps.iter().map(|(it, _)| it.size()).sum::<usize>();
+            bytes += command.len() + steps.iter().map(|(it, _)| it.payload_size()).sum::<usize>();
             all.extend(steps);
         }
         let steps = Some(Steps { all, end: course.end(), unrepeated });

@@ -4,6 +4,7 @@
 //! [pieces]. A [window] keeps the sender from flooding the path, which the node's other connections need, too.
 
 mod backlog;
+mod pacer;
 mod pieces;
 #[cfg(test)]
 mod tests;
@@ -11,6 +12,7 @@ mod window;
 mod wire;
 
 use backlog::Backlog;
+pub(crate) use pacer::{Paced, Pacer};
 use pieces::{Assembly, cut};
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -103,6 +105,7 @@ impl Channel {
                 self.window.acknowledge(ack, now);
                 None
             }
+            Packet::Count(_) | Packet::Counted(_) => None,
             Packet::Data { number, wants_ack, body } => {
                 match body {
                     Body::Messages(all) => arrived.extend(all.into_iter().map(<[u8]>::to_vec)),

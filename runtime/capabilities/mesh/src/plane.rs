@@ -12,6 +12,7 @@ mod header;
 mod help;
 mod messages;
 mod names;
+mod pacing;
 mod paths;
 mod peer;
 mod probe;
@@ -417,6 +418,7 @@ impl Plane {
         output: &mut impl Output,
     ) {
         if destination(packet) != Some(self.address.into()) {
+            self.count_paced(key, packet);
             if self.forward(key, packet, now, output) {
                 output.write(packet);
             }
@@ -433,7 +435,10 @@ impl Plane {
                 }
             }
             None if self.help(key, by, packet, now, output) => {}
-            None => output.write(packet),
+            None => {
+                self.count_paced(key, packet);
+                output.write(packet);
+            }
         }
     }
 
@@ -459,6 +464,7 @@ impl Plane {
                 Due::Search => self.search(key, true, now, output),
             }
             self.measure(key, now, output);
+            self.send_backlog(key, now, output);
         }
         let indexes = &self.indexes;
         self.sessions.retain(|index, _| indexes.in_use(*index));

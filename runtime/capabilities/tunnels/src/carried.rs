@@ -1,7 +1,7 @@
 //! What a tunnel carries, as an item in the list of a node's tunnels in the directory: `/NAME GROUPS PORTS`. That is no
 //! valid name of a tunnel, so nodes that do not know such items ignore them. No I/O.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr};
 use synod_net::MAX_NAME_BYTES;
 use synod_udp_shim::tunnel::{GroupRange, Groups, Ports};
 
@@ -44,10 +44,10 @@ impl Carried {
     }
 
     /// Whether a group and port are among them.
-    pub(super) fn has(&self, to: SocketAddrV4) -> bool {
+    pub(super) fn has(&self, to: SocketAddr) -> bool {
         let mut ends =
             self.groups.split(',').flat_map(str::parse::<GroupRange>).map(|it| it.ends());
-        ends.any(|(first, last)| (first..=last).contains(to.ip()))
+        ends.any(|(first, last)| (first..=last).contains(&to.ip()))
             && self.ports.split(',').flat_map(str::parse::<Ports>).any(|it| it.has(to.port()))
     }
 
@@ -60,7 +60,7 @@ impl Carried {
             .collect();
         (!texts.is_empty()).then(|| {
             format!(
-                "{node} carries {}: only what both have is carried; to change a tunnel, remove it and add it again",
+                "{node} carries {}: only what both have is carried; add the rest with `synod tunnel change`",
                 texts.join(", and ")
             )
         })

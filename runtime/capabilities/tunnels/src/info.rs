@@ -37,6 +37,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         p50_us: None,
         p99_us: None,
         order: None,
+        site: running.request.site.clone(),
         remarks: Vec::new(),
     };
     let Open { shared, network, lans, .. } = match &running.open {
@@ -69,6 +70,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.remarks.extend(shared.differences());
     info.remarks.extend(shared.detours());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));
+    info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.after_kill.clone()));
     info.remarks.extend(remarks::away(&status.peers));
     info.peers = status.peers;
     // The probes are those of all tunnels of the node.

@@ -3,6 +3,7 @@
 //! ```text
 //! DATA/tunnels.json     the configured tunnels
 //! DATA/network/N.state  the changes that the tunnel N has made to the kernel
+//! DATA/network/N.unordered    how many of its datagrams wait for their space, at most
 //! DATA/tunnel-aliases/N.json  the devices of its LANs, and the aliases of far devices
 //! ```
 //!
@@ -12,21 +13,27 @@
 mod admitted;
 mod agents;
 mod beacons;
+mod bound;
 mod carried;
+mod changes;
+mod closing;
 mod detours;
 mod device_rules;
 mod device_types;
 mod devices;
 mod doctor;
+mod file;
 mod incoming;
 mod info;
 mod lan;
 mod latency;
 mod link;
+mod merge;
 mod metrics;
 mod monitor;
 mod opening;
 mod ordering;
+mod origins;
 mod part;
 mod presets;
 mod provisional;
@@ -44,48 +51,42 @@ mod tcp;
 mod transport;
 mod types;
 mod udp;
+mod unordered;
 mod upkeep;
 mod verbs;
 mod waiting;
 mod way;
 
-use admitted::Admitted;
 use carried::Carried;
 pub use device_types::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
+use file::File;
 use info::info;
+use ordering::Ordering;
 pub use part::CAPABILITY;
 use reachability::Reachability;
 use request::check;
 use running::Shared;
-use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
-use synod_api::clock::unix_micros;
-use synod_api::hex::hex;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
 use synod_net::Net;
-use synod_store::folder::{NETWORK, random, write_json};
+use synod_store::folder::{NETWORK, write_json};
 use synod_store::json::read_or_default;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::network::{self, Kept, Mode, Network};
 use synod_udp_shim::site::Slots;
 use tokio::sync::Notify;
-use tokio::task::{AbortHandle, spawn_blocking};
-use tokio::time::timeout;
+use tokio::task::AbortHandle;
 use transport::{IPV6, TTL, UDP};
 pub use types::{
-    Scan, ScanRequest, Scanned, TunnelAlias, TunnelInfo, TunnelLan, TunnelOrder, TunnelPeer,
-    TunnelRequest, TunnelTraffic,
+    How, Scan, ScanRequest, Scanned, TunnelAlias, TunnelChange, TunnelInfo, TunnelLan, TunnelOrder,
+    TunnelPeer, TunnelRequest, TunnelTraffic,
 };
 use upkeep::firewall;
 
-/// How long adding a tunnel waits for the peers that have it already.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_TUNNELS: usize = 64;
 /// A record has 64 items. What tunnels carry fills it up to so many, which leaves room for other capabilities.
 const MAX_ITEMS: usize = 56;
 
@@ -105,8 +106,12 @@ pub(crate) struct Tunnels {
     reachability: Arc<Reachability>,
     /// The places in this node's block of transit addresses, which the tunnels that serve LANs share.
     slots: Arc<Mutex<Slots>>,
-    /// The ways of the datagrams of agents, to other nodes and from them.
-    agents: agents::Ways,
+    /// The datagrams of agents that other nodes are to send.
+    agents: agents::Queues,
+    net: OnceLock<Weak<Net>>,
+    host: OnceLock<Arc<dyn Host>>,
+    /// Which datagrams the node's stop has kept from their spaces.
+    lost_at_stop: Mutex<Vec<String>>,
     /// Notified when a peer's tunnels have changed.
     peers_changed: Arc<Notify>,
     /// Whether the kept tunnels have been opened. The node is in the network before.
@@ -125,27 +130,12 @@ struct Open {
     network: Option<Network>,
     lans: Option<Arc<lan::Lans>>,
     tasks: Vec<AbortHandle>,
+    origins: origins::Known,
 }
 
-/// `tunnels.json`.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct File {
-    /// Increases with each start and each added tunnel.
-    boot: u64,
-    /// Distinguishes this data folder's firewall rules from those of others.
-    tag: String,
-    tunnels: Vec<TunnelRequest>,
-    /// The names of those that have mirrored without being told to.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    mirrored: BTreeSet<String>,
-}
-
-impl File {
-    /// Returns whether the file has changed.
-    fn note_mode(&mut self, request: &TunnelRequest, open: &Open) -> bool {
-        let is_chosen = request.capture.is_none()
-            && open.network.as_ref().is_some_and(|it| it.mode() == Mode::Mirror);
-        is_chosen && self.mirrored.insert(request.name.clone())
+impl Open {
+    fn mode(&self) -> Option<Mode> {
+        self.network.as_ref().map(Network::mode)
     }
 }
 
@@ -177,7 +167,8 @@ impl Tunnels {
         let changing = self.changing.lock().await;
         let file = match self.read() {
             Ok(mut file) => {
-                file.boot = next_boot(file.boot);
+                file.next_boot();
+                file.tunnels.clone().iter().for_each(|it| file.bind(it, &**host, false));
                 self.write(&file).map(|()| file)
             }
             Err(e) => Err(e),
@@ -187,11 +178,11 @@ impl Tunnels {
             Err(e) => return tracing::error!("cannot open any tunnel: {}", e.message),
         };
         for request in &file.tunnels.clone() {
-            let open = self.reopen(net, host, request, &file).await.map_err(|e| e.message);
+            let open = self.reopen(net, host, request, &file, None).await.map_err(|e| e.message);
             if let Err(why) = &open {
                 tracing::error!("tunnel {}: {why}", request.name);
             }
-            if open.as_ref().is_ok_and(|open| file.note_mode(request, open))
+            if open.as_ref().is_ok_and(|open| file.note_mode(request, open.mode()))
                 && let Err(e) = self.write(&file)
             {
                 tracing::error!("tunnel {}: {}", request.name, e.message);
@@ -211,142 +202,16 @@ impl Tunnels {
         host: &Arc<dyn Host>,
         request: &TunnelRequest,
         file: &File,
+        ordering: Option<&Arc<Ordering>>,
     ) -> Result<Open, ErrorBody> {
         if request.capture.is_none() && file.mirrored.contains(&request.name) {
             let mirror =
                 TunnelRequest { capture: Some(Mode::Mirror.to_string()), ..request.clone() };
-            if let Ok(open) = self.open(net, host, &mirror, file).await {
+            if let Ok(open) = self.open(net, host, &mirror, file, ordering).await {
                 return Ok(open);
             }
         }
-        self.open(net, host, request, file).await
-    }
-
-    /// Adds a tunnel, which remains configured until it is removed.
-    async fn add(
-        &self,
-        net: &Arc<Net>,
-        host: &Arc<dyn Host>,
-        mut request: TunnelRequest,
-    ) -> Result<TunnelInfo, ErrorBody> {
-        let changing = self.changing.lock().await;
-        let groups = check(&request)?;
-        request.order.iter().try_for_each(|space| ordering::check(&**host, space))?;
-        if let Some(why) = Admitted::new(&request, net.me(), host)?.trouble() {
-            return Err(why);
-        }
-        self.check_here(&request)?;
-        let mut file = self.read()?;
-        device_rules::inherit_rules(&mut request, &file.tunnels)?;
-        let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
-        if file.tunnels.iter().chain([&request]).map(items).sum::<usize>() > MAX_TUNNELS {
-            let text = format!(
-                "a node has at most {MAX_TUNNELS} tunnels, and one with --lan counts twice"
-            );
-            return Err(error(Code::Busy, text));
-        }
-        if file.tag.is_empty() {
-            let tag = random().map_err(|e| error(Code::Internal, e.to_string()))?;
-            file.tag = hex(&tag[..4]);
-        }
-        // Its datagrams are numbered from 0 again, and peers may still know a removed tunnel of the same name.
-        file.boot = next_boot(file.boot);
-        let open = self.open(net, host, &request, &file).await?;
-        let specific = groups.groups().iter().find(|group| is_source_specific(**group));
-        let hiding =
-            open.network.as_ref().filter(|network| !network.mode().delivers_on_interface());
-        if let Some((group, network)) = specific.zip(hiding) {
-            let why = network.remarks().first().cloned().unwrap_or_default();
-            self.close(vec![open]).await;
-            let text = format!(
-                "{group} is source-specific: its members name their sources, which stand-ins \
-                 hide. It needs `--capture mirror`. {why}"
-            );
-            return Err(error(Code::Multicast, text.trim_end().to_owned()));
-        }
-        file.tunnels.push(request.clone());
-        file.note_mode(&request, &open);
-        if let Err(e) = self.write(&file) {
-            self.close(vec![open]).await;
-            return Err(e);
-        }
-        let (name, shared) = (request.name.clone(), Arc::clone(&open.shared));
-        let (firewall, lans) =
-            (open.network.as_ref().and_then(Network::firewall), open.lans.clone());
-        let running = Running { request, open: Ok(open) };
-        self.lock().insert(name.clone(), running);
-        net.announce();
-        drop(changing);
-        // Datagrams that are sent before the peers take part are lost.
-        drop(timeout(JOIN_TIMEOUT, shared.joined()).await);
-        if let Some(lans) = lans {
-            drop(timeout(JOIN_TIMEOUT, lans.settled()).await);
-        }
-        upkeep::watch_firewall(&shared, firewall).await;
-        let removed = || {
-            error(
-                Code::NotFound,
-                format!("the tunnel {name} was removed while it was being opened"),
-            )
-        };
-        self.lock().get(&name).map(info).ok_or_else(removed)
-    }
-
-    /// Checks the options of a new tunnel against this host's interfaces and the other tunnels.
-    fn check_here(&self, request: &TunnelRequest) -> Result<(), ErrorBody> {
-        let groups = check(request)?;
-        let lans = lan::Options::of(request)?;
-        lans.check_host()?;
-        for (name, running) in &*self.lock() {
-            if *name == request.name {
-                return Err(error(
-                    Code::Exists,
-                    format!(
-                        "there is a tunnel {name} already: to change it, `synod tunnel rm {name}` first"
-                    ),
-                ));
-            }
-            if let Some(to) = check(&running.request)?.shared(&groups) {
-                return Err(error(
-                    Code::Exists,
-                    format!("{to} is carried by the tunnel {name} already"),
-                ));
-            }
-            if let Some(range) = lans.shared_range(&lan::Options::of(&running.request)?) {
-                let text = format!(
-                    "--alias {range} overlaps with that of the tunnel {name}: each needs a range of its own"
-                );
-                return Err(error(Code::Exists, text));
-            }
-        }
-        Ok(())
-    }
-
-    /// Removes a tunnel and its changes to the kernel. Returns remarks for the user.
-    async fn remove(&self, name: &str) -> Result<Vec<String>, ErrorBody> {
-        let _changing = self.changing.lock().await;
-        let mut file = self.read()?;
-        let before = file.tunnels.len();
-        file.tunnels.retain(|request| request.name != name);
-        file.mirrored.remove(name);
-        if file.tunnels.len() == before {
-            let text =
-                format!("there is no tunnel {name}: `synod tunnel list` shows this node's tunnels");
-            return Err(error(Code::NotFound, text));
-        }
-        self.write(&file)?;
-        let removed = self.lock().remove(name);
-        let open = removed.into_iter().filter_map(|running| running.open.ok()).collect();
-        let remark = |group: Ipv4Addr| {
-            format!(
-                "programs here have joined {group} on lo while the tunnel was there: they receive \
-                 it as long as this node runs, so restart them"
-            )
-        };
-        let kept = self.close(open).await;
-        // Most tunnels have none.
-        drop(std::fs::remove_file(lan::aliases_file(&self.root, name)));
-        Ok(kept.into_iter().map(remark).collect())
+        self.open(net, host, request, file, ordering).await
     }
 
     fn list(&self) -> Vec<TunnelInfo> {
@@ -373,7 +238,8 @@ impl Tunnels {
         // After the names, which matter more if the record is full.
         items.extend([TTL, UDP].into_iter().filter(|_| !requests.is_empty()).map(str::to_owned));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
-        items.extend(carried.take(MAX_ITEMS.saturating_sub(items.len())));
+        let orders = self.lock().values().filter_map(origins::item).collect::<Vec<_>>();
+        items.extend(orders.into_iter().chain(carried).take(MAX_ITEMS.saturating_sub(items.len())));
         items
     }
 
@@ -394,43 +260,6 @@ impl Tunnels {
             .collect()
     }
 
-    /// Closes all tunnels. They are opened again at the next start.
-    async fn shut_down(&self) {
-        let _changing = self.changing.lock().await;
-        let running = std::mem::take(&mut *self.lock());
-        if let Some(watch) = self.monitor_watch.get() {
-            watch.abort();
-        }
-        self.close(running.into_values().filter_map(|running| running.open.ok()).collect()).await;
-    }
-
-    /// Closes tunnels. Their changes to the kernel are undone first, so that nothing is redirected to closed sockets.
-    /// Returns the groups of which this node remains a member for applications.
-    async fn close(&self, open: Vec<Open>) -> Vec<Ipv4Addr> {
-        for one in &open {
-            one.shared.topic().unsubscribe().await;
-        }
-        let kept = Arc::clone(&self.kept);
-        let closed = spawn_blocking(move || {
-            let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
-            kept.prune();
-            let mut groups = Vec::new();
-            let close = |Open { shared, network, lans, tasks }: Open| {
-                groups.extend(network.into_iter().flat_map(|network| network.close(&mut kept)));
-                lans.inspect(|lans| lans.close());
-                (shared, tasks)
-            };
-            let closed: Vec<_> = open.into_iter().map(close).collect();
-            for (shared, tasks) in closed {
-                shared.ordering.iter().for_each(|ordering| ordering.drain());
-                shared.close();
-                tasks.iter().for_each(AbortHandle::abort);
-            }
-            groups
-        });
-        closed.await.unwrap_or_default()
-    }
-
     fn read(&self) -> Result<File, ErrorBody> {
         let path = self.path();
         read_or_default(&path).map_err(|e| error(Code::Disk, format!("{}: {e}", path.display())))
@@ -447,11 +276,6 @@ impl Tunnels {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Whether members of a group join it for named sources (232.0.0.0/8, RFC 4607).
-fn is_source_specific(group: IpAddr) -> bool {
-    matches!(group, IpAddr::V4(group) if group.octets()[0] == 232)
 }
 
 /// Undoes the changes that a killed node of this data folder has left in the kernel. Returns the result for each state
@@ -478,9 +302,4 @@ fn left_over() -> Result<String, String> {
 /// Removes what killed nodes of all data folders have left in the kernel, and describes it.
 fn remove_leftovers() -> Result<String, String> {
     network::remove_leftovers().map(|left| left.to_string()).map_err(|e| e.to_string())
-}
-
-/// The next boot number. It is also derived from the clock, so that it increases even if `tunnels.json` is lost.
-fn next_boot(last: u64) -> u64 {
-    unix_micros().max(last.saturating_add(1))
 }

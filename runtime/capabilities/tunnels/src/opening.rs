@@ -1,18 +1,20 @@
 //! Opens a tunnel, and starts its tasks.
 
 use super::admitted::Admitted;
+use super::file::File;
 use super::ordering::Ordering;
 use super::request::{check, idle_timeout, short_hash, tcp_ports, transport};
 use super::running::{self, Shared};
 use super::transport::Topic;
 use super::udp::Udp;
-use super::{File, Open, Tunnels, beacons, lan, monitor, tcp, upkeep};
+use super::{Open, Tunnels, beacons, lan, monitor, tcp, upkeep};
 use crate::types::TunnelRequest;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
+use synod_core::datagrams::Capturer;
 use synod_net::Net;
 use synod_store::folder::NETWORK;
 use synod_udp_shim::network::{self, Injector, NetworkSpec};
@@ -27,11 +29,22 @@ impl Tunnels {
         host: &Arc<dyn Host>,
         request: &TunnelRequest,
         file: &File,
+        kept: Option<&Arc<Ordering>>,
     ) -> Result<Open, ErrorBody> {
         let groups = check(request)?;
         let tag = format!("{}{}", file.tag, short_hash(&request.name));
+        let ordering = kept.cloned().or_else(|| {
+            let space = file.space(&request.name, request.order.as_ref())?;
+            let (tunnel, site) = (request.name.clone(), request.site.clone());
+            let path = self.root.join(NETWORK).join(format!("{tunnel}.unordered"));
+            Some(Arc::new(Ordering::new(
+                space,
+                Capturer { tunnel, node: net.node().to_owned(), site },
+                path,
+            )))
+        });
         if !request.lans.is_empty() {
-            return self.open_lans(net, host, request, (file, tag)).await;
+            return self.open_lans(net, host, request, (file, tag), ordering).await;
         }
         let me = net.me().to_bytes();
         let folder = self.root.join(NETWORK);
@@ -65,7 +78,8 @@ impl Tunnels {
         for remark in network.current_remarks() {
             tracing::warn!("tunnel {}: {remark}", request.name);
         }
-        let shared = self.share(net, host, request, file, Arc::clone(network.injector()))?;
+        let shared =
+            self.share(net, host, request, file, (Arc::clone(network.injector()), ordering))?;
         let shared = Arc::new(shared.with_tcp(tcp_ports));
         let upkeep = network.upkeep().map_err(|e| error(Code::Multicast, e.to_string()))?;
         let captures = network.take_captures().into_iter();
@@ -73,7 +87,7 @@ impl Tunnels {
             .map(|capture| running::capture(Arc::clone(&shared), capture))
             .map(|task| shared.bridge_runtime().spawn(task).abort_handle())
             .collect();
-        tasks.extend(self.follow(net, host, &shared));
+        tasks.push(self.follow(host, &shared));
         let visit = lan::visit(Arc::clone(&shared), Arc::clone(host), request.space.clone());
         tasks.push(tokio::spawn(visit).abort_handle());
         if let Some(listener) = tcp_listener {
@@ -87,7 +101,7 @@ impl Tunnels {
             let exchange = beacons::exchange(shared, socket, net, file.boot);
             tasks.push(tokio::spawn(exchange).abort_handle());
         }
-        Ok(Open { shared, network: Some(network), lans: None, tasks })
+        Ok(Open { shared, network: Some(network), lans: None, tasks, origins: Default::default() })
     }
 
     async fn open_lans(
@@ -96,6 +110,7 @@ impl Tunnels {
         host: &Arc<dyn Host>,
         request: &TunnelRequest,
         (file, tag): (&File, String),
+        ordering: Option<Arc<Ordering>>,
     ) -> Result<Open, ErrorBody> {
         let lan::Options { lans, listed, policy } = lan::Options::of(request)?;
         let (groups, me, idle) = (check(request)?, net.me().to_bytes(), idle_timeout(request));
@@ -110,10 +125,16 @@ impl Tunnels {
             boot: file.boot,
             is_new: !file.tunnels.contains(request),
         };
-        let shared = Arc::new(self.share(net, host, request, file, Arc::new(Injector::none()))?);
+        let shared = Arc::new(self.share(
+            net,
+            host,
+            request,
+            file,
+            (Arc::new(Injector::none()), ordering),
+        )?);
         let (lans, mut tasks) = lan::start(&shared, request, host, parts).await?;
-        tasks.extend(self.follow(net, host, &shared));
-        Ok(Open { shared, network: None, lans: Some(lans), tasks })
+        tasks.push(self.follow(host, &shared));
+        Ok(Open { shared, network: None, lans: Some(lans), tasks, origins: Default::default() })
     }
 
     fn share(
@@ -122,14 +143,13 @@ impl Tunnels {
         host: &Arc<dyn Host>,
         request: &TunnelRequest,
         file: &File,
-        injector: Arc<Injector>,
+        (injector, ordering): (Arc<Injector>, Option<Arc<Ordering>>),
     ) -> Result<Shared, ErrorBody> {
-        let (groups, admitted) = (check(request)?, Admitted::new(request, net.me(), host)?);
+        let (groups, admitted) = (check(request)?, Admitted::new(request, file, net.me(), host)?);
         let has_ipv6 = groups.groups().iter().any(IpAddr::is_ipv6);
         let tunnel = Tunnel::new(groups, &net.me().to_bytes(), file.boot);
         let tunnel = tunnel.forgetting_after(idle_timeout(request));
         let topic = Topic::new(&request.name, has_ipv6, transport(request)?, net.bridge());
-        let ordering = request.order.as_deref().map(|space| Arc::new(Ordering::new(space)));
         let shared = Shared::new(&request.name, admitted, injector, ordering, topic, net, tunnel);
         let is_auto = matches!(request.carry.as_deref(), None | Some("auto"));
         let (tunnel, is_box) = (request.name.clone(), !request.lans.is_empty());
@@ -138,14 +158,9 @@ impl Tunnels {
     }
 
     /// Starts the tasks that follow the peers, and that order what is captured.
-    fn follow(&self, net: &Net, host: &Arc<dyn Host>, shared: &Arc<Shared>) -> Vec<AbortHandle> {
+    fn follow(&self, host: &Arc<dyn Host>, shared: &Arc<Shared>) -> AbortHandle {
+        shared.ordering.iter().for_each(|ordering| ordering.start(host));
         let update = running::update_peers(Arc::clone(shared), Arc::clone(&self.peers_changed));
-        let mut tasks = vec![tokio::spawn(update).abort_handle()];
-        if let Some(ordering) = shared.ordering.clone() {
-            let run =
-                ordering.run(shared.name().to_owned(), net.node().to_owned(), Arc::clone(host));
-            tasks.push(tokio::spawn(run).abort_handle());
-        }
-        tasks
+        tokio::spawn(update).abort_handle()
     }
 }

@@ -1,20 +1,28 @@
 //! Captured datagrams as events of a space (`--order`). [`Publisher`] keeps the waiting datagrams and makes batches of
 //! them. This module proposes those to the space, and waits while the space cannot take them.
 
-use crate::types::TunnelOrder;
-use std::net::SocketAddrV4;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use crate::bound::BoundSpace;
+use crate::types::{TunnelOrder, TunnelRequest};
+use crate::unordered::Unordered;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::{Host, lock};
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
-use synod_core::datagrams::{Captured, Counts, End, Endpoint, Publisher, label};
+use synod_core::datagrams::{
+    Batch, Captured, Capturer, Counts, End, Publisher, SITES_AND_IPV6, label,
+};
 use synod_core::time::Time;
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space};
 use synod_store::folder::random;
 use synod_udp_shim::Recent;
+use synod_udp_shim::tunnel::is_broadcast;
 use tokio::sync::{Notify, mpsc};
+use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 /// The delay before another attempt if the space cannot take proposals.
@@ -25,64 +33,109 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_UNUSED_TIME: Duration = Duration::from_secs(5);
 /// How long a space may have no leader before there is a warning. An election takes less.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long closing a tunnel waits until all captured datagrams are events, and how often it checks. That takes two
-/// commits: the one under way, and one for the datagrams behind it.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long closing a tunnel waits at least until all captured datagrams are events, and how often it checks. That takes
+/// two commits: the one under way, and one for the datagrams behind it.
+const MIN_DRAIN_TIME: Duration = Duration::from_secs(2);
 const DRAIN_INTERVAL: Duration = Duration::from_millis(5);
+/// It gives up earlier once the space has taken nothing for this long.
+const HOPELESS_TIME: Duration = Duration::from_secs(5);
+/// The sockets of a tunnel that closes count as empty after this time without a datagram, or after ten such times.
+const QUIET_TIME: Duration = Duration::from_millis(20);
 /// Sources that agents can answer, at least.
 const MAX_SOURCES: usize = 4096;
 
-/// Makes a tunnel's captured datagrams events of a space.
+/// Makes a tunnel's captured datagrams events of a space. It outlasts a change of the tunnel's other options.
 pub(super) struct Ordering {
-    space: String,
+    pub(super) space: BoundSpace,
+    pub(super) by: Capturer,
+    /// What the node has lost when it was killed.
+    pub(super) after_kill: Option<String>,
     started: Instant,
     publisher: Mutex<Publisher>,
-    sources: Mutex<Recent<SocketAddrV4, (), MAX_SOURCES>>,
+    unordered: tokio::sync::Mutex<Unordered>,
+    /// Whether its events are such as earlier releases do not know.
+    needs_level: AtomicBool,
+    sources: Mutex<Recent<SocketAddr, (), MAX_SOURCES>>,
     /// Notified when datagrams are waiting.
     woken: Notify,
-    /// Why no datagrams become events, if none do.
-    trouble: Mutex<Option<String>>,
+    /// Why no datagrams become events, if none do, and since when.
+    trouble: Mutex<Option<(String, Instant)>>,
+    /// How many lost datagrams the node's log has told of.
+    told: Mutex<u64>,
+    task: OnceLock<AbortHandle>,
 }
 
 /// Checks whether a tunnel's datagrams can become events of a space.
-pub(super) fn check(host: &dyn Host, name: &str) -> Result<(), ErrorBody> {
-    let space = host.space(name).map_err(|why| {
+pub(super) fn check(
+    host: &dyn Host,
+    bound: &BoundSpace,
+    request: &TunnelRequest,
+) -> Result<(), ErrorBody> {
+    let name = &bound.name;
+    let space = bound.find(host).map_err(|why| {
         let help = "`synod space create` or `join` makes one, and `synod space list` shows them";
-        error(why.code, format!("--order {name}: {}: {help}", why.message))
+        let help = if host.space(name).is_ok() { String::new() } else { format!(": {help}") };
+        error(why.code, format!("--order {name}: {}{help}", why.message))
     })?;
     if space.observer_status().is_some() {
         return Err(error(Code::Observer, format!("--order {name}: {OBSERVER_ERROR}")));
     }
-    Ok(())
+    // A space that is new here gets its level in a moment.
+    let needs_level = request.site.is_some() || request.groups.iter().any(IpAddr::is_ipv6);
+    match space.check_level(SITES_AND_IPV6) {
+        Err(why) if needs_level && space.level_remark().is_some() => {
+            Err(error(Code::Refused, format!("--order with --site or a group of IPv6: {why}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 impl Ordering {
-    pub(super) fn new(space: &str) -> Self {
+    /// `path` is that of its [`Unordered`].
+    pub(super) fn new(space: BoundSpace, by: Capturer, path: PathBuf) -> Self {
+        let (unordered, left) = Unordered::open(path);
+        let after_kill = left.map(|most| {
+            format!("the node was killed, so up to {most} datagrams that it had captured may be missing from the space {}", space.name)
+        });
         Self {
-            space: space.to_owned(),
+            needs_level: by.site.is_some().into(),
+            space,
+            by,
+            after_kill,
             started: Instant::now(),
             publisher: Mutex::default(),
+            unordered: unordered.into(),
             sources: Mutex::default(),
             woken: Notify::new(),
             trouble: Mutex::default(),
+            told: Mutex::default(),
+            task: OnceLock::new(),
         }
     }
 
-    /// Adds captured datagrams, in their order. It does not block.
-    pub(super) fn offer(&self, to: SocketAddrV4, datagrams: Vec<(SocketAddrV4, Box<[u8]>)>) {
+    /// Adds captured datagrams, in their order, each with its source and its destination. It does not block.
+    pub(super) fn offer(&self, datagrams: Vec<(SocketAddr, SocketAddr, &[u8])>) {
         let at = self.now();
-        let mut publisher = self.publisher();
-        for (from, bytes) in datagrams {
-            lock(&self.sources).insert(from, ());
-            let (to, from) = (endpoint(to), endpoint(from));
-            publisher.offer(Captured { at, to, from, bytes });
+        let (mut publisher, mut sources) = (self.publisher(), lock(&self.sources));
+        for (from, to, bytes) in datagrams {
+            // The scope of an address means nothing on another host.
+            let from = SocketAddr::new(from.ip(), from.port());
+            let group = if is_broadcast(to.ip()) { Ipv4Addr::BROADCAST.into() } else { to.ip() };
+            sources.insert(from, ());
+            self.needs_level.fetch_or(to.is_ipv6(), Relaxed);
+            publisher.offer(Captured {
+                at,
+                to: SocketAddr::new(group, to.port()),
+                from,
+                bytes: bytes.into(),
+            });
         }
-        drop(publisher);
+        drop((publisher, sources));
         self.woken.notify_one();
     }
 
     /// Whether a datagram of this source was offered lately.
-    pub(super) fn has_source(&self, source: SocketAddrV4) -> bool {
+    pub(super) fn has_source(&self, source: SocketAddr) -> bool {
         lock(&self.sources).get(&source).is_some()
     }
 
@@ -90,11 +143,11 @@ impl Ordering {
         let publisher = self.publisher();
         let Counts { ordered, ordered_bytes, .. } = publisher.counts();
         TunnelOrder {
-            space: self.space.clone(),
+            space: self.space.name.clone(),
             datagrams: ordered,
             bytes: ordered_bytes,
             waiting: publisher.held() as u64,
-            trouble: self.trouble().clone(),
+            trouble: self.trouble().clone().map(|it| it.0),
         }
     }
 
@@ -107,31 +160,85 @@ impl Ordering {
 
     /// The warning that `synod status` shows.
     pub(super) fn warning(&self) -> Option<String> {
-        let trouble = self.trouble().clone()?;
-        let space = &self.space;
+        let ((trouble, _), space) = (self.trouble().clone()?, &self.space.name);
         Some(format!(
             "its datagrams are carried, but not ordered into the space {space}: {trouble}"
         ))
     }
 
-    /// Blocks until all captured datagrams are events, for up to [`DRAIN_TIMEOUT`].
-    pub(super) fn drain(&self) {
-        let until = Instant::now() + DRAIN_TIMEOUT;
-        while self.publisher().held() > 0 && self.trouble().is_none() && Instant::now() < until {
-            std::thread::sleep(DRAIN_INTERVAL);
+    /// Begins to propose captured datagrams, unless it does so already.
+    pub(super) fn start(self: &Arc<Self>, host: &Arc<dyn Host>) {
+        self.task
+            .get_or_init(|| tokio::spawn(Arc::clone(self).run(Arc::clone(host))).abort_handle());
+    }
+
+    /// Waits until the tunnel has read what its sockets hold.
+    pub(super) async fn quiet(&self) {
+        let offered = || {
+            let publisher = self.publisher();
+            publisher.held() as u64 + publisher.counts().ordered + publisher.counts().lost()
+        };
+        for _ in 0..10 {
+            let before = offered();
+            sleep(QUIET_TIME).await;
+            if offered() == before {
+                return;
+            }
         }
     }
 
-    /// Proposes captured datagrams until the tunnel is closed.
-    pub(super) async fn run(self: Arc<Self>, tunnel: String, node: String, host: Arc<dyn Host>) {
+    /// Waits until all captured datagrams are events, and ends. Says how many are not.
+    pub(super) async fn finish(&self, drain_time: Duration) -> Option<String> {
+        let (until, before) =
+            (Instant::now() + drain_time.max(MIN_DRAIN_TIME), self.publisher().counts().lost());
+        let is_hopeless =
+            || self.trouble().as_ref().is_some_and(|it| it.1.elapsed() >= HOPELESS_TIME);
+        while self.publisher().held() > 0 && !is_hopeless() && Instant::now() < until {
+            sleep(DRAIN_INTERVAL).await;
+        }
+        let mut unordered = self.unordered.lock().await;
+        self.task.get().inspect(|it| it.abort());
+        unordered.set(0).await;
+        let (held, lost) = {
+            let it = self.publisher();
+            (it.held() as u64, it.counts().lost())
+        };
+        self.tell_losses(held + lost);
+        let why = self.trouble().clone().map(|it| it.0);
+        let why = why.as_deref().unwrap_or("to wait longer, start the node with a higher --drain");
+        let (count, space) = (held + lost - before, &self.space.name);
+        (count > 0).then(|| {
+            format!("{count} captured datagrams may be missing from the space {space}: {why}")
+        })
+    }
+
+    /// Logs how many datagrams were lost since the last call. The counters end with the node.
+    fn tell_losses(&self, lost: u64) {
+        let count = lost.saturating_sub(std::mem::replace(&mut *lock(&self.told), lost));
+        if count > 0 {
+            let (tunnel, space) = (&self.by.tunnel, &self.space.name);
+            tracing::warn!(
+                "tunnel {tunnel}: {count} captured datagrams may be missing from the space {space}"
+            );
+        }
+    }
+
+    async fn run(self: Arc<Self>, host: Arc<dyn Host>) {
+        self.after_kill.iter().for_each(|text| tracing::warn!("tunnel {}: {text}", self.by.tunnel));
         let (reply, mut ends) = mpsc::unbounded_channel();
-        let mut proposer = Proposer { tunnel, node, host, reply, session_of: None, nonce: None };
+        let mut proposer = Proposer { host, reply, under_way: None, session_of: None, nonce: None };
         let mut checked = Instant::now();
         loop {
             self.publisher().expire(self.now());
+            let (held, lost) = {
+                let it = self.publisher();
+                (it.held(), it.counts().lost())
+            };
+            self.unordered.lock().await.follow(held).await;
             if checked.elapsed() >= CHECK_INTERVAL {
                 checked = Instant::now();
                 self.check_space(&*proposer.host);
+                self.tell_losses(lost);
             }
             let is_due = self.publisher().is_due();
             let proposed = if is_due { self.propose(&mut proposer).await } else { Ok(true) };
@@ -142,12 +249,7 @@ impl Ordering {
             let pause = if is_blocked { RETRY_DELAY } else { CHECK_INTERVAL };
             tokio::select! {
                 () = self.woken.notified(), if !is_blocked => {}
-                ended = ends.recv() => {
-                    if let Some((seq, ended)) = ended {
-                        let end = self.end_of(ended);
-                        self.publisher().ended(seq, end);
-                    }
-                }
+                Some((seq, ended)) = ends.recv() => self.ended(seq, ended, &mut proposer).await,
                 () = sleep(pause) => {}
             }
         }
@@ -155,7 +257,7 @@ impl Ordering {
 
     /// Sets or clears the trouble, also while nothing is captured.
     fn check_space(&self, host: &dyn Host) {
-        match writable_space(host, &self.space).map(|space| space.leaderless_for()) {
+        match self.writable_space(host).map(|space| space.leaderless_for()) {
             Ok(None) => drop(self.trouble().take()),
             Ok(Some(time)) if time >= LEADERLESS_TIMEOUT => {
                 self.set_trouble(NotProposed::NoQuorum.to_string());
@@ -167,7 +269,10 @@ impl Ordering {
 
     /// Proposes the datagrams that are due. Returns false if the space is busy, and fails if it takes no proposals.
     async fn propose(&self, proposer: &mut Proposer) -> Result<bool, String> {
-        let space = writable_space(&*proposer.host, &self.space)?;
+        let space = self.writable_space(&*proposer.host)?;
+        if self.needs_level.load(Relaxed) {
+            space.raise_if_alone(SITES_AND_IPV6).map_err(|why| why.to_string())?;
+        }
         if proposer.session_of.is_some_and(|(id, _)| id != space.id()) {
             // The name is that of another space by now.
             self.publisher().clear_session();
@@ -181,34 +286,50 @@ impl Ordering {
             }
         }
         if self.publisher().session().is_none() {
-            let session = proposer.open_session(&space).await?;
+            let session = proposer.open_session(&space, &self.by.tunnel).await?;
             self.publisher().opened(session);
         }
         proposer.session_of = Some((space.id(), Instant::now()));
         // The lock is not held while encoding, since the capturing tasks need it.
         let Some(batch) = self.publisher().give() else { return Ok(true) };
-        let command = batch.command(&proposer.tunnel, &proposer.node);
+        let command = batch.command(&self.by);
         let reply = Reply::Stream(proposer.reply.clone(), batch.seq);
-        let Err(why) = space.propose(command, reply) else { return Ok(true) };
+        let Err(why) = space.propose(command, reply) else {
+            proposer.under_way = Some(batch);
+            return Ok(true);
+        };
         self.publisher().take_back(batch);
         if why == NotProposed::Busy { Ok(false) } else { Err(why.to_string()) }
     }
 
-    /// What became of a proposal, for the publisher.
-    fn end_of(&self, ended: Option<Ended>) -> End {
+    /// Notes what became of a proposal.
+    async fn ended(&self, seq: u64, ended: Option<Ended>, proposer: &mut Proposer) {
+        let Some(batch) = proposer.under_way.take_if(|it| it.seq == seq) else { return };
         match ended {
             Some(Ended::Applied(outcome)) => {
                 if let Outcome::Committed(_) = outcome {
                     self.trouble().take();
                 }
-                End::from(&outcome)
+                self.publisher().ended(seq, End::from(&outcome));
             }
+            // As when the leader restarts: it is certainly not in the log, and waits with the others.
             Some(Ended::NotProposed(why)) => {
                 self.set_trouble(why.to_string());
-                End::Not
+                self.publisher().take_back(batch);
+                sleep(RETRY_DELAY).await;
             }
-            None => End::Unknown,
+            None => self.publisher().ended(seq, End::Unknown),
         }
+    }
+
+    /// Finds the space, if it takes this tunnel's events on this node.
+    fn writable_space(&self, host: &dyn Host) -> Result<Space, String> {
+        let space = self.space.find(host).map_err(|why| why.message)?;
+        space.check_writes().map_err(|why| why.to_string())?;
+        if self.needs_level.load(Relaxed) {
+            space.check_level(SITES_AND_IPV6).map_err(|why| why.to_string())?;
+        }
+        Ok(space)
     }
 
     fn set_trouble(&self, why: String) {
@@ -216,10 +337,10 @@ impl Ordering {
         if trouble.is_none() {
             tracing::warn!(
                 "a tunnel cannot order its datagrams into the space {}: {why}",
-                self.space
+                self.space.name
             );
         }
-        *trouble = Some(why);
+        *trouble = Some((why, trouble.as_ref().map_or_else(Instant::now, |it| it.1)));
     }
 
     fn now(&self) -> Time {
@@ -227,20 +348,20 @@ impl Ordering {
     }
 
     fn publisher(&self) -> MutexGuard<'_, Publisher> {
-        self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.publisher)
     }
 
-    fn trouble(&self) -> MutexGuard<'_, Option<String>> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
+    fn trouble(&self) -> MutexGuard<'_, Option<(String, Instant)>> {
+        lock(&self.trouble)
     }
 }
 
 /// The state of [`Ordering::run`].
 struct Proposer {
-    tunnel: String,
-    node: String,
     host: Arc<dyn Host>,
     reply: mpsc::UnboundedSender<(u64, Option<Ended>)>,
+    /// The datagrams of the command that has no outcome yet.
+    under_way: Option<Batch>,
     /// The id of the session's space, and when the session was last used.
     session_of: Option<([u8; 32], Instant)>,
     /// The space and nonce of a session whose opening was not confirmed. A repeated command with this nonce opens the
@@ -249,13 +370,13 @@ struct Proposer {
 }
 
 impl Proposer {
-    async fn open_session(&mut self, space: &Space) -> Result<u64, String> {
+    async fn open_session(&mut self, space: &Space, tunnel: &str) -> Result<u64, String> {
         let nonce = match self.nonce.filter(|(id, _)| *id == space.id()) {
             Some((_, nonce)) => nonce,
             None => random().map_err(|e| format!("no random number for a session: {e}"))?,
         };
         self.nonce = Some((space.id(), nonce));
-        let label = label(&self.tunnel);
+        let label = label(tunnel);
         let opened = match space.commit(&Command::OpenSession { label, nonce }).await {
             Some(Ended::Applied(Outcome::Committed(session))) => Ok(session),
             Some(Ended::Applied(Outcome::Refused(_, why))) => Err(why.to_string()),
@@ -267,15 +388,4 @@ impl Proposer {
         }
         opened
     }
-}
-
-/// Finds a space that takes proposals on this node.
-fn writable_space(host: &dyn Host, name: &str) -> Result<Space, String> {
-    let space = host.space(name).map_err(|why| why.message)?;
-    space.check_writes().map_err(|why| why.to_string())?;
-    Ok(space)
-}
-
-fn endpoint(address: SocketAddrV4) -> Endpoint {
-    Endpoint { ip: address.ip().octets(), port: address.port() }
 }

@@ -2,10 +2,13 @@
 
 use super::{Tunnels, doctor, metrics, routes, verbs};
 use futures_util::future::BoxFuture;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use synod_api::ErrorBody;
 use synod_capability::{Call, Capability, Host, Metrics, Part, Routes, Tab};
+use synod_space::Space;
 use synod_term::Term;
+use synod_udp_shim::tunnel::Origin;
 
 /// The tunnels, for the node's list of capabilities.
 pub static CAPABILITY: Capability = Capability {
@@ -26,7 +29,7 @@ impl Part for Tunnels {
             if let Some(courier) = host.courier() {
                 courier.deliver_to(Arc::<Self>::downgrade(&self));
             }
-            self.agents.set_host(&host);
+            self.host.get_or_init(|| Arc::clone(&host));
             if let Err(e) = self.read() {
                 tracing::error!("cannot open any tunnel: {}", e.message);
             }
@@ -62,6 +65,18 @@ impl Part for Tunnels {
         call: Call,
     ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
         Box::pin(async move { self.send_for_agent(&*host, call).await.map(|()| Term::EMPTY) })
+    }
+
+    fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin> {
+        self.origin_of(space, group, source)
+    }
+
+    fn may_order(&self, space: &Space) -> Option<bool> {
+        Some(self.is_ordered_into(space))
+    }
+
+    fn lost_at_stop(&self) -> Vec<String> {
+        synod_capability::lock(&self.lost_at_stop).clone()
     }
 
     fn warnings(&self) -> Vec<String> {

@@ -50,7 +50,7 @@ pub(super) fn too_many_sources(
 pub(super) fn excluded_by(node: &str) -> String {
     format!(
         "{node} exchanges nothing with this node, because its tunnel is limited to other nodes by \
-         --peer or --space: join that space, or remove the tunnel there, and add it again with \
+         --peer or --space: join that space, or run `synod tunnel change` there, with \
          --peer and the id that `synod peer id` shows here"
     )
 }
@@ -65,8 +65,8 @@ pub(super) fn served_by(address: std::net::Ipv4Addr) -> String {
 /// Says that a peer has not answered after datagrams were written to it.
 pub(super) fn stalled(node: &str) -> String {
     format!(
-        "what is sent to {node} arrives seconds late or not at all: the path is down, is slower than the traffic, or \
-         drops large packets; if `ping` gets through and `ping -M do -s 1472` gets no answer, lower the MTU of the \
+        "what is sent to {node} arrives seconds late or not at all: see first whether that node runs. If it does, the \
+         path is down, is slower than the traffic, or drops large packets; if `ping` gets through and `ping -M do -s 1472` gets no answer, lower the MTU of the \
          route on both hosts, or clamp TCP's MSS on the path"
     )
 }

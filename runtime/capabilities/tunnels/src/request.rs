@@ -6,6 +6,7 @@ use crate::types::TunnelRequest;
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
+use synod_core::datagrams::MAX_SITE_BYTES;
 use synod_udp_shim::tunnel::{Groups, IDLE, MAX_IDLE, MAX_NAME_BYTES, MIN_IDLE, Ports};
 
 /// The maximum number of ports and ranges of ports for TCP.
@@ -31,13 +32,14 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
         return Err(wrong(text.to_owned()));
     }
     let groups = Groups::with_broadcast(request.groups.clone(), ports, request.broadcast);
-    let groups = groups.map_err(|e| wrong(e.to_string()))?.with_lo(request.lo);
-    match groups.groups().iter().find(|group| group.is_ipv6()) {
-        Some(group) if request.order.is_some() => Err(wrong(format!(
-            "--order works only with IPv4 groups: put {group} into a tunnel of its own"
-        ))),
-        _ => Ok(groups),
+    let is_name =
+        |it: &String| (1..=MAX_SITE_BYTES).contains(&it.len()) && !it.contains(char::is_control);
+    if !request.site.as_ref().is_none_or(is_name) {
+        return Err(wrong(format!(
+            "--site: use 1 to {MAX_SITE_BYTES} bytes, without control characters"
+        )));
     }
+    Ok(groups.map_err(|e| wrong(e.to_string()))?.with_lo(request.lo))
 }
 
 /// The ports at which a tunnel carries TCP.

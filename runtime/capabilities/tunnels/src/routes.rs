@@ -2,12 +2,13 @@
 
 use super::Tunnels;
 use super::device_types::{DeviceRule, ForgetDevice, TunnelDevice};
-use super::types::{Scan, ScanRequest, TunnelInfo, TunnelRequest};
+use super::types::{Scan, ScanRequest, TunnelChange, TunnelInfo, TunnelRequest};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
 use std::sync::Arc;
+use synod_api::{Code, error};
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{ApiError, Host, JsonBody, Routes};
 
@@ -18,6 +19,7 @@ pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
     Routes::new()
         .get("/v1/tunnels", Read, list)
         .post("/v1/tunnels", Admin, add)
+        .post("/v1/tunnels/change", Admin, change)
         .post("/v1/tunnels/check", Admin, check)
         .post("/v1/tunnels/scan", Admin, scan)
         .post("/v1/tunnels/{name}/remove", Admin, remove)
@@ -39,6 +41,16 @@ async fn add(
     Ok(Json(tunnels.add(&net, &host, request).await?))
 }
 
+async fn change(
+    State((tunnels, host)): State<Node>,
+    JsonBody(change): JsonBody<TunnelChange>,
+) -> Answer<TunnelInfo> {
+    let net = host.net().await?;
+    // A client that disconnects meanwhile must not leave the tunnel closed.
+    let changed = tokio::spawn(async move { tunnels.change(&net, &host, change).await }).await;
+    Ok(Json(changed.map_err(|e| error(Code::Internal, e.to_string()))??))
+}
+
 async fn check(
     State((tunnels, _)): State<Node>,
     JsonBody(request): JsonBody<TunnelRequest>,
@@ -51,7 +63,7 @@ async fn check(
     let exists = tunnels.lock().get(&request.name).is_some_and(|it| is_same(&it.request));
     if !exists {
         super::request::transport(&request)?;
-        tunnels.check_here(&request)?;
+        tunnels.check_here(&request, true)?;
     }
     Ok(Json(json!({ "exists": exists })))
 }

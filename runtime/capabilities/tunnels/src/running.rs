@@ -22,7 +22,7 @@ pub(super) use peers::update_peers;
 pub(super) use receive::capture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
@@ -31,7 +31,7 @@ use synod_udp_shim::network::{Captured, Foreign, Injector};
 use synod_udp_shim::tunnel::segment::{Beacon, Segment};
 use synod_udp_shim::tunnel::{
     Answer, Arrival, Carried, Frame, FrameWriter, Head, Ports, Reason, StandIn, Tunnel,
-    TunnelCounters, is_broadcast, needs_its_port, without_loopback, without_ttl,
+    TunnelCounters, needs_its_port, virtual_address, without_loopback, without_ttl,
 };
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -199,6 +199,13 @@ impl Shared {
         self.lock().tunnel.reached()
     }
 
+    /// The virtual address of the peer that captures what a host sends, or what this host's segment does.
+    pub(super) fn capturer_of(&self, host: Ipv4Addr) -> Option<Ipv4Addr> {
+        let of_host = self.lock().tunnel.host_at(host);
+        let of_box = self.segment().serving_box(self.now()).map(virtual_address);
+        of_host.filter(|_| of_box.is_none()).or(of_box.filter(|_| !host.is_loopback()))
+    }
+
     /// Ends the streams of peers.
     pub(super) fn close(&self) {
         self.is_closed.send_replace(true);
@@ -225,11 +232,17 @@ impl Shared {
         let dropped = links.values().map(Link::take_dropped).sum();
         tunnel.count_drops(Reason::Queue, dropped);
         let (now, segment) = (self.now(), self.segment());
+        // A stream outlasts a cut by many seconds.
+        let net = self.net.upgrade();
+        let is_silent = |link: &Link| {
+            !link.is_by_udp()
+                && net.as_ref().is_some_and(|it| it.has_fallen_silent(link.place.peer))
+        };
         let peer = |(address, link): (&Ipv4Addr, &Link)| TunnelPeer {
             peer: link.place.peer.to_string(),
             node: link.place.node.clone(),
             address: *address,
-            open: link.is_open() && !link.is_excluded(),
+            open: link.is_open() && !link.is_excluded() && !is_silent(link),
             by_udp: link.is_by_udp(),
             refuses: link.is_excluded(),
             near: segment.neighbour(now, &link.place.peer.to_bytes()).is_some(),
@@ -448,7 +461,7 @@ impl Shared {
                 links.for_each(|link| link.send(frame.clone()));
             }
         };
-        let mut ordered: BTreeMap<SocketAddrV4, Vec<_>> = BTreeMap::new();
+        let mut ordered = Vec::new();
         for one in batch.for_other_hosts().filter(|one| !is_beacon(one)) {
             let Carried { source, to, bytes, ttl } = one;
             if !is_for_all(&one) {
@@ -465,12 +478,8 @@ impl Shared {
                 continue;
             }
             let Some(captured) = tunnel.captured(now, source, to, bytes.len()) else { continue };
-            if let (Some(_), SocketAddr::V4(mut to)) = (&self.ordering, to) {
-                if is_broadcast(one.to.ip()) {
-                    to.set_ip(Ipv4Addr::BROADCAST);
-                }
-                let from = self.event_source(tunnel, captured.source);
-                ordered.entry(to).or_default().push((from, bytes.into()));
+            if self.ordering.is_some() {
+                ordered.push((self.event_source(tunnel, captured.source), to, bytes));
             }
             let is_on_segment =
                 !near.is_empty() && self.injector.segment().is_reached_from(source.ip());
@@ -504,7 +513,7 @@ impl Shared {
         }
         drop(state);
         if let Some(ordering) = &self.ordering {
-            ordered.into_iter().for_each(|(to, ordered)| ordering.offer(to, ordered));
+            ordering.offer(ordered);
         }
     }
 
@@ -517,12 +526,10 @@ impl Shared {
     }
 
     /// The address of a source of this host in events of a space. It is unique to this node.
-    fn event_source(&self, tunnel: &Tunnel, source: SocketAddr) -> SocketAddrV4 {
-        match source {
-            // Without a card sender, it is the node's virtual address already, unless the application chose another.
-            SocketAddr::V4(source) if !self.injector.delivers_on_interface() => source,
-            _ => SocketAddrV4::new(tunnel.address(), source.port()),
-        }
+    fn event_source(&self, tunnel: &Tunnel, source: SocketAddr) -> SocketAddr {
+        // Without a card sender, it is the node's virtual address already, unless the application chose another.
+        let is_shared = source.is_ipv4() && self.injector.delivers_on_interface();
+        if is_shared { (tunnel.address(), source.port()).into() } else { source }
     }
 
     /// Sends what an application has sent to a stand-in.

@@ -6,6 +6,10 @@ use synod_bridge::{PeerId, Stream};
 use synod_net::{Net, Record, Service, Serving};
 
 impl Service for Tunnels {
+    fn start(&self, net: &Arc<Net>) {
+        self.net.get_or_init(|| Arc::downgrade(net));
+    }
+
     fn protocols(&self) -> &'static [&'static str] {
         &[link::STREAM, reachability::STREAM, tcp::STREAM, agents::STREAM]
     }

@@ -16,6 +16,7 @@ pub struct TunnelRequest {
     #[serde(default)]
     pub groups: Vec<IpAddr>,
     /// The ports of each group: `20005`, or `5004-5007`.
+    #[serde(default)]
     pub ports: Vec<String>,
     /// Whether UDP broadcast at these ports is carried, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -57,9 +58,44 @@ pub struct TunnelRequest {
     /// The space in which captured datagrams also become events. By default, none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<String>,
+    /// The site that handlers are told for what this node captures. By default, the node's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// The ports at which TCP is carried between hosts that do not reach each other: `8200`, or `9000-9010`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tcp: Vec<String>,
+}
+
+impl TunnelRequest {
+    /// Whether it says what is carried.
+    pub(crate) fn names_traffic(&self) -> bool {
+        self.broadcast || !self.groups.is_empty() || !self.ports.is_empty()
+    }
+}
+
+/// A change of a tunnel's options.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TunnelChange {
+    /// The tunnel's name, and the options that change. Those with their default values stay as they are.
+    pub options: TunnelRequest,
+    /// How they change.
+    #[serde(default)]
+    pub how: How,
+}
+
+/// How options change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(rename = "TunnelChangeKind")]
+pub enum How {
+    /// The items of lists are added, and the other options are set. `lans` and `aliases` are replaced.
+    #[default]
+    Add,
+    /// The same, but `groups`, `ports` and `broadcast` replace what is carried.
+    Replace,
+    /// The items of lists are removed, and the other options return to their defaults.
+    Remove,
 }
 
 /// The state of a tunnel.
@@ -122,6 +158,9 @@ pub struct TunnelInfo {
     /// The datagrams that have become events of a space, if the tunnel has the option `order`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<TunnelOrder>,
+    /// The name of this node's site, if the tunnel has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// Remarks for the user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remarks: Vec<String>,

@@ -1,13 +1,15 @@
-//! The verbs `synod tunnel add`, `list` and `rm`, and the list of all.
+//! The verbs `synod tunnel add`, `change`, `list` and `rm`, and the list of all.
 
 use super::device_types::DeviceRule;
 use super::devices::verbs::DeviceVerb;
 use super::presets::Preset;
 use super::scan_verb::ScanArgs;
 use super::types::{
-    TunnelAlias, TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest, TunnelTraffic,
+    How, TunnelAlias, TunnelChange, TunnelInfo, TunnelOrder, TunnelPeer, TunnelRequest,
+    TunnelTraffic,
 };
-use clap::{Args, Subcommand};
+use clap::builder::Resettable;
+use clap::{Arg, Args, Subcommand};
 use serde_json::{Value, json};
 use std::net::IpAddr;
 use synod_cli::client::{Client, block_on, encode};
@@ -28,6 +30,14 @@ pub(super) const TUNNEL: Verb = Verb {
                 "synod tunnel add prices --group 239.0.0.2 --port 20005 --order bank",
                 "synod tunnel add mdns --group 224.0.0.251 --port 5353",
                 "synod tunnel add home --lan eth0 --preset mdns,ssdp,wol --space home --alias 192.168.1.224/28",
+            ],
+        ),
+        (
+            "tunnel change",
+            &[
+                "synod tunnel change home --port 9302",
+                "synod tunnel change home --order home --site north",
+                "synod tunnel change home --remove --preset wol",
             ],
         ),
         ("tunnel scan", &["synod tunnel scan --lan eth0 --time 1m"]),
@@ -57,6 +67,12 @@ enum Tunnel {
     /// If the hosts cannot reach each other directly, each remote sender is represented by a stand-in: a local socket
     /// that forwards unicast replies. The tunnel persists until you run `synod tunnel rm`.
     Add(Box<Add>),
+    /// Change the options of a tunnel on this node
+    ///
+    /// Groups, ports, peers and devices are added, and the other options that you give are set. Those that you leave
+    /// out stay as they are, and so do the rules for devices and the aliases. The tunnel reopens, and captures nothing
+    /// for a moment.
+    Change(Box<Change>),
     /// Discover the groups, ports and senders on a LAN, and print the command that tunnels them
     Scan(ScanArgs),
     /// List the tunnels, with their peers, traffic, and dropped datagrams by cause
@@ -203,6 +219,22 @@ pub(crate) struct Add {
     #[arg(long, env = "SYNOD_ORDER", hide_env = true, value_name = "SPACE")]
     #[arg(hide_short_help = true)]
     order: Option<String>,
+    /// Name of this site, which handlers of its datagrams are told [default: the node's name]
+    ///
+    /// Give all boxes of one LAN the same name.
+    #[arg(long, env = "SYNOD_SITE", hide_env = true, value_name = "NAME")]
+    #[arg(hide_short_help = true)]
+    site: Option<String>,
+}
+
+#[derive(Debug, Args)]
+#[command(mut_args = |flag: Arg| flag.required_unless_present(Resettable::Reset))]
+struct Change {
+    #[command(flatten)]
+    options: Add,
+    /// Take the given options away
+    #[arg(long, env = "SYNOD_TUNNEL_REMOVE", hide_env = true, value_parser = units::switch())]
+    remove: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -244,7 +276,11 @@ impl Tunnel {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
         match self {
-            Self::Add(add) => add.run(&client, global).await,
+            Self::Add(add) => add.run(&client, global, None).await,
+            Self::Change(change) => {
+                let how = if change.remove { How::Remove } else { How::Add };
+                change.options.run(&client, global, Some(how)).await
+            }
             Self::Scan(scan) => scan.run(&client, global).await,
             Self::List => list(&client, global).await,
             Self::Device(verb) => verb.run(&client, global).await,
@@ -267,6 +303,7 @@ impl Add {
             idle_ms: self.idle,
             peers: self.peer,
             order: self.order,
+            site: self.site,
             tcp: self.tcp,
             space: self.space,
             lans: self.lan,
@@ -278,9 +315,27 @@ impl Add {
         request
     }
 
-    async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
+    /// Adds the tunnel, or changes it in some way.
+    async fn run(
+        self,
+        client: &Client,
+        global: &Global,
+        how: Option<How>,
+    ) -> Result<Verdict, Failure> {
         let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
-        let info: TunnelInfo = client.post("/v1/tunnels", &self.request()).await?;
+        let options = self.request();
+        let info: TunnelInfo = match how {
+            None => client.post("/v1/tunnels", &options).await?,
+            Some(_)
+                if options
+                    == TunnelRequest { name: options.name.clone(), ..Default::default() } =>
+            {
+                return Err(Failure::error(
+                    "give the options to change; to return one to its default, give its present value with --remove",
+                ));
+            }
+            Some(how) => client.post("/v1/tunnels/change", &TunnelChange { options, how }).await?,
+        };
         let mut out = global.out();
         if out.is_json() {
             out.json(&info)?;

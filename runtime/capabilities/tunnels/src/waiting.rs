@@ -41,7 +41,7 @@ impl Tunnels {
                 continue;
             }
             tried = now;
-            let open = async { self.open(&net, &host, &request, &self.read()?).await };
+            let open = async { self.open(&net, &host, &request, &self.read()?, None).await };
             let open = open.await.map_err(|e| e.message);
             match &open {
                 Ok(_) => {

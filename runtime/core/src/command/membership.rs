@@ -70,7 +70,7 @@ pub struct Recover {
 pub const MAX_ADMITTED: usize = MAX_VOTERS + MAX_LEARNERS;
 
 /// Why a request of a restricted member is refused.
-pub const RESTRICTED: &str = "this node has joined with a restricted ticket, and may not change members, tokens, deployments, modules, the log's time, the retention of all members or Synod's own facts: do it on a voter";
+pub const RESTRICTED: &str = "this node has joined with a restricted ticket, and may not change members, tokens, deployments, modules, the log's time, the retention of all members or Synod's own facts: do it on a voter, or get the right: leave the space (`synod space leave`), and join it again with a ticket from `synod space ticket` on a voter; this node may then become a voter, and should stay up";
 
 /// The functors of the notes that change the registries of tokens, of deployments and of settings.
 pub const REGISTRIES: [&str; 3] = ["$synod_token", "$synod_deployed", SETTINGS_REGISTRY];

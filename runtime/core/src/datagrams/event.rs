@@ -1,8 +1,16 @@
-//! Datagrams as events: `datagram(Tunnel, Node, Group:Port, From, bytes(Bytes))`.
+//! Datagrams as events: `datagram(Tunnel, Node, Group:Port, From, bytes(Bytes))`. A sixth argument is the site, if the
+//! tunnel names one.
 
+use crate::level::Level;
 use bytes::Bytes;
-use std::fmt;
+use core::net::{IpAddr, SocketAddr};
 use synod_term::{Term, TermError, shape};
+
+/// The level from which events may have a site, or addresses of IPv6. Earlier releases would take them for other events.
+pub const SITES_AND_IPV6: Level = Level::FOURTH;
+
+/// The maximum length of the name of a site, in bytes.
+pub const MAX_SITE_BYTES: usize = 64;
 
 /// The prefix of the labels of tunnels' sessions. Clients' sessions must not use it, so that their events are never
 /// taken for datagrams.
@@ -13,26 +21,26 @@ pub fn label(tunnel: &str) -> String {
     format!("{SESSION_PREFIX}{tunnel}")
 }
 
-/// An IPv4 address and a port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Endpoint {
-    /// The address.
-    pub ip: [u8; 4],
-    /// The port.
-    pub port: u16,
+/// Who captures datagrams.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Capturer {
+    /// The tunnel that carries them.
+    pub tunnel: String,
+    /// The node.
+    pub node: String,
+    /// The name of the node's site, if the tunnel has one.
+    pub site: Option<String>,
 }
 
 /// A datagram that an application has sent to a group, as an event of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Datagram {
-    /// The tunnel that carries it.
-    pub tunnel: String,
-    /// The node that has captured it.
-    pub node: String,
+    /// Who has captured it.
+    pub by: Capturer,
     /// The group and port that it was sent to.
-    pub to: Endpoint,
+    pub to: SocketAddr,
     /// Its source, as other nodes see it.
-    pub from: Endpoint,
+    pub from: SocketAddr,
     /// Its payload.
     pub bytes: Vec<u8>,
 }
@@ -40,73 +48,77 @@ pub struct Datagram {
 impl Datagram {
     /// The event, encoded.
     pub fn event(&self) -> Result<Bytes, TermError> {
-        let Self { tunnel, node, to, from, bytes } = self;
-        event(tunnel, node, *to, *from, bytes)
+        event(&self.by, self.to, self.from, &self.bytes)
     }
 
     /// Whether an event of a session with this label is a datagram. This does not decode the event.
     pub fn is_one(label: &str, event: &[u8]) -> bool {
-        label.starts_with(SESSION_PREFIX) && shape::functor(event) == Some(("datagram", 5))
+        label.starts_with(SESSION_PREFIX)
+            && matches!(shape::functor(event), Some(("datagram", 5 | 6)))
     }
 
     /// Decodes an event of a session with this label; `None` if it is not a datagram of a tunnel.
     pub fn read(label: &str, event: &[u8]) -> Option<Self> {
         let name = label.strip_prefix(SESSION_PREFIX)?;
-        let [tunnel, node, to, from, content] = arguments(Term::decode(event).ok()?, "datagram")?;
+        let mut event = Term::decode(event).ok()?;
+        let site = match &mut event {
+            Term::Compound(_, all) if all.len() == 6 => Some(atom(all.pop()?)?),
+            _ => None,
+        };
+        let [tunnel, node, to, from, content] = arguments(event, "datagram")?;
         let [content] = arguments(content, "bytes")?;
         let bytes = match content {
             Term::String(text) => text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>(),
             Term::List(items) if items.is_empty() => Some(Vec::new()),
             _ => None,
         }?;
-        let (to, from) = (Endpoint::of(to)?, Endpoint::of(from)?);
-        let (tunnel, node) = (atom(tunnel)?, atom(node)?);
-        (tunnel == name).then_some(Self { tunnel, node, to, from, bytes })
+        let (to, from) = (read_endpoint(&to)?, read_endpoint(&from)?);
+        let by = Capturer { tunnel: atom(tunnel)?, node: atom(node)?, site };
+        (by.tunnel == name).then_some(Self { by, to, from, bytes })
     }
 }
 
 /// Like [`Datagram::event`], from its parts.
 pub(super) fn event(
-    tunnel: &str,
-    node: &str,
-    to: Endpoint,
-    from: Endpoint,
+    by: &Capturer,
+    to: SocketAddr,
+    from: SocketAddr,
     bytes: &[u8],
 ) -> Result<Bytes, TermError> {
+    let (tunnel, node) = (Term::atom(&*by.tunnel), Term::atom(&*by.node));
+    let mut all = vec![tunnel, node, endpoint(to), endpoint(from), octets(bytes)];
+    all.extend(by.site.as_deref().map(Term::atom));
+    Term::compound("datagram", all)?.encode().map(Bytes::from)
+}
+
+/// Returns `bytes(String)`, of the characters 0 to 255.
+pub fn octets(bytes: &[u8]) -> Term {
     let content: String = bytes.iter().map(|&byte| char::from(byte)).collect();
-    let content = Term::structure("bytes", [Term::string(content)]);
-    let (tunnel, node) = (Term::atom(tunnel), Term::atom(node));
-    let event = Term::structure("datagram", [tunnel, node, to.term(), from.term(), content]);
-    event.encode().map(Bytes::from)
+    Term::structure("bytes", [Term::string(content)])
 }
 
-impl Endpoint {
-    /// `ip(A,B,C,D):Port`
-    fn term(self) -> Term {
-        let ip = Term::structure("ip", self.ip.map(Term::integer));
-        Term::structure(":", [ip, Term::integer(self.port)])
-    }
-
-    fn of(term: Term) -> Option<Self> {
-        let number = |term: &Term| match term {
-            Term::Integer(n) => Some(*n),
-            _ => None,
-        };
-        let [ip, port] = arguments(term, ":")?;
-        let ip: [Term; 4] = arguments(ip, "ip")?;
-        let mut octets = [0; 4];
-        for (octet, term) in octets.iter_mut().zip(&ip) {
-            *octet = u8::try_from(number(term)?).ok()?;
-        }
-        Some(Self { ip: octets, port: u16::try_from(number(&port)?).ok()? })
-    }
+/// Returns `ip(A,B,C,D):Port`, as in SWI-Prolog, or `ip6(Text):Port`. Text is no atom, since addresses are an open set.
+pub fn endpoint(at: SocketAddr) -> Term {
+    let ip = match at.ip() {
+        IpAddr::V4(ip) => Term::structure("ip", ip.octets().map(Term::integer)),
+        IpAddr::V6(ip) => Term::structure("ip6", [Term::string(ip.to_string())]),
+    };
+    Term::structure(":", [ip, Term::integer(at.port())])
 }
 
-impl fmt::Display for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [a, b, c, d] = self.ip;
-        write!(f, "{a}.{b}.{c}.{d}:{}", self.port)
+/// The reverse of [`endpoint`].
+pub fn read_endpoint(term: &Term) -> Option<SocketAddr> {
+    fn number<T: TryFrom<i64>>(term: &Term) -> Option<T> {
+        if let Term::Integer(n) = term { T::try_from(*n).ok() } else { None }
     }
+    let Term::Compound(name, parts) = term else { return None };
+    let (":", [Term::Compound(family, ip), port]) = (&**name, &parts[..]) else { return None };
+    let ip = match (&**family, &ip[..]) {
+        ("ip", [a, b, c, d]) => [number::<u8>(a)?, number(b)?, number(c)?, number(d)?].into(),
+        ("ip6", [text]) => IpAddr::V6(text.as_text()?.parse().ok()?),
+        _ => return None,
+    };
+    Some(SocketAddr::new(ip, number(port)?))
 }
 
 fn atom(term: Term) -> Option<String> {

@@ -10,7 +10,10 @@ mod publisher;
 #[cfg(test)]
 mod tests;
 
-pub use event::{Datagram, Endpoint, SESSION_PREFIX, label};
+pub use event::{
+    Capturer, Datagram, MAX_SITE_BYTES, SESSION_PREFIX, SITES_AND_IPV6, endpoint, label, octets,
+    read_endpoint,
+};
 pub use publisher::{
     Batch, Captured, Counts, End, MAX_BATCH, MAX_BATCH_BYTES, MAX_WAIT, MAX_WAITING,
     MAX_WAITING_BYTES, Publisher,

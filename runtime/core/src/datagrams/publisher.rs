@@ -14,11 +14,12 @@
 //! Therefore only one command is under way. On its way to the leader a command can be lost or overtaken, as when a
 //! direct connection replaces a relayed one, and a later command would close its number before it is sent again.
 
-use super::event::{Endpoint, event};
+use super::event::{Capturer, event};
 use crate::apply::{Outcome, Refusal};
 use crate::command::{Command, Op, Origin, Transaction};
 use crate::time::Time;
 use bytes::Bytes;
+use core::net::SocketAddr;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use std::time::Duration;
 pub const MAX_WAITING: usize = 65_536;
 /// Their maximum size, in bytes.
 pub const MAX_WAITING_BYTES: usize = 64 << 20;
-/// The time after which a queued datagram is dropped.
+/// The time after which a queued datagram is dropped, if no other was ordered meanwhile.
 pub const MAX_WAIT: Duration = Duration::from_secs(10);
 /// The maximum number of datagrams in a command.
 pub const MAX_BATCH: usize = 4096;
@@ -39,9 +40,9 @@ pub struct Captured {
     /// The time of the capture.
     pub at: Time,
     /// The group and port that it was sent to.
-    pub to: Endpoint,
+    pub to: SocketAddr,
     /// Its source, as other nodes see it.
-    pub from: Endpoint,
+    pub from: SocketAddr,
     /// Its payload.
     pub bytes: Box<[u8]>,
 }
@@ -96,6 +97,13 @@ pub struct Counts {
     pub unknown: u64,
 }
 
+impl Counts {
+    /// Datagrams that are not known to be in the log, and never will be.
+    pub fn lost(&self) -> u64 {
+        self.full + self.late + self.unknown
+    }
+}
+
 /// The queue of one tunnel's datagrams for a space.
 #[derive(Debug, Default)]
 pub struct Publisher {
@@ -109,6 +117,8 @@ pub struct Publisher {
     /// The number of the last command.
     last_seq: u64,
     counts: Counts,
+    /// When datagrams were last seen to have been ordered, and how many in all.
+    progress: (Time, u64),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -132,8 +142,14 @@ impl Publisher {
         fits
     }
 
-    /// Drops the datagrams that have been queued for [`MAX_WAIT`].
+    /// Drops the datagrams that have been queued for [`MAX_WAIT`], unless the queue moves: a slow link loses none.
     pub fn expire(&mut self, now: Time) {
+        if self.progress.1 != self.counts.ordered {
+            self.progress = (now, self.counts.ordered);
+        }
+        if now.since(self.progress.0) < MAX_WAIT {
+            return;
+        }
         while let Some(old) = self.waiting.pop_front_if(|first| now.since(first.at) >= MAX_WAIT) {
             (self.held, self.held_bytes) = (self.held - 1, self.held_bytes - old.bytes.len());
             self.counts.late += 1;
@@ -217,10 +233,10 @@ impl Publisher {
 
 impl Batch {
     /// Returns the encoded command. Events that cannot be encoded because a name is too long are left out.
-    pub fn command(&self, tunnel: &str, node: &str) -> Bytes {
+    pub fn command(&self, by: &Capturer) -> Bytes {
         let Self { session: id, seq, datagrams } = self;
         let emit = |one: &Captured| {
-            let event = event(tunnel, node, one.to, one.from, &one.bytes);
+            let event = event(by, one.to, one.from, &one.bytes);
             event.ok().map(|event| Op::Emit { event })
         };
         let ops = datagrams.iter().filter_map(emit).collect();

@@ -3,13 +3,18 @@ use crate::apply::{Effect, State};
 use crate::command::{Command, MAX_COMMAND_BYTES, MAX_NAME_BYTES};
 use crate::time::Time;
 use bytes::Bytes;
+use core::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use proptest::prelude::*;
 use synod_term::Term;
 
-const GROUP: Endpoint = Endpoint { ip: [239, 0, 0, 2], port: 20_005 };
+const GROUP: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::new(239, 0, 0, 2), 20_005));
 
-fn source(port: u16) -> Endpoint {
-    Endpoint { ip: [127, 64, 1, 2], port }
+fn source(port: u16) -> SocketAddr {
+    ([127, 64, 1, 2], port).into()
+}
+
+fn by(tunnel: &str, node: &str) -> Capturer {
+    Capturer { tunnel: tunnel.to_owned(), node: node.to_owned(), site: None }
 }
 
 fn captured(port: u16, bytes: &[u8]) -> Captured {
@@ -17,8 +22,24 @@ fn captured(port: u16, bytes: &[u8]) -> Captured {
 }
 
 fn datagram(bytes: Vec<u8>) -> Datagram {
-    let (tunnel, node) = ("prices".to_owned(), "n0".to_owned());
-    Datagram { tunnel, node, to: GROUP, from: source(5000), bytes }
+    Datagram { by: by("prices", "n0"), to: GROUP, from: source(5000), bytes }
+}
+
+#[test]
+fn a_queue_that_moves_loses_nothing_however_old_it_is() {
+    let mut publisher = Publisher::default();
+    publisher.opened(1);
+    (0..3 * MAX_BATCH).for_each(|_| assert!(publisher.offer(captured(1, b"x"))));
+    let mut now = Time::ZERO;
+    for _ in 0..2 {
+        let batch = publisher.give().unwrap();
+        publisher.ended(batch.seq, End::Ordered);
+        now = now + MAX_WAIT;
+        publisher.expire(now);
+    }
+    assert_eq!((publisher.held(), publisher.counts().lost()), (MAX_BATCH, 0));
+    publisher.expire(now + MAX_WAIT);
+    assert_eq!((publisher.held(), publisher.counts().late), (0, MAX_BATCH as u64));
 }
 
 /// Opens a session of the tunnel.
@@ -79,7 +100,7 @@ fn what_a_tunnel_has_not_emitted_is_no_datagram() {
         assert_eq!(Datagram::read("tunnel:prices", &term.encode().unwrap()), None, "{text}");
     }
     assert_eq!(Datagram::read("tunnel:prices", &[0xff]), None);
-    let odd = Datagram { node: "[]".to_owned(), ..datagram(vec![1]) };
+    let odd = Datagram { by: by("prices", "[]"), ..datagram(vec![1]) };
     assert_eq!(Datagram::read("tunnel:prices", &odd.event().unwrap()), Some(odd));
     assert_ne!(event, Term::EMPTY.encode().unwrap());
 }
@@ -106,11 +127,21 @@ fn what_does_not_fit_is_counted_and_room_comes_back() {
 fn a_command_is_bounded_and_the_next_follows_its_outcome() {
     let mut publisher = Publisher::default();
     let each = vec![0xff; MAX_BATCH_BYTES / MAX_BATCH];
-    assert!((0..=MAX_BATCH).all(|_| publisher.offer(captured(1, &each))));
+    let longest = SocketAddr::from(([0xffff; 8], 65_535));
+    let one = Captured { to: longest, from: longest, ..captured(1, &each) };
+    assert!((0..=MAX_BATCH).all(|_| publisher.offer(one.clone())));
     assert!(publisher.give().is_none(), "without a session");
     publisher.opened(3);
     let (first, name) = (publisher.give().unwrap(), "n".repeat(MAX_NAME_BYTES));
-    assert!(first.command(&name, &name).len() <= MAX_COMMAND_BYTES);
+    assert!(
+        first
+            .command(&Capturer {
+                site: Some(name[..MAX_SITE_BYTES].to_owned()),
+                ..by(&name, &name)
+            })
+            .len()
+            <= MAX_COMMAND_BYTES
+    );
     publisher.ended(first.seq + 1, End::Ordered);
     assert!(!publisher.is_due());
     publisher.ended(first.seq, End::Ordered);
@@ -130,7 +161,7 @@ fn a_command_that_is_lost_on_the_way_and_sent_again_loses_no_datagram() {
     let mut log = Vec::new();
     // Any later command arrives before the copy of the lost one.
     while let Some(batch) = publisher.give().or_else(|| lost.take()) {
-        let (end, said) = applied(&mut state, &batch.command("prices", "n0"));
+        let (end, said) = applied(&mut state, &batch.command(&by("prices", "n0")));
         publisher.ended(batch.seq, end);
         log.extend(said);
     }
@@ -146,7 +177,7 @@ fn a_command_of_large_datagrams_is_bounded_by_bytes() {
     let (mut state, mut said) = (State::new([0; 32]), 0);
     open(&mut state, 1);
     while let Some(batch) = publisher.give() {
-        let command = batch.command("prices", "n0");
+        let command = batch.command(&by("prices", "n0"));
         assert!(command.len() < 3 * MAX_BATCH_BYTES, "{}", command.len());
         Command::decode(&command).unwrap().check_terms().unwrap();
         let (end, datagrams) = applied(&mut state, &command);
@@ -184,13 +215,13 @@ fn a_session_that_is_over_ends_what_it_had_and_another_goes_on() {
     publisher.offer(captured(1, b"a"));
     let lost = publisher.give().unwrap();
     publisher.offer(captured(1, b"b"));
-    let (end, said) = applied(&mut state, &lost.command("prices", "n0"));
+    let (end, said) = applied(&mut state, &lost.command(&by("prices", "n0")));
     assert_eq!((end, said), (End::SessionOver, vec![]));
     publisher.ended(lost.seq, end);
     assert_eq!((publisher.session(), publisher.counts().unknown), (None, 1));
     publisher.opened(open(&mut state, 1));
     let next = publisher.give().unwrap();
-    let (end, said) = applied(&mut state, &next.command("prices", "n0"));
+    let (end, said) = applied(&mut state, &next.command(&by("prices", "n0")));
     assert_eq!((end, said), (End::Ordered, vec![b"b".to_vec()]));
     publisher.ended(next.seq, end);
     // An outcome in the old session does not affect the new one.
@@ -269,7 +300,7 @@ proptest! {
                 },
                 Step::Give => if let Some(batch) = publisher.give() {
                     pending.push((given.len(), batch.seq, None));
-                    given.push(batch.command("prices", "n0"));
+                    given.push(batch.command(&by("prices", "n0")));
                 },
                 Step::Refuse => if let Some(batch) = publisher.give() {
                     publisher.take_back(batch);
@@ -328,7 +359,7 @@ proptest! {
             let batch = publisher.give().unwrap();
             // The publisher gives the command up, but a copy may reach the log at any later time.
             publisher.ended(batch.seq, End::Unknown);
-            given.push(batch.command("prices", "n0"));
+            given.push(batch.command(&by("prices", "n0")));
             let (_, said) = applied(&mut state, &given[which.index(given.len())]);
             log.extend(said.iter().map(|n| u32::from_be_bytes(n[..].try_into().unwrap())));
         }

@@ -26,7 +26,7 @@ pub use frame::{Frame, LeaderRequest, MAX_FRAME_BYTES, Rejection, generation_of,
 pub use head::{Head, Place};
 pub use head_schedule::{Duty, HeadSchedule, IDLE, duty};
 pub use log_loss::{DIVERGED, LocalStatus, Loss, LossDetector};
-pub use membership_planner::{Listed, TARGET_VOTERS};
+pub use membership_planner::{Listed, TARGET_VOTERS, VoterTarget};
 pub use proposals::{Proposals, Run};
 pub use rebuilding::{ReceivedState, Signers, StateAnswer, replay};
 pub use recovery::{Recovery, RecoveryError, Survivor, resumed_hard_state};

@@ -11,7 +11,7 @@ use synod_core::command::{
     Batch, Claim, ClientNumber, Command, Declaration, Exchange, Letter, Mode, Op, Origin, Record,
     Rewind, Transaction,
 };
-use synod_core::datagrams::{Datagram, Endpoint};
+use synod_core::datagrams::{Capturer, Datagram};
 use synod_core::group::Mark;
 use synod_core::kb::{End, Indicator, Position};
 use synod_core::transaction::Draft;
@@ -317,12 +317,18 @@ fn state() -> (State, Vec<Change>) {
     (state, changes)
 }
 
+fn datagram_of_a_site() -> Datagram {
+    let mut one = datagram(b"x");
+    (one.to, one.from) = ("[ff02::99]:20005".parse().unwrap(), "[fe80::1]:5000".parse().unwrap());
+    one.by.site = Some("north".to_owned());
+    one
+}
+
 fn datagram(bytes: &[u8]) -> Datagram {
     Datagram {
-        tunnel: "prices".to_owned(),
-        node: "n0".to_owned(),
-        to: Endpoint { ip: [239, 0, 0, 2], port: 20_005 },
-        from: Endpoint { ip: [127, 64, 1, 2], port: 5000 },
+        by: Capturer { tunnel: "prices".to_owned(), node: "n0".to_owned(), site: None },
+        to: ([239, 0, 0, 2], 20_005).into(),
+        from: ([127, 64, 1, 2], 5000).into(),
         bytes: bytes.to_vec(),
     }
 }
@@ -360,6 +366,11 @@ fn samples() -> Vec<(&'static str, String, Vec<u8>)> {
     for (name, bytes) in [("datagram", &b"a\0\xff"[..]), ("datagram-empty", b"")] {
         all.push(("datagram", name.to_owned(), datagram(bytes).event().unwrap().to_vec()));
     }
+    all.push((
+        "datagram",
+        "datagram-site".to_owned(),
+        datagram_of_a_site().event().unwrap().to_vec(),
+    ));
     let (mut state, changes) = state();
     for (n, change) in changes.iter().enumerate() {
         all.push(("change", format!("change-{n}"), written(|w| change.write(w))));
@@ -395,6 +406,8 @@ fn golden_bytes_are_read_as_what_was_written() {
     }
     let old = Datagram::read("tunnel:prices", &golden("datagram"));
     assert_eq!(old, Some(datagram(b"a\0\xff")));
+    let new = Datagram::read("tunnel:prices", &golden("datagram-site"));
+    assert_eq!(new, Some(datagram_of_a_site()));
     assert_eq!(Draft::read(&golden("draft").slice(1..)), Ok(draft()));
     assert_eq!(Batch::decode(&golden("batch")).unwrap().commands.len(), 2);
     let (mut state, changes) = state();

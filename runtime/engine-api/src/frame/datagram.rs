@@ -1,8 +1,9 @@
-//! The arguments of `datagram_send/2`.
+//! The arguments of `datagram_send/2` and `udp_send/2`.
 
-use super::{Effect, Trigger};
+use super::heard::{Cause, address};
+use super::{Effect, MAX_UDP_BYTES, Trigger};
+use crate::terms::arguments::{chars, encoded_within};
 use crate::terms::errors::{self, Ball};
-use std::net::{Ipv4Addr, SocketAddrV4};
 use synod_term::Term;
 
 /// The largest payload of UDP over IPv4.
@@ -16,14 +17,22 @@ impl Effect {
         if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err(errors::resource("datagram_bytes"));
         }
-        let cause = match trigger {
-            Some(
-                Trigger::OrderedDatagram { position, .. } | Trigger::OrderedUdp { position, .. },
-            ) => Some(position.clone()),
-            _ => None,
-        };
-        Ok(Self::Datagram { to, bytes, cause })
+        Ok(Self::Datagram { to, bytes, cause: trigger.and_then(cause) })
     }
+
+    /// The same for `udp_send(To, Term)`.
+    pub fn udp(to: &Term, term: &Term, trigger: Option<&Trigger>) -> Result<Self, Ball> {
+        let scope = match to {
+            Term::Compound(..) => address(to).ok_or_else(|| wrong("udp_address", to))?.to_string(),
+            scope => chars(scope),
+        };
+        let term = encoded_within(term, MAX_UDP_BYTES, "sent_term_bytes")?;
+        Ok(Self::UdpSend { scope, term, cause: trigger.and_then(cause) })
+    }
+}
+
+fn cause(trigger: &Trigger) -> Option<Cause> {
+    Some(trigger.heard()?.as_cause(trigger.position()))
 }
 
 fn wrong(domain: &str, culprit: &Term) -> Ball {
@@ -35,16 +44,6 @@ fn wrong(domain: &str, culprit: &Term) -> Ball {
         pending.extend(part.parts());
     }
     errors::domain(domain, culprit.clone())
-}
-
-/// Reads `ip(A,B,C,D):Port`, or an atom such as the scope of `on(udp(..))`.
-fn address(term: &Term) -> Option<SocketAddrV4> {
-    if let Term::Atom(scope) = term {
-        return scope.parse().ok();
-    }
-    let [ip, port] = arguments(term, ":")?;
-    let [a, b, c, d] = arguments::<4>(ip, "ip")?.each_ref().map(integer);
-    Some(SocketAddrV4::new(Ipv4Addr::new(a?, b?, c?, d?), integer(port)?))
 }
 
 fn payload(data: &Term) -> Option<Vec<u8>> {

@@ -1,13 +1,14 @@
 //! What a run does beside writing facts, and the node carries out.
 
+use super::heard::{Cause, endpoint};
 use super::shared::Level;
-use super::trigger::{endpoint, octets};
 use super::wire::wire_enum;
-use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, MAX_UDP_BYTES, Position, Trigger};
+use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, Trigger};
 use crate::terms::arguments::{
     arity_of, chars, encoded, encoded_within, indicator, is_true, number, unknown,
 };
 use crate::terms::errors::Ball;
+use synod_core::datagrams::octets;
 use synod_term::Term;
 use synod_term::spelling::normal;
 
@@ -91,6 +92,8 @@ wire_enum! {
             scope: String,
             /// The encoded term.
             term: Vec<u8>,
+            /// The datagram whose handler sends this one.
+            cause: Option<Cause>,
         },
         /// Call `on(live(Goal, Change))` for the answers of a goal that come and go.
         12 => WatchGoal {
@@ -113,8 +116,8 @@ wire_enum! {
             to: String,
             /// The payload.
             bytes: Vec<u8>,
-            /// The ordered datagram whose handler sends this one. Senders at two sites may have the same address.
-            cause: Option<Position>,
+            /// The datagram whose handler sends this one.
+            cause: Option<Cause>,
         },
         /// Say that a repeated run has asked for something that its record lacks. A rollback keeps it.
         16 => Unrecorded {
@@ -136,9 +139,6 @@ impl Effect {
             }
             ("send", [agent, term]) => {
                 Self::Send { agent: chars(agent), term: sent(term, MAX_SENT_BYTES)? }
-            }
-            ("udp_send", [scope, term]) => {
-                Self::UdpSend { scope: chars(scope), term: sent(term, MAX_UDP_BYTES)? }
             }
             ("after", [time, term]) => Self::After { micros: number(time)?, term: bytes(term)? },
             ("every", [time, term]) => Self::Every { micros: number(time)?, term: bytes(term)? },
@@ -174,7 +174,9 @@ impl Effect {
         let (name, args) = match self {
             Self::Publish { topic, term: bytes } => ("publish", vec![atom(topic), term(bytes)?]),
             Self::Send { agent, term: bytes } => ("send", vec![atom(agent), term(bytes)?]),
-            Self::UdpSend { scope, term: bytes } => ("udp_send", vec![atom(scope), term(bytes)?]),
+            Self::UdpSend { scope, term: bytes, .. } => {
+                ("udp_send", vec![atom(scope), term(bytes)?])
+            }
             Self::Datagram { to, bytes, .. } => {
                 ("datagram_send", vec![endpoint(to), octets(bytes)])
             }

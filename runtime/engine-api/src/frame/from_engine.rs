@@ -36,6 +36,8 @@ wire_enum! {
             letters: bool,
             /// Whether there may be a clause for datagrams that are events.
             datagrams: bool,
+            /// The forms of datagrams that its clauses name, each as `name/arity`.
+            datagram_forms: Vec<String>,
             /// The events that it has clauses for, each as `name/arity`; none if there may be others.
             events: Option<Vec<String>>,
             /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`.

@@ -38,6 +38,7 @@ mod effect;
 mod explanation;
 mod forked;
 mod from_engine;
+mod heard;
 mod shared;
 mod to_engine;
 mod trigger;
@@ -52,6 +53,7 @@ pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, MemberResult, Mode,
     Problem, Reading, Renewal, Run, Severity, Wanted,
 };
+pub use heard::{Cause, Heard, is_ordered_datagram, wants_details};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalContext, GoalKind, Limits, Member, Outcome, Predicate, Role,

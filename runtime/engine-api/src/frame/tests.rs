@@ -2,6 +2,19 @@ use super::*;
 use proptest::prelude::*;
 
 /// One of each frame, and inside them one of each type and most variants.
+fn heard() -> Heard {
+    Heard {
+        group: "239.0.0.2:20005".into(),
+        from: "10.0.0.1:9".into(),
+        node: "n".into(),
+        site: "s".into(),
+        payload: vec![0, 255],
+        is_term: false,
+        mark: u64::MAX,
+        has_details: true,
+    }
+}
+
 fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
     let changes =
         Changes { to: 7, more: true, base: None, sequence: vec![0x80], time: 0, level: 4 };
@@ -45,29 +58,11 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Trigger::Live { goal: term(), is_added: true, answer: term() },
                 Trigger::Sent { from: text(), term: term() },
                 Trigger::Timer { term: term() },
-                Trigger::Datagram {
-                    group: "239.0.0.2".into(),
-                    port: 20005,
-                    from: "10.0.0.1:9".into(),
-                    bytes: vec![0, 255],
-                },
-                Trigger::Udp { scope: "s".into(), from: "10.0.0.1:9".into(), term: term() },
+                Trigger::Datagram { heard: heard() },
                 Trigger::Gap { from: 1, to: 2 },
                 Trigger::Recorded { term: vec![1], time: None },
                 Trigger::Capability { term: vec![1] },
-                Trigger::OrderedDatagram {
-                    position: position.clone(),
-                    group: "239.0.0.2".into(),
-                    port: 20005,
-                    from: "127.64.0.1:9".into(),
-                    bytes: vec![0, 255],
-                },
-                Trigger::OrderedUdp {
-                    position: position.clone(),
-                    scope: "s".into(),
-                    from: "127.64.0.1:9".into(),
-                    term: term(),
-                },
+                Trigger::OrderedDatagram { position: position.clone(), heard: heard() },
             ],
             watched: vec![Predicate { name: "a".into(), arity: 2 }],
         },
@@ -156,6 +151,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             records: true,
             letters: false,
             datagrams: true,
+            datagram_forms: vec!["udp/3".into()],
             events: Some(vec!["open/1".into()]),
             handlers: vec![vec![0x80]],
             schedules: vec![vec![0x80]],
@@ -196,9 +192,9 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Effect::Datagram {
                     to: "10.0.0.1:7".into(),
                     bytes: vec![0, 255],
-                    cause: Some(Position::new(4, 2, 9)),
+                    cause: Some(heard().as_cause(Some(&Position::new(4, 2, 9)))),
                 },
-                Effect::UdpSend { scope: "239.0.0.2:20005".into(), term: term() },
+                Effect::UdpSend { scope: "239.0.0.2:20005".into(), term: term(), cause: None },
                 Effect::WatchGoal { goal: term() },
                 Effect::UnwatchGoal { goal: term() },
                 Effect::Capability { goal: term() },

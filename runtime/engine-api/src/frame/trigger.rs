@@ -1,12 +1,12 @@
 //! The table of triggers. A row has a trigger's fields, the term that `on/1` is called with, its [`Source`], and the
 //! [`Properties`] in which it differs from the default. The name `_` stands for the only argument itself.
 
+use super::heard::{FORMS, Heard, in_form};
 use super::shared::Position;
 use super::wire::{wire_enum, wire_struct};
 use crate::terms::value::Value::{self, Encoded};
 use Letter::{AtError, AtLimit};
 use std::any::Any;
-use std::net::Ipv4Addr;
 use synod_term::Term;
 
 /// Where a trigger comes from.
@@ -169,53 +169,20 @@ triggers! {
         term: Vec<u8>,
     } is sent(atom(from), Encoded(term))
       from Direct, about: Some(term);
-    /// `udp(Scope, From, Term)`: SWI-Prolog's udp_broadcast.
-    8 => Udp {
-        /// The scope.
-        scope: String,
-        /// The source as `Address:Port` text.
-        from: String,
-        /// The encoded term.
-        term: Vec<u8>,
-    } is udp(atom(scope), endpoint(from), Encoded(term))
-      from Everyone, about: Some(term);
-    /// `datagram(Group:Port, From, bytes(Bytes))`.
+    /// A datagram of one of the agent's multicast groups.
     7 => Datagram {
-        /// The group's address.
-        group: String,
-        /// The port.
-        port: u16,
-        /// The source as `Address:Port` text.
-        from: String,
-        /// Its contents.
-        bytes: Vec<u8>,
-    } is datagram(socket(group, *port), endpoint(from), octets(bytes)) from Everyone;
-    /// `udp(Position, Scope, From, Term)`: a udp_broadcast that a tunnel has put into the order of the space.
-    12 => OrderedUdp {
-        /// Its position.
-        position: Position,
-        /// The scope.
-        scope: String,
-        /// The source as `Address:Port` text.
-        from: String,
-        /// The encoded term.
-        term: Vec<u8>,
-    } is udp(place(position), atom(scope), endpoint(from), Encoded(term))
-      from Log, letter: AtError, about: Some(term);
-    /// `datagram(Position, Group:Port, From, bytes(Bytes))`: the same for any datagram.
+        /// The datagram.
+        heard: Heard,
+    } is _(heard.value(None))
+      from Everyone, about: heard.is_term.then_some(&heard.payload);
+    /// A datagram that a tunnel has put into the order of the space.
     11 => OrderedDatagram {
         /// Its position.
         position: Position,
-        /// The group's address.
-        group: String,
-        /// The port.
-        port: u16,
-        /// The source as `Address:Port` text.
-        from: String,
-        /// Its contents.
-        bytes: Vec<u8>,
-    } is datagram(place(position), socket(group, *port), endpoint(from), octets(bytes))
-      from Log, letter: AtError;
+        /// The datagram.
+        heard: Heard,
+    } is _(heard.value(Some(place(position))))
+      from Log, letter: AtError, about: heard.is_term.then_some(&heard.payload);
     /// `gap(From, To)`: the log between was removed before the agent had handled it.
     9 => Gap {
         /// The first removed index.
@@ -284,8 +251,37 @@ impl Trigger {
     pub fn indicators() -> impl Iterator<Item = (&'static str, u32)> {
         let own = TERMS.iter().map(|(name, arguments)| (*name, arguments.len() as u32));
         own.filter(|(name, _)| *name != "_")
+            .chain(FORMS.map(|(name, arity)| (name, arity as u32)))
             .chain(OF_CAPABILITIES.iter().copied())
             .chain([END_OF_WORKFLOW])
+    }
+
+    /// Returns the datagram that it stands for, unless that is only recorded.
+    pub fn heard(&self) -> Option<&Heard> {
+        match self {
+            Self::Datagram { heard } | Self::OrderedDatagram { heard, .. } => Some(heard),
+            _ => None,
+        }
+    }
+
+    /// Gives a datagram the form that a program has clauses for.
+    pub fn set_form(&mut self, has_details: bool) {
+        match self {
+            Self::Datagram { heard } | Self::OrderedDatagram { heard, .. } => {
+                heard.has_details = has_details;
+            }
+            Self::Recorded { term, .. } | Self::PastHandler { term, .. } => {
+                if let Some(other) = in_form(term, has_details) {
+                    *term = other;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the bytes of its texts and terms.
+    pub fn payload_size(&self) -> usize {
+        self.size() + self.heard().map_or(0, |it| it.payload.len() + it.group.len() + it.from.len())
     }
 
     /// Whether it is `start`, now or in a past run.
@@ -367,31 +363,6 @@ fn place(position: &Position) -> Term {
     Term::structure("-", [Term::integer(position.index), Term::integer(position.n)])
 }
 
-/// Returns `bytes(String)`, of the characters 0 to 255.
-pub(super) fn octets(bytes: &[u8]) -> Term {
-    let chars: String = bytes.iter().map(|byte| char::from(*byte)).collect();
-    Term::structure("bytes", [Term::String(chars.into())])
-}
-
-/// Returns `ip(A,B,C,D)`, as in SWI-Prolog, or `ip6(Text)`. Text is no atom, since addresses are an open set.
-fn address(text: &str) -> Term {
-    match text.parse::<Ipv4Addr>() {
-        Ok(ip) => Term::structure("ip", ip.octets().map(|n| Term::Integer(n.into()))),
-        Err(_) => Term::structure("ip6", [Term::string(text.trim_matches(['[', ']']))]),
-    }
-}
-
-fn socket(host: &str, port: u16) -> Term {
-    Term::structure(":", [address(host), Term::Integer(port.into())])
-}
-
-pub(super) fn endpoint(text: &str) -> Term {
-    match text.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
-        Some((host, Ok(port))) => socket(host, port),
-        _ => address(text),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -413,38 +384,5 @@ mod tests {
         let trigger = Trigger::Live { goal: goal.clone(), is_added: false, answer: goal.clone() };
         assert_eq!(text(&trigger), "live(p(_0,_0),removed(p(_1,_1)))");
         assert_eq!((trigger.size(), trigger.position()), (2 * goal.len(), None));
-    }
-
-    #[test]
-    fn a_datagram_has_addresses_without_atoms_and_bytes_as_a_string() {
-        let trigger = Trigger::Datagram {
-            group: "239.0.0.2".into(),
-            port: 20005,
-            from: "10.1.2.3:999".into(),
-            bytes: vec![0, b'a', 255],
-        };
-        assert_eq!(
-            text(&trigger),
-            r#"datagram(ip(239,0,0,2):20005,ip(10,1,2,3):999,bytes("\x0\aÿ"))"#
-        );
-    }
-
-    #[test]
-    fn one_that_is_an_event_has_its_place_before_all_else() {
-        let position = Position::new(17, 3, 0);
-        let (group, port, from) = ("239.0.0.2".to_owned(), 20005, "127.64.2.3:999".to_owned());
-        let trigger = Trigger::OrderedDatagram {
-            position: position.clone(),
-            group,
-            port,
-            from: from.clone(),
-            bytes: vec![],
-        };
-        let expected = r#"datagram(17-3,ip(239,0,0,2):20005,ip(127,64,2,3):999,bytes([]))"#;
-        assert_eq!(text(&trigger), expected);
-        let scope = "239.0.0.2:20005".to_owned();
-        let term = Term::structure("p", [Term::Var(0), Term::Var(0)]).encode().unwrap();
-        let trigger = Trigger::OrderedUdp { position, scope, from, term };
-        assert_eq!(text(&trigger), "udp(17-3,'239.0.0.2:20005',ip(127,64,2,3):999,p(_0,_0))");
     }
 }

@@ -168,6 +168,7 @@ impl Cluster {
                 };
                 self.confirmation.judge(&space, &sightings, apart).await;
                 // A space that is joined anew after damage has lost its settings.
+                let voters = synod_core::group::VoterTarget { count: voters, is_odd: false };
                 if space.target_voters() != voters && Instant::now() >= next_setting {
                     next_setting = Instant::now() + UPKEEP_INTERVAL;
                     if let Ok(Err(e)) =

@@ -54,7 +54,9 @@ impl Roster<'_> {
             // The record of a node that has just joined does not name the space yet.
             let is_there = match member.part {
                 MemberRole::Voter => silence::is_reachable(net, space, &member.peer),
-                _ => net.is_connected(&member.peer),
+                _ => {
+                    net.is_connected(&member.peer) && !silence::is_silent(net, space, &member.peer)
+                }
             };
             MemberInfo {
                 id,

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::time::Duration;
+use synod_bridge::PeerId;
 use synod_net::Net;
 use synod_space::{MemberProgress, Space};
 
@@ -29,7 +30,15 @@ pub(crate) fn absent_members(space: &Space) -> BTreeSet<u64> {
 /// Whether a voter can be reached, as far as a node can tell that does not lead.
 pub(crate) fn is_reachable(net: &Net, space: &Space, peer: &[u8]) -> bool {
     let is_adrift = space.leaderless_for().is_some_and(|time| time >= MAX_SILENCE);
-    net.reaches(peer, &space.id()) && (!is_adrift || net.is_heard(peer))
+    net.reaches(peer, &space.id())
+        && (!is_adrift || net.is_heard(peer))
+        && !is_silent(net, space, peer)
+}
+
+/// Whether a member is heard of no longer, though its connection may last. A leader knows better, by the answers that it gets.
+pub(super) fn is_silent(net: &Net, space: &Space, peer: &[u8]) -> bool {
+    space.leader().role != "leader"
+        && PeerId::from_bytes(peer).is_ok_and(|it| net.has_fallen_silent(it))
 }
 
 fn members_with(space: &Space, is_so: impl Fn(&MemberProgress) -> bool) -> BTreeSet<u64> {

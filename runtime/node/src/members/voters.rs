@@ -3,8 +3,8 @@
 use super::Roster;
 use futures_util::future::BoxFuture;
 use std::time::{Duration, Instant};
-use synod_api::{Code, ErrorBody, MemberInfo, Members, error};
-use synod_core::group::{LeaderRequest, TARGET_VOTERS};
+use synod_api::{Code, ErrorBody, MemberInfo, Members, VotersRequest, error};
+use synod_core::group::{LeaderRequest, TARGET_VOTERS, VoterTarget};
 use synod_core::order::MAX_VOTERS;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -16,7 +16,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Sets how many members of a space vote while this node leads. If more do, it takes the lead and demotes them.
 pub fn set_voters<'a>(
     roster: &'a Roster<'a>,
-    voters: usize,
+    VotersRequest { voters, odd }: VotersRequest,
 ) -> BoxFuture<'a, Result<Members, ErrorBody>> {
     Box::pin(async move {
         let (space, name) = (roster.space_to_change()?, roster.space.name());
@@ -37,7 +37,10 @@ pub fn set_voters<'a>(
             led.map_err(|why| error(Code::Refused, why))?;
         }
         let setting = space.clone();
-        let set = spawn_blocking(move || setting.set_target_voters(voters)).await;
+        let set = spawn_blocking(move || {
+            setting.set_target_voters(VoterTarget { count: voters, is_odd: odd })
+        })
+        .await;
         set.map_err(|e| error(Code::Disk, e.to_string()))?
             .map_err(|e| error(Code::Disk, e.to_string()))?;
         let mut members = demote_surplus(roster, voters).await?;

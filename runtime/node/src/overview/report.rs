@@ -25,6 +25,8 @@ impl Report {
     pub(super) fn of(member: MemberOverview, status: &Status, space: &str) -> Self {
         let info = status.spaces.iter().find(|it| it.name == space);
         let (index, sync_ms) = (info.map(|it| it.index), info.and_then(|it| it.sync_ms));
+        let declined = info.map(|it| it.declined.clone()).unwrap_or_default();
+        let agents: Vec<_> = status.agents.iter().filter(|it| it.space == space).cloned().collect();
         Self {
             member: MemberOverview {
                 up: true,
@@ -32,9 +34,15 @@ impl Report {
                 index,
                 sync_ms,
                 own_retain: info.and_then(|it| it.own_retain.clone()),
+                outdated: agents
+                    .iter()
+                    .map(|it| it.name.clone())
+                    .filter(|it| declined.contains_key(it))
+                    .collect(),
+                declined,
                 ..member
             },
-            agents: status.agents.iter().filter(|it| it.space == space).cloned().collect(),
+            agents,
             troubles: info
                 .iter()
                 .flat_map(|it| it.read_only.iter().chain(&it.near))
@@ -57,11 +65,16 @@ pub(super) fn overview(
     logged: Vec<AgentOverview>,
 ) -> Overview {
     let voters = reports.iter().filter(|it| it.member.role == "voter");
-    let is_cut_off = 2 * voters.clone().filter(|it| it.member.up).count() <= voters.count();
+    let up: Vec<_> =
+        voters.clone().filter(|it| it.member.up).map(|it| it.member.node.clone()).collect();
+    let spare = up.len().checked_sub(voters.count() / 2 + 1);
+    let is_cut_off = spare.is_none();
     let mut warnings = Vec::from_iter(is_cut_off.then(|| {
-        "this node cannot reach a majority of the voters: they are down, or this node is \
-         partitioned from them"
-            .to_owned()
+        format!(
+            "this node cannot reach a majority of the voters: they are down, or this node is \
+             partitioned from them. Nothing is written until they return; if they are lost for \
+             good, see `synod space recover {space}`"
+        )
     }));
     for Report { member: MemberOverview { node, up, sync_ms, .. }, agents, troubles } in &reports {
         warnings.extend((!up).then(|| {
@@ -106,6 +119,7 @@ pub(super) fn overview(
         space: space.to_owned(),
         members: reports.into_iter().map(|it| it.member).collect(),
         agents,
+        indispensable: if spare == Some(0) { up } else { Vec::new() },
         warnings,
     }
 }
@@ -155,6 +169,24 @@ fn placed(mut agent: AgentOverview, reports: &[Report]) -> Option<AgentOverview>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_voters_are_named_whose_loss_would_stop_the_space() {
+        // `v` is a voter and `l` a learner, in upper case if it is up.
+        for (members, expected) in
+            [("VLL", "0"), ("VV", "01"), ("VVV", ""), ("VvVL", "02"), ("vLL", "")]
+        {
+            let report = |(n, letter): (usize, char)| {
+                let role = if "vV".contains(letter) { "voter" } else { "learner" }.into();
+                let (node, up) = (n.to_string(), letter.is_uppercase());
+                Report::silent(MemberOverview { node, role, up, ..Default::default() })
+            };
+            let all =
+                overview("s", "1", members.chars().enumerate().map(report).collect(), Vec::new());
+            assert_eq!(all.indispensable.concat(), expected, "{members}");
+            assert_eq!(all.warnings.concat().contains("space recover s"), members == "vLL");
+        }
+    }
 
     #[test]
     fn a_slow_disk_is_named_and_a_retired_agent_is_not() {

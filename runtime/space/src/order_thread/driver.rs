@@ -181,7 +181,7 @@ impl SequencerDriver for OrderDriver {
         }
     }
 
-    fn target_voters(&self) -> usize {
+    fn target_voters(&self) -> synod_core::group::VoterTarget {
         self.shared.target_voters()
     }
 

@@ -302,7 +302,14 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
         let what = format!("space {}", space.name);
         let found = format!("{} of {} voters reachable", space.voters_reachable, space.voters);
         let has_quorum = space.voters_reachable > space.voters / 2;
-        let how = mend(format!("synod space members --space {} shows who is missing", space.name));
+        let mut how = format!("synod space members --space {} shows who is missing", space.name);
+        if !has_quorum {
+            how += &format!(
+                ". Nothing is written until they return; if they are lost for good, see synod space recover {}",
+                space.name
+            );
+        }
+        let how = mend(how);
         match &space.leader {
             Some(leader) if space.voters_reachable == space.voters => {
                 Finding::new(&what, OK, format!("led by {leader}, {found}"), None)
@@ -314,7 +321,7 @@ pub(super) fn spaces(spaces: &[SpaceInfo]) -> Vec<Finding> {
             None if has_quorum => {
                 // A node that was removed, or whose disk is full, reaches the voters and follows none.
                 let how = space.read_only.as_deref().unwrap_or(
-                    "a link that went down counts as reachable for up to 25 s: run synod doctor \
+                    "a link that went down counts as reachable for up to 6 s: run synod doctor \
                      again after that",
                 );
                 Finding::new(&what, BAD, format!("no leader is known, {found}"), mend(how))

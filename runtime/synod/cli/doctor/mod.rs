@@ -6,6 +6,8 @@ mod findings;
 
 use crate::capabilities::CAPABILITIES;
 use clap::Args;
+use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::net::{TcpListener, UdpSocket};
@@ -252,35 +254,34 @@ async fn node_findings(client: &Client) -> Result<Vec<Finding>, Failure> {
     let nodes: Vec<NodeRecord> = client.get("/v1/peers/directory").await?;
     found.extend(nodes.iter().map(|node| findings::clock_of(&node.node, node.clock_ahead_ms)));
     let known: Vec<KnownPeer> = client.get("/v1/peers/known").await?;
-    for peer in known.iter().take(MAX_PEERS) {
-        let why = if peer.connected { Ok(()) } else { dial(client, peer).await };
-        found.push(findings::peer(peer, why));
-    }
+    let reach = async |peer: &KnownPeer| {
+        findings::peer(peer, if peer.connected { Ok(()) } else { dial(client, peer).await })
+    };
+    found.extend(join_all(known.iter().take(MAX_PEERS).map(reach)).await);
     if known.len() > MAX_PEERS {
         found.push(findings::more_peers(known.len() - MAX_PEERS));
     }
     Ok(found)
 }
 
-/// Dials a peer at all its addresses until one succeeds. Returns why none did.
+/// Dials a peer at all its addresses at once, until one succeeds. Returns why none did.
 async fn dial(client: &Client, peer: &KnownPeer) -> Result<(), String> {
-    let mut whys = Vec::new();
-    for known in &peer.addresses {
-        let address = match &peer.peer {
-            Some(id) => format!("{}/p2p/{id}", known.address),
-            None => known.address.clone(),
-        };
+    let at = async |known: &str| {
+        let address = peer.peer.as_ref().map_or(known.to_owned(), |id| format!("{known}/p2p/{id}"));
         let request = synod_api::AddressRequest { address };
         let dialed = client.post::<PeerAnswer>("/v1/peers/connect", &request);
         match tokio::time::timeout(PEER_TIMEOUT, dialed).await {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(CallError::ErrorReply(error))) => whys.push(error.message),
-            Ok(Err(_)) => return Err("the node does not answer".to_owned()),
-            Err(_) => whys.push(format!("{}: no answer", known.address)),
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(CallError::ErrorReply(error))) => Err(error.message),
+            Ok(Err(_)) => Err("the node does not answer".to_owned()),
+            Err(_) => Err(format!("{known}: no answer")),
         }
+    };
+    let mut dials: FuturesUnordered<_> = peer.addresses.iter().map(|it| at(&it.address)).collect();
+    let mut whys = Vec::new();
+    while let Some(dialed) = dials.next().await {
+        let Err(why) = dialed else { return Ok(()) };
+        whys.push(why);
     }
-    if whys.is_empty() {
-        whys.push("no address of it is known".to_owned());
-    }
-    Err(whys.join("; "))
+    Err(if whys.is_empty() { "no address of it is known".to_owned() } else { whys.join("; ") })
 }

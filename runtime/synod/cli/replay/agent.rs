@@ -61,6 +61,7 @@ impl Replay {
         }
         let file = std::fs::canonicalize(program)
             .map_err(|e| Failure::error(format!("{}: {e}", program.display())))?;
+        let mut is_guessed = false;
         let agent = match &self.name {
             // Whether it exists is known after the replay.
             Some(name) => name.clone(),
@@ -68,7 +69,10 @@ impl Replay {
                 let agents = self.agents(self.source(global).await?).await?;
                 match (stem.filter(|name| agents.contains(name)), agents.as_slice()) {
                     (Some(stem), _) => stem,
-                    (None, [only]) => only.clone(),
+                    (None, [only]) => {
+                        is_guessed = true;
+                        only.clone()
+                    }
                     (None, agents) => return Err(no_agent(agents)),
                 }
             }
@@ -89,7 +93,9 @@ impl Replay {
         };
         let (json, name) = (global.out().is_json(), agent.clone());
         let out = global.out().for_verdict();
-        let work = move || self.replay(source, program, &agent, out).map(|summary| (self, summary));
+        let work = move || {
+            self.replay(source, program, (&agent, is_guessed), out).map(|summary| (self, summary))
+        };
         let replayed = tokio::task::spawn_blocking(work).await;
         let (replay, summary) = replayed.map_err(|e| Failure::error(e.to_string()))??;
         if summary.told.runs == 0 && replay.name.is_some() {
@@ -174,7 +180,7 @@ impl Replay {
         &self,
         source: Box<dyn Read + Send>,
         program: Program,
-        agent: &str,
+        (agent, mut is_guessed): (&str, bool),
         mut out: Out,
     ) -> Result<Summary, Failure> {
         let mut progress = Progress::new("replaying");
@@ -195,6 +201,16 @@ impl Replay {
             let compared =
                 replay.command(time, command).map_err(|e| Failure::error(e.to_string()))?;
             progress.at(index);
+            // Only the first runs are asked about, since a later version may have renamed all facts.
+            if is_guessed && let Some(is_unrelated) = replay.is_unrelated() {
+                is_guessed = false;
+                if is_unrelated {
+                    return Err(Failure::error(format!(
+                        "no agent of this log has the program's name, and the only one, {agent}, has none of its \
+                         facts: choose the agent's space with --space, or compare anyway with --name {agent}"
+                    )));
+                }
+            }
             if self.from.is_some_and(|from| index < from) {
                 replay.reset_counts();
                 return Ok(true);

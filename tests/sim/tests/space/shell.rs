@@ -230,8 +230,8 @@ impl SequencerDriver for Shell {
         self.effects.push(Effect::Fetch { reader, first, last, max_bytes });
     }
 
-    fn target_voters(&self) -> usize {
-        synod_core::group::TARGET_VOTERS
+    fn target_voters(&self) -> synod_core::group::VoterTarget {
+        Default::default()
     }
 
     fn retention(&self) -> Retention {

@@ -147,6 +147,11 @@ impl Engine {
         self.records
     }
 
+    /// Whether the program reads or writes the facts of a predicate.
+    pub(super) fn declares(&self, predicate: &Indicator) -> bool {
+        self.declared.contains(predicate)
+    }
+
     /// Whether one of the engine's modules has another text now, or an agent that it imports has other exports.
     pub(super) fn has_other_modules(&self, modules: &Modules) -> bool {
         let published = |name: &str| modules.get(name).map_or(0, |(index, _)| index);
@@ -395,7 +400,7 @@ mod tests {
         let (scope, term) = ("g".to_owned(), Term::atom("a").encode().unwrap());
         let run =
             Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
-        handled.add_run(&run, vec![Effect::UdpSend { scope, term }]);
+        handled.add_run(&run, vec![Effect::UdpSend { scope, term, cause: None }]);
         let sent = Term::structure("udp_send", ["g", "a"].map(Term::atom)).encode().unwrap();
         assert_eq!(handled.would.sent, [Line::sent(&sent)]);
     }

@@ -140,6 +140,15 @@ impl Replay {
         self.counts
     }
 
+    /// Whether the agent has facts, and the program declares none of them. `None` until the program is loaded.
+    pub fn is_unrelated(&self) -> Option<bool> {
+        let (engine, agent) =
+            (self.engine.as_ref()?, self.state().agents().get(self.history.agent())?);
+        let declared = agent.declared.iter().map(|it| &it.predicate);
+        let own: Vec<_> = declared.filter(|it| !it.name.starts_with('$')).collect();
+        Some(!own.is_empty() && !own.iter().any(|it| engine.declares(it)))
+    }
+
     /// Counts only the runs from now on.
     pub fn reset_counts(&mut self) {
         (self.counts, self.unrepeated, self.unchanged) = Default::default();

@@ -5,6 +5,8 @@
 //!   0 messages   for each: length u16, bytes
 //!   1 piece      see `pieces`
 //!   2 ack        of the packet with that number: received u32, capacity u32
+//!   3 count      nothing: it follows the [paced](super::pacer) packet with that number
+//!   4 counted    as an ack, of paced packets
 //! ```
 //!
 //! 128 is added to the kind to ask for an acknowledgement. Packets of other kinds are ignored.
@@ -14,12 +16,16 @@ pub(super) const LENGTH_BYTES: usize = 2;
 const MESSAGES: u8 = 0;
 const PIECE: u8 = 1;
 const ACK: u8 = 2;
+const COUNT: u8 = 3;
+const COUNTED: u8 = 4;
 const WANTS_ACK: u8 = 128;
 
 #[derive(Debug)]
 pub(super) enum Packet<'a> {
     Data { number: u64, wants_ack: bool, body: Body<'a> },
     Ack(Ack),
+    Count(u64),
+    Counted(Ack),
 }
 
 #[derive(Debug)]
@@ -54,11 +60,13 @@ impl<'a> Packet<'a> {
                 Body::Messages(messages)
             }
             PIECE => Body::Piece(rest),
-            ACK => {
+            COUNT => return Some(Self::Count(number)),
+            kind @ (ACK | COUNTED) => {
                 let (received, rest) = rest.split_first_chunk()?;
                 let [received, capacity] =
                     [*received, *rest.first_chunk()?].map(u32::from_be_bytes);
-                return Some(Self::Ack(Ack { number, received, capacity }));
+                let ack = Ack { number, received, capacity };
+                return Some(if kind == ACK { Self::Ack(ack) } else { Self::Counted(ack) });
             }
             _ => return None,
         };
@@ -68,9 +76,28 @@ impl<'a> Packet<'a> {
 
 impl Ack {
     pub(super) fn encode(self) -> Vec<u8> {
-        let counts = [self.received.to_be_bytes(), self.capacity.to_be_bytes()];
-        packet(ACK, self.number, false, counts.as_flattened())
+        self.encode_as(ACK)
     }
+
+    /// Returns it as the answer to [`count`].
+    pub(super) fn encode_counted(self) -> Vec<u8> {
+        self.encode_as(COUNTED)
+    }
+
+    fn encode_as(self, kind: u8) -> Vec<u8> {
+        let counts = [self.received.to_be_bytes(), self.capacity.to_be_bytes()];
+        packet(kind, self.number, false, counts.as_flattened())
+    }
+}
+
+/// Asks how many paced packets have arrived.
+pub(super) fn count(number: u64) -> Vec<u8> {
+    packet(COUNT, number, false, &[])
+}
+
+/// Whether a packet is such a question, or its answer.
+pub(super) fn is_of_pacer(packet: &[u8]) -> bool {
+    matches!(packet.first(), Some(&(COUNT | COUNTED)))
 }
 
 /// Begins a packet of whole messages.

@@ -27,7 +27,7 @@ impl Plane {
         };
         peer.paths.sends(now);
         if !peer.width.splits(packet.len()) {
-            self.seal(key, Packet::copy_from(packet), now, output);
+            self.pace(key, packet, now, output);
             return true;
         }
         self.split = self.split.wrapping_add(1);
@@ -36,13 +36,19 @@ impl Plane {
             return true;
         };
         for part in parts {
-            self.seal(key, Packet::copy_from(part.as_slice()), now, output);
+            self.pace(key, &part, now, output);
         }
         true
     }
 
     /// Encrypts a packet and sends it, or has it wait for a session.
-    fn seal(&mut self, key: &Key, packet: Packet, now: Instant, output: &mut impl Output) {
+    pub(super) fn seal(
+        &mut self,
+        key: &Key,
+        packet: Packet,
+        now: Instant,
+        output: &mut impl Output,
+    ) {
         let Some(peer) = self.peers.get_mut(key) else { return };
         let message = match peer.tunnel.encapsulate_with_session(packet) {
             Ok(sealed) => Some(WgKind::from(sealed)),

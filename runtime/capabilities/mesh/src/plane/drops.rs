@@ -29,6 +29,8 @@ pub enum Reason {
     DeviceRefused,
     /// The connection between the nodes is behind, or has ended.
     StreamFull,
+    /// This host's programs send more than the path carries.
+    Congested,
     /// This host's programs send faster than the node reads.
     DeviceFull,
     /// Members send faster than the node reads.
@@ -48,6 +50,7 @@ const NAMES: [&str; Reason::ReceiveFull as usize + 1] = [
     "send_failed",
     "device_refused",
     "stream_full",
+    "congested",
     "device_full",
     "receive_full",
 ];

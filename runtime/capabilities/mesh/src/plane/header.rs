@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 const IGMP: u8 = 2;
+const TCP: u8 = 6;
 const UDP: u8 = 17;
 const ICMP6: u8 = 58;
 const HOP_BY_HOP: u8 = 0;
@@ -37,6 +38,12 @@ pub(super) fn udp_source_port(packet: &[u8]) -> Option<u16> {
     let is_first_fragment = high & 0x1f == 0 && low == 0;
     let port = packet.get(usize::from(first & 0xf) * 4..)?.first_chunk()?;
     (first >> 4 == 4 && protocol == UDP && is_first_fragment).then(|| u16::from_be_bytes(*port))
+}
+
+/// Whether a packet is of TCP, as far as its first header says.
+pub(super) fn is_tcp(packet: &[u8]) -> bool {
+    let at = if packet.first().is_some_and(|first| first >> 4 == 6) { 6 } else { 9 };
+    packet.get(at) == Some(&TCP)
 }
 
 /// Whether a packet tells routers which groups this host has joined (IGMP, or MLD).

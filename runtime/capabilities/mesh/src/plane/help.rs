@@ -245,7 +245,7 @@ impl Plane {
             return true;
         };
         match (kind, by) {
-            (Kind::Channel(packet), _) => output.receive_on_channel(from, packet),
+            (Kind::Channel(packet), _) => self.receive_on_channel(from, packet, now, output),
             (Kind::Seen(at), _) => {
                 if let Some(peer) = self.peers.get_mut(&about) {
                     peer.paths.may_be_at(at);

@@ -3,6 +3,7 @@
 use super::paths::{Path, Paths};
 use super::probe::Probe;
 use super::width::Width;
+use crate::channel::Pacer;
 use gotatun::noise::errors::WireGuardError;
 use gotatun::noise::{Tunn, TunnResult};
 use gotatun::packet::{Packet, WgKind};
@@ -67,6 +68,9 @@ pub(super) struct Peer {
     pub(super) width: Width,
     /// Packets that wait for a session. The tunnel's own queue drops without telling.
     pub(super) waiting: VecDeque<Packet>,
+    pub(super) pacer: Pacer,
+    /// The path that the pacer has measured.
+    pub(super) paced_path: Option<Path>,
     /// Since when it is looked for in vain with the current session.
     sought: Option<Instant>,
     /// The key of its last answer to a handshake.
@@ -78,8 +82,8 @@ pub(super) struct Peer {
 impl Peer {
     pub(super) fn new(tunnel: Tunn) -> Self {
         let (config, width, waiting, sought, granted, unread) = Default::default();
-        let paths = Paths::new();
-        Self { tunnel, config, paths, width, waiting, sought, granted, unread }
+        let (paths, pacer, paced_path) = (Paths::new(), Pacer::default(), None);
+        Self { tunnel, config, paths, width, waiting, pacer, paced_path, sought, granted, unread }
     }
 
     pub(super) fn configure(&mut self, config: &PeerConfig) {

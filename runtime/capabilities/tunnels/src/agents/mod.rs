@@ -6,13 +6,13 @@
 
 mod relay;
 
-pub(super) use relay::STREAM;
+pub(super) use relay::{Queues, STREAM};
 
 use crate::carried::Carried;
-use crate::{Running, Tunnels};
-use relay::{Outgoing, Queues};
-use std::net::{SocketAddr, SocketAddrV4};
-use std::sync::{Arc, OnceLock};
+use crate::{Running, Tunnels, origins};
+use relay::Outgoing;
+use std::net::SocketAddr;
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{Lane, PeerId};
 use synod_capability::{Call, Host, text_of};
@@ -22,22 +22,10 @@ use synod_store::folder::LOCAL;
 use synod_term::Term;
 use synod_udp_shim::network::Mode;
 use synod_udp_shim::tunnel::{AGENTS_PORT, needs_its_port};
-use synod_udp_shim::{Interface, JoinSpec};
+use synod_udp_shim::{Interface, JoinSpec, voice_v6};
 
 const NO_TUNNEL: &str = "the agent has not joined this group, and no tunnel orders the group into the agent's space: \
                          run the agent with `--multicast`, or add a tunnel with `--order`";
-
-#[derive(Default)]
-pub(super) struct Ways {
-    host: OnceLock<Arc<dyn Host>>,
-    queues: Queues,
-}
-
-impl Ways {
-    pub(super) fn set_host(&self, host: &Arc<dyn Host>) {
-        self.host.get_or_init(|| Arc::clone(host));
-    }
-}
 
 impl Tunnels {
     /// Solves `tunnel_send(Node, Group, To, Bytes)`. Node has captured what is answered, and is empty if nothing is.
@@ -61,7 +49,7 @@ impl Tunnels {
         for place in senders(&net, space, node, one.group) {
             result = result.or(match place.peer == net.me() {
                 true => self.send_here(space, None, &one),
-                false => self.agents.queues.send(&net, place, &one),
+                false => self.agents.send(&net, place, &one),
             });
             if result.is_ok() && one.is_for_group() {
                 break;
@@ -87,38 +75,42 @@ impl Tunnels {
                 shared.name()
             ));
         }
-        let port = if needs_its_port(one.group.into(), &one.bytes) {
-            one.group.port()
-        } else {
-            AGENTS_PORT
-        };
+        let port =
+            if needs_its_port(one.group, &one.bytes) { one.group.port() } else { AGENTS_PORT };
         let send = |interface, to: SocketAddr| {
-            let socket =
-                JoinSpec::new(one.group, interface).voice_at(port).map_err(|e| e.to_string())?;
+            let socket = match one.group {
+                SocketAddr::V4(group) => JoinSpec::new(group, interface).voice_at(port),
+                SocketAddr::V6(_) => voice_v6(&interface, port),
+            };
+            let socket = socket.map_err(|e| e.to_string())?;
             socket.send_to(&one.bytes, to).map(drop).map_err(|e| e.to_string())
+        };
+        let on_each = || {
+            let sent =
+                interfaces.iter().map(|it| send(Interface::Name(it.as_str().into()), one.to));
+            sent.reduce(Result::or).unwrap_or_else(|| send(Interface::ByRoute, one.to))
         };
         if !one.is_for_group() {
             return match shared.ordering.as_ref().is_some_and(|it| it.has_source(one.to)) {
-                true => send(Interface::ByRoute, shared.actual_source(one.to.into())),
+                // An address of IPv6 may be one of any LAN.
+                true if one.to.is_ipv6() => on_each(),
+                true => send(Interface::ByRoute, shared.actual_source(one.to)),
                 false => {
                     Err(format!("the tunnel {} has not heard that sender lately", shared.name()))
                 }
             };
         }
         // A box passes nothing of its own programs from one of its LANs to another.
-        let on_each =
-            interfaces.iter().map(|it| send(Interface::Name(it.as_str().into()), one.to.into()));
-        on_each.reduce(Result::or).unwrap_or_else(|| send(Interface::ByRoute, one.to.into()))
+        on_each()
     }
 }
 
-fn orders(running: &Running, space: &Space, group: SocketAddrV4) -> bool {
-    running.request.order.as_deref() == Some(space.name())
-        && running.open.as_ref().is_ok_and(|open| open.shared.carries(group.into()))
+fn orders(running: &Running, space: &Space, group: SocketAddr) -> bool {
+    running.open.as_ref().is_ok_and(|it| origins::orders(it, space) && it.shared.carries(group))
 }
 
 /// The members of a space with a name. Without a name, those whose records say that they carry a group.
-fn senders(net: &Net, space: &Space, node: &str, group: SocketAddrV4) -> Vec<Place> {
+fn senders(net: &Net, space: &Space, node: &str, group: SocketAddr) -> Vec<Place> {
     let membership = space.membership();
     let all = membership.members().values().filter_map(|member| {
         Some(Place { peer: PeerId::from_bytes(&member.peer).ok()?, node: member.node.clone() })

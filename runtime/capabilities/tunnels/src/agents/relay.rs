@@ -4,11 +4,13 @@
 //! ```text
 //! space id (32 bytes) | group and port (6) | destination and port (6) | payload
 //! ```
+//!
+//! With IPv6, both addresses are 0.0.0.0 there, and follow before the payload (16 bytes each).
 
 use crate::Tunnels;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
@@ -35,9 +37,9 @@ pub(super) struct Outgoing {
     /// The id of the agent's space.
     pub(super) space: [u8; 32],
     /// Selects the tunnel.
-    pub(super) group: SocketAddrV4,
+    pub(super) group: SocketAddr,
     /// The group, or a source that has sent to the group.
-    pub(super) to: SocketAddrV4,
+    pub(super) to: SocketAddr,
     pub(super) bytes: Vec<u8>,
 }
 
@@ -47,18 +49,34 @@ impl Outgoing {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let address = |at: SocketAddrV4| [&at.ip().octets()[..], &at.port().to_be_bytes()].concat();
-        [&self.space[..], &address(self.group), &address(self.to), &self.bytes].concat()
+        let (mut head, mut v6) = (self.space.to_vec(), Vec::new());
+        for at in [self.group, self.to] {
+            match at.ip() {
+                IpAddr::V4(ip) => head.extend(ip.octets()),
+                IpAddr::V6(ip) => {
+                    head.extend([0; 4]);
+                    v6.extend(ip.octets());
+                }
+            }
+            head.extend(at.port().to_be_bytes());
+        }
+        [&head[..], &v6, &self.bytes].concat()
     }
 
     fn decode(message: &[u8]) -> Option<Self> {
-        let address = |&[a, b, c, d, high, low]: &[u8; 6]| {
-            SocketAddrV4::new(Ipv4Addr::new(a, b, c, d), u16::from_be_bytes([high, low]))
-        };
         let (space, rest) = message.split_first_chunk()?;
         let (group, rest) = rest.split_first_chunk()?;
-        let (to, bytes) = rest.split_first_chunk()?;
-        Some(Self { space: *space, group: address(group), to: address(to), bytes: bytes.to_vec() })
+        let (to, mut rest) = rest.split_first_chunk()?;
+        let is_v6 = group[..4] == [0; 4];
+        let mut address = |&[a, b, c, d, high, low]: &[u8; 6]| {
+            let ip = match is_v6 {
+                true => IpAddr::from(*rest.split_off(..16)?.first_chunk::<16>()?),
+                false => Ipv4Addr::new(a, b, c, d).into(),
+            };
+            Some(SocketAddr::new(ip, u16::from_be_bytes([high, low])))
+        };
+        let (group, to) = (address(group)?, address(to)?);
+        Some(Self { space: *space, group, to, bytes: rest.to_vec() })
     }
 }
 
@@ -71,7 +89,7 @@ struct Queue {
 }
 
 #[derive(Default)]
-pub(super) struct Queues(Mutex<BTreeMap<PeerId, Queue>>);
+pub(crate) struct Queues(Mutex<BTreeMap<PeerId, Queue>>);
 
 impl Queues {
     pub(super) fn send(&self, net: &Arc<Net>, place: Place, one: &Outgoing) -> Result<(), String> {
@@ -113,12 +131,12 @@ async fn write_all(net: Weak<Net>, place: &Place, mut waiting: Receiver<Queued>)
 impl Tunnels {
     /// Sends the datagrams of a peer's agents, as long as the peer is a member of their spaces.
     pub(crate) async fn serve_agents(&self, peer: PeerId, mut stream: Stream) -> io::Result<()> {
-        let max_len = HEAD_BYTES + MAX_DATAGRAM_BYTES;
+        let max_len = HEAD_BYTES + 32 + MAX_DATAGRAM_BYTES;
         let mut message = timeout(PEER_TIMEOUT, read_message(&mut stream, max_len)).await??;
         let mut reported = None;
         loop {
             let one = Outgoing::decode(&message).ok_or(io::ErrorKind::InvalidData)?;
-            let mut spaces = self.agents.host.get().map(|it| it.spaces()).unwrap_or_default();
+            let mut spaces = self.host.get().map(|it| it.spaces()).unwrap_or_default();
             spaces.retain(|it| it.id() == one.space && it.admits(&peer.to_bytes()));
             let sent = self.send_here(
                 &spaces.pop().ok_or(io::ErrorKind::PermissionDenied)?,
@@ -145,5 +163,9 @@ mod tests {
             let again = Outgoing::decode(&message).map(|one| one.encode());
             assert_eq!(again, (message.len() >= HEAD_BYTES).then_some(message));
         }
+        let [group, to] = ["[ff02::99]:7", "[fe80::1]:9"].map(|it| it.parse().unwrap());
+        let one = Outgoing { space: [1; 32], group, to, bytes: vec![5] };
+        assert_eq!(Outgoing::decode(&one.encode()[..HEAD_BYTES + 31]), None);
+        assert_eq!(Outgoing::decode(&one.encode()), Some(one));
     }
 }

@@ -2,14 +2,11 @@
 
 use super::{Shared, State};
 use crate::link::{Link, Queued};
-use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Instant;
 use synod_net::{Net, Place};
-use synod_udp_shim::tunnel::{
-    Carried, Frame, FrameWriter, MAX_FRAME_BYTES, NOTICE, Reason, is_broadcast,
-};
+use synod_udp_shim::tunnel::{Carried, Frame, FrameWriter, MAX_FRAME_BYTES, NOTICE, Reason};
 
 /// A peer that takes part.
 pub(crate) struct Peer {
@@ -64,7 +61,7 @@ impl Shared {
             });
             wanted.for_each(|(_, link)| link.send(frame.clone()));
         };
-        let (mut frame, mut ordered) = (None::<(FrameWriter, bool)>, BTreeMap::<_, Vec<_>>::new());
+        let (mut frame, mut ordered) = (None::<(FrameWriter, bool)>, Vec::new());
         for carried in datagrams {
             let number = tunnel.number(&carried);
             send(frame.take_if(|(it, _)| {
@@ -72,21 +69,14 @@ impl Shared {
             }));
             let new = || (FrameWriter::new(&self.head(tunnel, number)), carried.to.is_ipv6());
             frame.get_or_insert_with(new).0.push(&carried);
-            if let (Some(_), SocketAddr::V4(from), SocketAddr::V4(to)) =
-                (&self.ordering, carried.source, carried.to)
-            {
-                let group =
-                    if is_broadcast((*to.ip()).into()) { Ipv4Addr::BROADCAST } else { *to.ip() };
-                ordered
-                    .entry(SocketAddrV4::new(group, to.port()))
-                    .or_default()
-                    .push((from, carried.bytes.into()));
+            if self.ordering.is_some() {
+                ordered.push((carried.source, carried.to, carried.bytes));
             }
         }
         send(frame);
         drop(state);
         if let Some(ordering) = &self.ordering {
-            ordered.into_iter().for_each(|(to, ordered)| ordering.offer(to, ordered));
+            ordering.offer(ordered);
         }
     }
 

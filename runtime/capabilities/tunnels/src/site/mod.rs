@@ -46,7 +46,8 @@ enum Site {
     /// Make this the first site, and print a ticket for the others
     ///
     /// Creates a space, a private network and a tunnel of this name. Without --preset, --group and --port, the tunnel
-    /// carries mdns, ssdp, wsd and wol. After a failure, run the command again: it continues where it stopped.
+    /// carries mdns, ssdp, wsd and wol. After a failure, run the command again: it continues where it stopped. With other
+    /// groups or ports it replaces those of the tunnel, and keeps the rules for devices.
     Create(Box<Add>),
     /// Join the sites of a ticket, with a LAN or with this host alone
     ///
@@ -110,16 +111,12 @@ fn options(add: Add) -> Result<TunnelRequest, Failure> {
     Ok(request)
 }
 
-fn names_traffic(request: &TunnelRequest) -> bool {
-    request.broadcast || !request.groups.is_empty() || !request.ports.is_empty()
-}
-
 async fn create(
     client: &Client,
     mut request: TunnelRequest,
     global: &Global,
 ) -> Result<Verdict, Failure> {
-    if !names_traffic(&request) {
+    if !request.names_traffic() && steps::tunnel(client, &request.name).await.is_err() {
         USUAL_PRESETS.into_iter().flat_map(Preset::named).for_each(|it| it.add_to(&mut request));
     }
     request.space = Some(request.name.clone());
@@ -136,7 +133,7 @@ async fn join(
     mut request: TunnelRequest,
     global: &Global,
 ) -> Result<Verdict, Failure> {
-    if names_traffic(&request) {
+    if request.names_traffic() {
         return Err(Failure::error(
             "the ticket says what the sites carry: leave out --preset, --group, --port and --broadcast",
         ));

@@ -1,6 +1,6 @@
 //! The requests that set a site up. Each step is skipped if its result is there, so a command can be repeated.
 
-use crate::types::{TunnelInfo, TunnelRequest};
+use crate::types::{How, TunnelChange, TunnelInfo, TunnelRequest};
 use serde_json::{Value, json};
 use synod_api::hex::hex;
 use synod_api::{
@@ -9,6 +9,7 @@ use synod_api::{
 };
 use synod_cli::client::{Client, encode};
 use synod_cli::{CallError, Failure};
+use synod_core::group::TARGET_VOTERS;
 use synod_net::ticket::Ticket;
 use synod_store::folder::LOCAL;
 
@@ -33,7 +34,10 @@ impl<'a> Plan<'a> {
     ) -> Result<Self, Failure> {
         let (name, space) = (&request.name, request.space.clone().unwrap_or_default());
         check_name(name)?;
-        let checked: Value = client.post("/v1/tunnels/check", &request).await?;
+        let has_tunnel = tunnel(client, name).await.is_ok_and(|it| it.space == request.space);
+        if !has_tunnel {
+            let _: Value = client.post("/v1/tunnels/check", &request).await?;
+        }
         let status: Status = client.get("/v1/status").await?;
         if status.monitor.is_none() {
             return Err(Failure::error(
@@ -60,7 +64,6 @@ impl<'a> Plan<'a> {
             )));
         }
         let (has_space, has_network) = (has(&space), network.is_some());
-        let has_tunnel = checked["exists"] == true;
         Ok(Self { client, request, space, has_space, has_network, has_tunnel })
     }
 
@@ -72,9 +75,11 @@ impl<'a> Plan<'a> {
             false => client.post("/v1/spaces", &CreateSpace { name, separate: true }).await?,
         };
         if members.len() == 1 && !self.has_network {
-            // Of two voters neither may fail, and neither could remove the other after its loss.
+            // Of two voters neither may fail, and neither could remove the other after its loss. So the second box
+            // gets its vote with the third.
             let path = format!("/v1/spaces/{}/voters", self.space);
-            let _: Members = client.post(&path, &VotersRequest { voters: 1 }).await?;
+            let _: Members =
+                client.post(&path, &VotersRequest { voters: TARGET_VOTERS, odd: true }).await?;
         }
         Ok(())
     }
@@ -86,7 +91,7 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Adds the private network and the tunnel.
+    /// Adds the private network, and adds or changes the tunnel.
     pub(super) async fn connect(&self) -> Result<TunnelInfo, Failure> {
         let Self { client, request, space, .. } = self;
         if !self.has_network {
@@ -94,7 +99,10 @@ impl<'a> Plan<'a> {
             let _: Value = client.post("/v1/networks", &network).await?;
         }
         match self.has_tunnel {
-            true => tunnel(client, &request.name).await,
+            true => {
+                let change = TunnelChange { options: request.clone(), how: How::Replace };
+                Ok(client.post("/v1/tunnels/change", &change).await?)
+            }
             false => Ok(client.post("/v1/tunnels", request).await?),
         }
     }

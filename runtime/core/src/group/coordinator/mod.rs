@@ -102,7 +102,7 @@ pub struct Context<'a, T> {
     /// The members, according to what has been applied.
     pub membership: &'a Membership,
     /// The number of voters up to which this node promotes learners while it leads.
-    pub target_voters: usize,
+    pub target_voters: super::membership_planner::VoterTarget,
     /// The replicas that should have the votes, if this node is a replica of a cluster.
     pub listed: Option<&'a super::Listed>,
     /// This node's pending proposals.

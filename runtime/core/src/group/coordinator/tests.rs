@@ -81,8 +81,9 @@ impl Node {
     fn handle(&mut self, input: Input<&'static str, &'static str>) -> Vec<TestAction> {
         let Self { machine, own, raft, state, now } = self;
         let membership = state.membership();
+        let target_voters = Default::default();
         let mut cx =
-            Context { now: *now, wall: 123, raft, membership, target_voters: 3, listed: None, own };
+            Context { now: *now, wall: 123, raft, membership, target_voters, listed: None, own };
         machine.handle(&mut cx, input);
         std::iter::from_fn(|| self.machine.poll_action()).collect()
     }
@@ -393,8 +394,8 @@ fn a_member_that_was_not_heard_from_lately_is_not_active() {
     let active = |node: &mut Node| -> Vec<u64> {
         let Node { machine, own, raft, state, now } = node;
         let membership = state.membership();
-        let cx =
-            Context { now: *now, wall: 0, raft, membership, target_voters: 3, listed: None, own };
+        let target_voters = Default::default();
+        let cx = Context { now: *now, wall: 0, raft, membership, target_voters, listed: None, own };
         machine.progress(&cx).iter().filter(|p| p.active).map(|p| p.id).collect()
     };
     assert_eq!(active(&mut node), [2, 3]);

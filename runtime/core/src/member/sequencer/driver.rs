@@ -64,7 +64,7 @@ pub trait SequencerDriver: Sized {
     fn fetch(&mut self, first: u64, last: u64, max_bytes: u64);
 
     /// The number of voters up to which learners are promoted while this node leads.
-    fn target_voters(&self) -> usize;
+    fn target_voters(&self) -> crate::group::VoterTarget;
     /// The replicas that should have the votes, if this node is a replica of a cluster.
     fn listed(&self) -> Option<Arc<Listed>> {
         None

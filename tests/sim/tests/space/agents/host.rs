@@ -88,6 +88,7 @@ pub(super) fn program(world: &World) -> Program {
         letters,
         events: true,
         datagrams: false,
+        wants_details: false,
     }
 }
 
