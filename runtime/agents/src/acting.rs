@@ -16,7 +16,7 @@ pub(crate) async fn log(
     let Some(user) = visitor.filter(|it| it.is_acted()) else { return };
     // The line is sealed, so that `synod forget` erases the user's name.
     if agent.space.level() >= Level::THIRD && !agent.space.subjects().has_keys() {
-        Box::pin(provide_for_users(context, &agent.space)).await;
+        Box::pin(provide_for_users(&context.peers, &agent.space)).await;
     }
     let place = if user.scope.is_some() { " of another member" } else { "" };
     let log = agent.log.branch();

@@ -3,7 +3,6 @@
 //! Users are found in the texts that this node has, and by the claims of those that import all exports. One that is missed
 //! loses nothing: an event whose handler calls what is gone becomes a dead letter.
 
-use crate::Agents;
 use crate::agent::exports::Exports;
 use crate::context::{Context, deployed};
 use crate::program::deployment::Seen;
@@ -59,7 +58,7 @@ pub(crate) async fn of_exports(
 
 /// Returns a warning for each predicate that a module's new text no longer exports, and that its `loaders` use.
 pub async fn of_module(
-    agents: &Agents,
+    context: &Context,
     space: &Space,
     module: &str,
     text: &str,
@@ -72,7 +71,7 @@ pub async fn of_module(
     if gone.is_empty() {
         return Vec::new();
     }
-    let programs = programs(&agents.context, space).await;
+    let programs = programs(context, space).await;
     let warnings = gone.into_iter().filter_map(|predicate| {
         // A program that does not name the module has it from another one, which may call anything.
         let may_call = |it: &Vec<String>| !uses::names(it, module) || uses::calls(it, &predicate);

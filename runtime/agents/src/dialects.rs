@@ -3,7 +3,6 @@
 //! They mean what they do in the program's Prolog only from the third feature level on. Until then a member may run Synod 0.3, so
 //! they are stored as that version stores them, and all members give them that version's meaning.
 
-use crate::levels::has_level;
 use bytes::Bytes;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::invariant::{Definition, is_in_dialect};
@@ -63,7 +62,7 @@ pub(crate) async fn key_rule_of(
 
 /// Refuses a handler of `datagram/2` while a member may run Synod 0.4, which would take the agent over and skip its datagrams.
 pub(crate) async fn check_datagram_forms(space: &Space, forms: &[String]) -> Result<(), ErrorBody> {
-    match wants_details(forms) && !has_level(space, Level::FOURTH).await {
+    match wants_details(forms) && !space.has_level(Level::FOURTH).await {
         true => Err(too_new(space, "the program has a handler of datagram/2", Level::FOURTH)),
         false => Ok(()),
     }
@@ -71,7 +70,7 @@ pub(crate) async fn check_datagram_forms(space: &Space, forms: &[String]) -> Res
 
 /// Whether the space can store invariants and key rules with their dialect.
 pub(crate) async fn has_dialects(space: &Space) -> bool {
-    has_level(space, Level::THIRD).await
+    space.has_level(Level::THIRD).await
 }
 
 fn too_new(space: &Space, what: &str, needed: Level) -> ErrorBody {

@@ -1,18 +1,18 @@
 //! Puts the invariants of programs into their space, once its facts are known to keep them, and takes them out again.
 
 use crate::dialects::invariants_of;
-use crate::newest::catch_up;
 use crate::staging::check::{self, MAX_ATTEMPTS, asserts, busy, in_force};
 use crate::staging::{Hold, batches};
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, InvariantInfo, error};
 use synod_core::command::{Draft, Op};
 use synod_core::invariant::{Definition, declares, is_of, owner, predicate, stored};
 use synod_core::kb::Indicator;
 use synod_prolog::invariant::{as_written, relation};
 use synod_space::Space;
+use synod_space::newest::catch_up;
 use synod_term::Term;
 
 /// Returns the invariants of a space.

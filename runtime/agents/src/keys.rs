@@ -1,6 +1,6 @@
 //! Creates the keys of a space: when a program first declares subjects, or when a user first writes.
 
-use crate::context::Context;
+use crate::peers::Peers;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_core::apply::MemberRole;
@@ -27,7 +27,7 @@ pub(crate) enum Holders {
 }
 
 /// Tries once to give a space keys, if it has none. Another node may do the same, and then its keys may count.
-pub(crate) async fn create(context: &Context, space: &Space, of: Holders) -> Result<(), String> {
+pub(crate) async fn create(peers: &Peers, space: &Space, of: Holders) -> Result<(), String> {
     let subjects = space.subjects();
     let _alone = subjects.creating.lock().await;
     if subjects.awaits_keys() && !subjects.is_used() && !space.expects_keys() {
@@ -39,7 +39,7 @@ pub(crate) async fn create(context: &Context, space: &Space, of: Holders) -> Res
     }
     let keys = KeyRing::new(random_key().map_err(|e| e.to_string())?);
     space.install_keys(keys.clone()).await.map_err(|e| e.to_string())?;
-    share(context, space, &keys, of).await?;
+    share(peers, space, &keys, of).await?;
     let fact = Term::structure(KEYS, [Term::integer(keys.fingerprint())]).encode();
     let ops = vec![Op::Assert { end: End::Last, fact: fact.map_err(|e| e.to_string())?.into() }];
     let reads = vec![key::whole(&Indicator::new(KEYS, 1)).0];
@@ -55,13 +55,8 @@ pub(crate) async fn create(context: &Context, space: &Space, of: Holders) -> Res
     Ok(())
 }
 
-async fn share(
-    context: &Context,
-    space: &Space,
-    keys: &KeyRing,
-    of: Holders,
-) -> Result<(), String> {
-    let Some(net) = context.net() else { return Ok(()) };
+async fn share(peers: &Peers, space: &Space, keys: &KeyRing, of: Holders) -> Result<(), String> {
+    let Some(net) = peers.net() else { return Ok(()) };
     let membership = space.membership();
     let voters = || membership.members().values().filter(|it| it.part == MemberRole::Voter);
     let is_enough = |missing: &[String]| {
@@ -101,10 +96,10 @@ async fn give_up_lost(space: &Space) {
 
 /// Waits a moment until this node can seal the names of users. Their writes do not depend on that, so keys that have not
 /// come in time are not waited for again.
-pub(crate) async fn provide_for_users(context: &Context, space: &Space) {
+pub(crate) async fn provide_for_users(peers: &Peers, space: &Space) {
     let (subjects, mut why) = (space.subjects(), None);
     for _ in 0..MAX_ATTEMPTS {
-        why = create(context, space, Holders::Quorum).await.err();
+        why = create(peers, space, Holders::Quorum).await.err();
         if subjects.has_keys() || subjects.is_overdue.load(Relaxed) {
             return;
         }

@@ -7,13 +7,13 @@
 use crate::agent::request::{Reply, request};
 use crate::agent::status::State;
 use crate::context::{AgentHandle, Context};
-use crate::stopping;
 use crate::workflows::letters::check_droppable;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_agent_core::Request;
 use synod_api::json::text_of as term_text;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, LetterInfo, LettersRequest, RetriedLetter, error};
 use synod_core::apply::DeadLetter;
 use synod_core::command::Command;

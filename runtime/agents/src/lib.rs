@@ -20,19 +20,17 @@ mod errors;
 mod file_names;
 mod goal;
 mod http;
-mod import;
+pub mod import;
 pub mod invariants;
 mod keys;
 mod letters;
-mod levels;
 mod lifecycle;
 mod live;
 mod load;
 mod log;
-mod metering;
+pub mod metering;
 mod migrate;
 pub mod module_users;
-mod newest;
 mod offline;
 mod pacing;
 mod peers;
@@ -43,7 +41,7 @@ pub mod rebuild;
 mod refusals;
 mod remote;
 mod replies;
-mod resending;
+pub mod resending;
 mod resident;
 mod run_notes;
 pub mod schema;
@@ -51,9 +49,10 @@ mod service;
 mod side;
 mod staging;
 mod subscriptions;
+mod swaps;
 mod task;
 mod thrown;
-mod why;
+pub mod why;
 pub mod workflows;
 
 pub use agenda::pending;
@@ -69,9 +68,9 @@ use context::Context;
 pub use context::capabilities::{Capabilities, Solving};
 pub use context::deployed::Accept;
 pub use context::folders::{DEPLOYED_FOLDER, detached_since};
+use context::goals::SharedGoals;
 pub use effects::topics::Topics;
 use futures_util::future::BoxFuture;
-use futures_util::stream::BoxStream;
 pub use http::check_node_grants;
 pub use letters::Letters;
 pub use lifecycle::drain::Drained;
@@ -84,7 +83,6 @@ pub use offline::{check, replay, scratch};
 pub use program::alias::is_of_rebuild;
 use program::definition::name_of;
 pub use program::{NO_EXPORTS, choice, sources, versions};
-use rebuild::Exchanges;
 pub use rebuild::was_forgotten;
 pub use remote::only_observed;
 pub use replies::Replies;
@@ -94,10 +92,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::thread::available_parallelism;
 use std::time::Duration;
+use swaps::Swaps;
 pub use synod_agent_core::placement::Trust;
-use synod_api::{Code, ErrorBody, GoalsInfo, RunRequest, error};
+use synod_api::{ErrorBody, GoalsInfo, RunRequest};
 use synod_prolog::Template;
 use synod_prolog::frame::Trigger;
+use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -135,8 +135,10 @@ pub struct Agents {
     pub topics: Topics,
     /// The senders that wait for their handlers.
     pub replies: Replies,
-    context: Arc<Context>,
-    exchanges: Exchanges,
+    /// What they share.
+    pub context: Arc<Context>,
+    swaps: Swaps,
+    finish_swap: FinishSwap,
     watchers: Arc<Mutex<placement::Watchers>>,
     /// Permits to load a program, for agents that start with the node.
     load_permits: Arc<Semaphore>,
@@ -144,19 +146,36 @@ pub struct Agents {
     monitor: Option<Arc<Monitor>>,
 }
 
+/// Finishes the swap of an agent with its rebuild, if one has begun. The node may have ended in the middle of one, and then
+/// neither may start before it is decided.
+pub type FinishSwap =
+    for<'a> fn(&'a Agents, &'a Space, &'a str) -> BoxFuture<'a, Result<(), ErrorBody>>;
+
+/// What the agents of a node are run with.
+pub struct Settings {
+    /// The node's name.
+    pub node: String,
+    /// The program that becomes an engine.
+    pub executable: PathBuf,
+    /// The folder that holds the folders of the agents.
+    pub folder: PathBuf,
+    /// Opens sockets that this process may not.
+    pub monitor: Option<Arc<Monitor>>,
+    /// Whose deployments the node runs, and what it grants them.
+    pub accept: Accept,
+    /// How long an orderly stop waits for calls to other systems.
+    pub drain_time: Duration,
+    /// The budget of all engines for goals in bytes, or 0.
+    pub goal_memory: u64,
+}
+
 impl Agents {
-    /// Starts with no agents. The folders of the agents are in `folder`. `goal_memory` is the budget of all
-    /// engines for goals in bytes, or 0.
-    pub fn new(
-        node: String,
-        executable: PathBuf,
-        folder: PathBuf,
-        monitor: Option<Arc<Monitor>>,
-        accept: Accept,
-        drain_time: Duration,
-        goal_memory: u64,
-    ) -> Self {
-        let mut context = Context::new(node, executable, folder, goal_memory);
+    /// Starts with no agents.
+    pub fn new(settings: Settings, finish_swap: FinishSwap) -> Self {
+        let Settings { node, executable, folder, monitor, accept, drain_time, goal_memory } =
+            settings;
+        let goals = SharedGoals::new(goal_memory, side::solve);
+        let mut context = Context::new(node, executable, folder, goals);
         (context.deployed.accept, context.drain_time) = (accept, drain_time);
         let context = Arc::new(context);
         Self {
@@ -164,7 +183,8 @@ impl Agents {
             letters: Letters { context: Arc::clone(&context) },
             topics: Topics { context: Arc::clone(&context) },
             replies: Replies::new(Arc::clone(&context)),
-            exchanges: Exchanges::new(Arc::clone(&context)),
+            swaps: Swaps::default(),
+            finish_swap,
             watchers: Arc::default(),
             load_permits: Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))),
             context,
@@ -175,16 +195,6 @@ impl Agents {
     /// Has senders that wait for a reply wait for an agent that is about to be run, until the result is dropped.
     pub fn expect_agent(&self, run: &RunRequest) -> Arc<Expected> {
         self.context.expected.add(&name_of(run), None, 0)
-    }
-
-    /// Adds, replaces or updates the facts of a body.
-    pub fn import<'a>(
-        &'a self,
-        space: &'a synod_space::Space,
-        query: synod_api::ImportQuery,
-        body: BoxStream<'static, bytes::Bytes>,
-    ) -> BoxFuture<'a, Result<synod_api::ImportedFacts, ErrorBody>> {
-        Box::pin(import::import(&self.context, space, query, body))
     }
 
     /// Returns the permissions that this node gives to deployed agents.
@@ -222,8 +232,4 @@ impl Agents {
         let put = |term| agent.mailbox.put_asked(run, Trigger::Capability { term });
         term.encode().ok().is_none_or(put)
     }
-}
-
-fn stopping() -> ErrorBody {
-    error(Code::Stopping, "the node is going down: ask again when it is up")
 }

@@ -7,11 +7,11 @@ use crate::program::LoadError;
 use crate::program::choice::engine_in;
 use crate::program::deployment::Seen;
 use crate::program::marks::loads;
-use crate::{Agents, stopping};
 use futures_util::future::join_all;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
+use synod_api::stopping;
 use synod_api::{EngineKind, ErrorBody, lock};
 use synod_core::apply::Agent;
 use synod_space::{NotProposed, Space, proposal_error};
@@ -42,11 +42,11 @@ pub async fn users(space: &Space, module: &str) -> Result<Vec<(String, EngineKin
 
 /// Says which agents of this node do not load with the modules as they are now, and why. Their engines go on with the
 /// old versions, but no new engine starts, neither for goals nor after a failover.
-pub async fn failures(agents: &Agents) -> Vec<String> {
-    let mut all = agents.context.agents();
+pub async fn failures(context: &Arc<Context>) -> Vec<String> {
+    let mut all = context.agents();
     // A rebuild loads the versions of the past, and a toplevel keeps its engine.
     all.retain(|it| it.status.is_alive() && it.definition.has_shapes());
-    let found = join_all(all.iter().map(|it| failure(&agents.context, it))).await;
+    let found = join_all(all.iter().map(|it| failure(context, it))).await;
     found.into_iter().flatten().collect()
 }
 

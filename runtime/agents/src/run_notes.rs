@@ -21,7 +21,7 @@ pub(crate) async fn seal_goals(
     }
     let has_users = ops.iter().filter_map(RunNote::in_op).any(|note| RunNote::is_of_user(note));
     if has_users && !space.subjects().has_keys() {
-        Box::pin(provide_for_users(context, space)).await;
+        Box::pin(provide_for_users(&context.peers, space)).await;
     }
     if has_users || space.subjects().is_used() {
         seal(space, ops, destroyed);

@@ -1,8 +1,8 @@
 //! The columns of a space's predicates, for those who show or import facts.
 
-use crate::stopping;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+use synod_api::stopping;
 use synod_api::{ColumnInfo, ErrorBody, RelationInfo};
 use synod_core::invariant::{Definition, stored};
 use synod_core::kb::{Indicator, Kb};

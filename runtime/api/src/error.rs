@@ -51,6 +51,11 @@ impl ErrorBody {
     }
 }
 
+/// The error for a request that the node's shutdown has ended.
+pub fn stopping() -> ErrorBody {
+    error(Code::Stopping, "the node is going down: ask again when it is up")
+}
+
 /// Creates an error.
 pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
     ErrorBody {

@@ -64,7 +64,14 @@ async fn plan_run(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<RunRequest>,
 ) -> Reply<RunPlan> {
-    Ok(Json(node.agents.plan_run(&node.spaces.get(request.space.as_deref())?, request).await?))
+    Ok(Json(
+        synod_agents::resending::plan_run(
+            &node.agents,
+            &node.spaces.get(request.space.as_deref())?,
+            request,
+        )
+        .await?,
+    ))
 }
 
 /// Goes on with a start whose client does not wait, as for a long migration. The agent would stay half started.

@@ -34,7 +34,12 @@ async fn calls(
 ) -> Reply<CallReport> {
     let QueryInSpace(CallsQuery { space, agent, whole }) = query;
     let space = node.spaces.get(space.as_deref())?;
-    let mut report = node.agents.calls(&space, agent.as_deref(), by.as_deref());
+    let mut report = synod_agents::metering::calls(
+        &node.agents.context,
+        &space,
+        agent.as_deref(),
+        by.as_deref(),
+    );
     if whole {
         overview::add_calls(&node, &space, agent.as_deref(), by.as_deref(), &mut report).await;
     }

@@ -25,5 +25,8 @@ async fn import(
     let space = node.spaces.get(query.space.as_deref())?;
     // A body that breaks off is one with too few facts.
     let chunks = body.into_data_stream().scan((), |(), chunk| ready(chunk.ok()));
-    Ok(Json(node.agents.import(&space, query, chunks.boxed()).await?))
+    Ok(Json(
+        synod_agents::import::import(&node.agents.context.peers, &space, query, chunks.boxed())
+            .await?,
+    ))
 }

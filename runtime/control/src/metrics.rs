@@ -255,8 +255,10 @@ fn text(status: &Status, is_ready: bool, node: &Node) -> String {
 /// Adds the calls of exports that this node has served. Counts of 0 are there too, so that `increase` sees the first error.
 fn exports(out: &mut Metrics, node: &Node) {
     let spaces = node.spaces.all();
-    let reports: Vec<_> =
-        spaces.values().map(|it| (it.name(), node.agents.calls(it, None, None))).collect();
+    let reports: Vec<_> = spaces
+        .values()
+        .map(|it| (it.name(), synod_agents::metering::calls(&node.agents.context, it, None, None)))
+        .collect();
     let mut all = Vec::new();
     for (space, report) in &reports {
         let exports = report.exports.iter();

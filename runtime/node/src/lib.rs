@@ -182,13 +182,12 @@ impl Node {
             tracing::warn!("{warning}");
         }
         let monitor = config.monitor;
-        let (name, executable) = (folder.name.clone(), config.executable);
-        let agents = Agents::new(
-            name,
-            executable,
-            folder.agents(),
-            monitor.clone(),
-            Accept {
+        let settings = synod_agents::Settings {
+            node: folder.name.clone(),
+            executable: config.executable,
+            folder: folder.agents(),
+            monitor: monitor.clone(),
+            accept: Accept {
                 members: config.accepts_programs.unwrap_or_default(),
                 cluster: config
                     .cluster
@@ -198,9 +197,12 @@ impl Node {
                 options: config.deployed_options,
                 is_for_tests: config.is_for_tests,
             },
-            config.drain,
-            config.goal_memory.unwrap_or_else(|| memory_limit().map_or(0, |all| all / 4 * 3)),
-        );
+            drain_time: config.drain,
+            goal_memory: config
+                .goal_memory
+                .unwrap_or_else(|| memory_limit().map_or(0, |all| all / 4 * 3)),
+        };
+        let agents = Agents::new(settings, synod_agents::rebuild::finish);
         let parts = parts::parts(config.capabilities, folder.root(), monitor.as_ref());
         for part in &parts {
             let configured = part.configure(&config.settings);

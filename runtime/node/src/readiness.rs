@@ -28,7 +28,7 @@ async fn observe(node: &Node) -> Observed {
     // Again, since only a node that has caught up knows the members.
     let unformed = unformed.or_else(why_unformed);
     let absent_agents = placement::troubles(agents, &open).await;
-    let unloadable_agents = module_users::failures(agents).await;
+    let unloadable_agents = module_users::failures(&agents.context).await;
     Observed {
         is_stopping: node.stop.has_begun(),
         unformed,

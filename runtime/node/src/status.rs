@@ -58,7 +58,7 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
         warnings
             .extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
         warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
-        warnings.extend(module_users::failures(&node.agents).await);
+        warnings.extend(module_users::failures(&node.agents.context).await);
         warnings.extend(synod_agents::datagram_warnings(&node.agents));
         warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
         for agent in &agents {

@@ -33,6 +33,15 @@ impl Space {
         drop(tokio::time::timeout(INDEX_TIMEOUT, raised).await);
     }
 
+    /// Whether it has a level. Waits a moment if it is about to get that.
+    pub async fn has_level(&self, level: Level) -> bool {
+        // No member is known to be older, so the space is new, or this node has only just started.
+        if self.level() < level && self.level_remark().is_none() {
+            self.wait_for_level().await;
+        }
+        self.level() >= level
+    }
+
     /// Fails, with the names of the members to upgrade, if the space does not have a level yet.
     pub fn check_level(&self, needed: Level) -> Result<(), Unavailable> {
         if needed <= self.level() {

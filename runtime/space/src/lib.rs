@@ -28,6 +28,7 @@ mod levels;
 mod links;
 mod low_disk;
 mod mailbox;
+pub mod newest;
 mod observing;
 mod open;
 mod order_thread;

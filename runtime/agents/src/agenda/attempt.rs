@@ -175,7 +175,7 @@ impl Attempts {
         let mut events = self.agent.solve(&self.context, goal).map_err(broken)?;
         let mut answers = Vec::new();
         loop {
-            match events.recv().await.ok_or_else(|| broken(crate::stopping()))? {
+            match events.recv().await.ok_or_else(|| broken(synod_api::stopping()))? {
                 SideEvent::Output(bytes) if !activity.is_sealed => self.agent.log.output(&bytes),
                 SideEvent::Output(_) | SideEvent::More => {}
                 SideEvent::Answers(some) => answers.extend(some),

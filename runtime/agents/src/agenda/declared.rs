@@ -6,11 +6,11 @@
 use super::writer::RETRY_INTERVAL;
 use crate::program::deployment::is_retired;
 use crate::program::marks::schedule_in;
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_agent_core::agenda::declared::{Declared, Planned, Step, difference};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ScheduleChange, error};
 use synod_core::agenda::{BY_DECLARATION, SCHEDULES, author_by};
 use synod_core::apply::{Agent, State};

@@ -6,7 +6,6 @@ use crate::change_reader::Reader;
 use crate::context::AgentHandle;
 use crate::program::Loaded;
 use crate::program::marks::handlers_of;
-use crate::stopping;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
@@ -17,6 +16,7 @@ use synod_agent_core::agenda::in_flight::{
 };
 use synod_agent_core::partitions::Router;
 use synod_agent_core::{Unread, trigger_of};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, UnhandledWork, error};
 use synod_core::agenda::{self, BY_DECLARATION, SCHEDULES, SENDER, author_by, owner_in, result_in};
 use synod_core::apply::{Effect, State};

@@ -2,10 +2,10 @@
 //! a cancelled schedule for ever.
 
 use super::writer::Writer;
-use crate::stopping;
 use bytes::Bytes;
 use synod_agent_core::agenda::{Activity, note};
 use synod_api::json::text_of;
+use synod_api::stopping;
 use synod_api::{
     Code, ErrorBody, Pending, PendingEntry, PendingKind, PendingRequest, error, rfc3339,
 };

@@ -2,13 +2,13 @@
 
 use super::{declared, in_flight};
 use crate::context::AgentHandle;
-use crate::newest::second_level;
 use crate::program::marks::handlers_of;
 use crate::program::{LoadError, Loaded};
 use std::sync::Arc;
 use synod_agent_core::agenda::in_flight::{Head, lost_heads};
 use synod_api::{Code, ErrorBody};
 use synod_core::level::Level;
+use synod_space::newest::second_level;
 
 /// The claim of an agent for a program, which may be the one that it had.
 pub(crate) struct ProgramChange {

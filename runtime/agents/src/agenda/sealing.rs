@@ -2,9 +2,9 @@
 //! sealed keys, so the space refuses those keys until this is done.
 
 use super::writer::RETRY_INTERVAL;
-use crate::stopping;
 use std::collections::BTreeSet;
 use synod_agent_core::agenda::{MAX_TAKEN, note};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::agenda;
 use synod_core::command::{Draft, Op};

@@ -87,7 +87,7 @@ pub(crate) async fn open_call(
         goal.context.caller = Some(caller(own_role(&here.space, &context.node)));
         here.solve(context, goal).map_err(|why| system_error(why.message))?
     } else {
-        let Some((net, mut locations)) = locate(context, &callee, None, rights).await else {
+        let Some((net, mut locations)) = locate(&context.peers, &callee, None, rights).await else {
             return Err(match goal.reports.rebuild {
                 Some(rebuild) => rebuild.refuse(&callee),
                 None => existence_error("agent", Term::atom(callee)),
@@ -101,7 +101,11 @@ pub(crate) async fn open_call(
             locations.retain(|it| it.space == own);
             space = Some(engine.space.name().to_owned());
         }
-        remote::solve(context, (net, locations), RemoteGoal { agent: callee.clone(), space, goal })
+        remote::solve(
+            &context.peers,
+            (net, locations),
+            RemoteGoal { agent: callee.clone(), space, goal },
+        )
     };
     // With a chunk, the program has said how many answers it wants at a time.
     Ok(OpenCall::new(events, timeout, step, callee, chunk == 0))
@@ -166,7 +170,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
     let stands_by = |record: &Record| record.agents.iter().any(|it| it.name == agent && !it.runs);
     let end = Instant::now() + patience;
     while context.running_agent(agent).is_none() && Instant::now() < end {
-        let found = locate(context, agent, None, rights).await;
+        let found = locate(&context.peers, agent, None, rights).await;
         if found.is_some_and(|(_, locations)| locations.iter().any(|it| is_connected(&it.place))) {
             return;
         }
@@ -174,7 +178,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
         if !is_here && !net.nodes_where(stands_by).iter().any(is_connected) {
             return;
         }
-        context.locations.forget(agent);
+        context.peers.locations.forget(agent);
         sleep(TAKEOVER_INTERVAL).await;
     }
 }

@@ -170,7 +170,7 @@ pub(crate) async fn instances(
     names.retain(|name| rights.cover_agent(name));
     if names.is_empty() {
         let is_known = context.running_agent_for(&agent, rights).is_some()
-            || locate(context, &agent, None, rights).await.is_some();
+            || locate(&context.peers, &agent, None, rights).await.is_some();
         names.extend(is_known.then_some(agent));
     }
     Term::List(names.into_iter().map(Term::atom).collect())

@@ -5,29 +5,21 @@ use crate::context::Context;
 use crate::engine::Engine;
 use crate::engine::outside_lock::OutsideLock;
 use crate::errors::{no_outside, not_newest, resource_error_term, system_error};
-use std::fmt::Display;
+use crate::program::outside_answers::{FUNCTOR, find_in};
 use std::time::Duration;
-use synod_core::apply::{Goal, State};
 use synod_core::command::{OnCommit, Op};
-use synod_core::kb::{End, Indicator};
+use synod_core::kb::End;
 use synod_core::transaction::Draft;
 use synod_space::{Committed, NotProposed, Space, Unavailable, commit_or_find};
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
 
-/// The functor of the facts: `once_outside(Key, Agent, Goal)`.
-const FUNCTOR: &str = "once_outside";
 /// How long an answer may wait for a quorum. The other system has done its part, so this is worth some patience.
 const KEEP_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long beyond the engine's time limit a goal may wait for a quorum. An error would cost the event, but an engine
 /// that dies does not.
 const PATIENCE: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The predicate of the answers. It belongs to no agent, so a rebuild neither writes nor exchanges it.
-pub(crate) fn predicate() -> Indicator {
-    Indicator::new(FUNCTOR, 3)
-}
 
 /// Returns `done(Goal)` if the answer of an agent's goal is known, or `none`.
 pub(crate) async fn known(
@@ -129,29 +121,8 @@ pub(crate) async fn keep(
     }
 }
 
-/// Returns `done(Goal)` if the answer is known in a state that a replay has reached, or an error.
-pub(crate) fn known_in(state: &mut State, agent: &str, key: &[u8]) -> Result<Term, Term> {
-    let found = find_in(state, agent, key)?;
-    found.map(|goal| Term::structure("done", [goal])).ok_or_else(|| no_outside(key))
-}
-
 async fn find(space: &Space, agent: &str, key: &[u8]) -> Result<Option<Term>, Term> {
     let (agent, key) = (agent.to_owned(), key.to_vec());
     let look = space.read_state_mut(move |state| find_in(state, &agent, &key));
     look.await.unwrap_or_else(|| Err(not_newest(space)))
-}
-
-/// Returns the solved goal that is known under a key.
-fn find_in(state: &mut State, agent: &str, key: &[u8]) -> Result<Option<Term>, Term> {
-    let failed = |why: &dyn Display| system_error(why.to_string());
-    let key = Term::decode_spelled(key).map_err(|e| failed(&e))?;
-    let pattern = Term::structure(FUNCTOR, [key, Term::atom(agent), Term::Var(0)]);
-    let goal = Goal::new(pattern).map_err(|e| failed(&e))?;
-    let found = state.read(&goal, 1, usize::MAX).map_err(|e| failed(&e))?;
-    let Some(Ok(Term::Compound(_, args))) =
-        found.facts.first().map(|fact| Term::decode_spelled(fact))
-    else {
-        return Ok(None);
-    };
-    Ok(args.into_iter().nth(2))
 }

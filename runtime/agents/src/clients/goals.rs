@@ -89,7 +89,7 @@ impl Goals {
         let Some(agent) = request.agent.clone() else { return Err(unknown) };
         check_elsewhere(&request)?;
         let (space, rights) = (request.space.as_deref(), Rights::Own);
-        let Some(found) = locate(&self.context, &agent, space, &rights).await else {
+        let Some(found) = locate(&self.context.peers, &agent, space, &rights).await else {
             let net = self.context.net().filter(|_| self.context.agent(&agent).is_none());
             let net = net.filter(|_| scope_of(request.visitor.as_ref()).is_none());
             let node = net.and_then(|net| net.node_running(&agent));
@@ -107,7 +107,7 @@ impl Goals {
         // Unless the client requests each answer, the goal goes on as soon as one is forwarded.
         let own_step = goal.step.is_none().then(|| Arc::clone(goal.step.insert(Arc::default())));
         let circumstances = Circumstances::of(&goal, None, wants_terms);
-        let events = remote::solve(&self.context, found, RemoteGoal { agent, space, goal });
+        let events = remote::solve(&self.context.peers, found, RemoteGoal { agent, space, goal });
         Ok(forward(events, own_step, circumstances))
     }
 

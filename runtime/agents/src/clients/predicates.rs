@@ -3,8 +3,8 @@
 use super::goals::Goals;
 use crate::goal::frames::argument;
 use crate::goal::{Goal, GoalContext, SideEvent};
-use crate::stopping;
 use futures_util::future::BoxFuture;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, PredicateInfo, error};
 use synod_prolog::frame::Answer;
 use synod_term::Term;

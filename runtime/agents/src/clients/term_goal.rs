@@ -41,9 +41,10 @@ impl Goals {
                 (Err(unknown), None) => return Err(unknown),
                 (Err(unknown), Some(agent)) => {
                     let found =
-                        locate(&self.context, &agent, space.as_deref(), &goal.context.rights).await;
+                        locate(&self.context.peers, &agent, space.as_deref(), &goal.context.rights)
+                            .await;
                     let remote = RemoteGoal { agent, space, goal };
-                    remote::solve(&self.context, found.ok_or(unknown)?, remote)
+                    remote::solve(&self.context.peers, found.ok_or(unknown)?, remote)
                 }
             };
             Ok(TermGoal { events, step, waiting: VecDeque::new() })

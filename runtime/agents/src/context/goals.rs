@@ -1,6 +1,6 @@
 //! The state machine for the goals of all agents, and what stands behind its numbers. `side` drives it.
 
-use super::AgentHandle;
+use super::{AgentHandle, Context};
 use crate::agent::meter::Call;
 use crate::engine::side_engines::SideEngines;
 use crate::goal::{Goal, SideEvent};
@@ -8,10 +8,17 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::thread::available_parallelism;
 use synod_agent_core::goals::{self, AgentId, EngineId, GoalId, Interruption, RunId, Settings};
+use synod_api::ErrorBody;
 use synod_net::Rights;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
+/// Solves a goal of an agent. Goals nest: the engine that solves one may call another agent. So the code that answers engines
+/// needs the code that runs them, and gets it as this function.
+pub(crate) type Solve =
+    fn(&AgentHandle, &Arc<Context>, Goal) -> Result<mpsc::Receiver<SideEvent>, ErrorBody>;
+
 pub(crate) struct SharedGoals {
+    pub(super) solve: Solve,
     state: Mutex<GoalState>,
     /// Wakes the task that lets the state machine decide.
     pub(crate) woken: Arc<Notify>,
@@ -48,7 +55,7 @@ pub(crate) struct EngineProcess {
 
 impl SharedGoals {
     /// `max_memory` is the budget of all engines for goals in bytes, or 0.
-    pub(crate) fn new(max_memory: u64) -> Self {
+    pub(crate) fn new(max_memory: u64, solve: Solve) -> Self {
         let settings = Settings::new(available_parallelism().map_or(2, usize::from), max_memory);
         let state = GoalState {
             machine: goals::Goals::new(settings),
@@ -58,7 +65,7 @@ impl SharedGoals {
             engines: BTreeMap::new(),
             is_driven: false,
         };
-        Self { state: Mutex::new(state), woken: Arc::default() }
+        Self { solve, state: Mutex::new(state), woken: Arc::default() }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, GoalState> {

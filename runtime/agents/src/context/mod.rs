@@ -18,13 +18,11 @@ use crate::agent::udp_group::{Group, Groups};
 use crate::begun::{Begun, ExpectedAgents};
 use crate::engine::outside_lock::OutsideLocks;
 use crate::engine::side_engines::SideEngines;
+use crate::goal::{Goal, SideEvent};
 use crate::log::{AgentLog, level_name};
 use crate::pacing::Paces;
-use crate::peers::lookup::KnownLocations;
-use crate::peers::outbox::Outbox;
-use crate::peers::stream::IdleStreams;
+use crate::peers::Peers;
 use crate::program::definition::Definition;
-use crate::stopping;
 use crate::subscriptions::readers::Live;
 use capabilities::Capabilities;
 use folders::Folders;
@@ -32,9 +30,11 @@ use goals::SharedGoals;
 use listeners::Listeners;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use synod_agent_core::partitions::Seats;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error, lock};
 use synod_net::{Net, Rights};
 use synod_prolog::Template;
@@ -51,7 +51,7 @@ pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(60);
 const START_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What all agents of a node share.
-pub(crate) struct Context {
+pub struct Context {
     /// The node's name.
     pub(crate) node: String,
     /// What engines are copied from.
@@ -73,20 +73,14 @@ pub(crate) struct Context {
     pub(crate) topics_changed: Arc<Notify>,
     /// What agents have lately answered by UDP.
     pub(crate) echoes: Echoes,
-    /// Messages to agents of other nodes.
-    pub(crate) outbox: Outbox,
-    /// Streams to other nodes for the next calls.
-    pub(crate) call_streams: Arc<IdleStreams>,
-    /// Where agents of other nodes were found.
-    pub(crate) locations: Arc<KnownLocations>,
+    /// The ways to agents of other nodes.
+    pub peers: Peers,
     /// The goals of all agents.
     pub(crate) goals: SharedGoals,
     /// The agents between the exchange with their rebuilds and their next start. Goals wait for that.
     pub(crate) exchanging: watch::Sender<BTreeSet<String>>,
     /// Goals whose answers are kept up to date.
     pub(crate) live: Live,
-    /// The network, once this node takes part in it.
-    pub(crate) net: OnceLock<Weak<Net>>,
     pub(crate) capabilities: OnceLock<Arc<dyn Capabilities>>,
     agents: Mutex<BTreeMap<String, AgentHandle>>,
     /// The spaces whose agents are being ended, since they are about to be closed.
@@ -122,10 +116,11 @@ impl Context {
         node: String,
         executable: PathBuf,
         folder: PathBuf,
-        goal_memory: u64,
+        goals: SharedGoals,
     ) -> Self {
         let (agents, is_stopping) = (Mutex::default(), watch::Sender::new(false));
         Self {
+            peers: Peers::new(node.clone()),
             node,
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
@@ -140,12 +135,8 @@ impl Context {
             listeners: Listeners::default(),
             topics_changed: Arc::default(),
             echoes: Echoes::default(),
-            outbox: Outbox::default(),
-            call_streams: Arc::default(),
-            locations: Arc::default(),
-            goals: SharedGoals::new(goal_memory),
+            goals,
             live: Live::default(),
-            net: OnceLock::new(),
             capabilities: OnceLock::new(),
             agents,
             closing: Mutex::default(),
@@ -258,7 +249,7 @@ impl Context {
     }
 
     pub(crate) fn net(&self) -> Option<Arc<Net>> {
-        self.net.get().and_then(Weak::upgrade)
+        self.peers.net()
     }
 
     /// Returns an agent that runs here, by its name or by `NAME@NODE`.
@@ -330,6 +321,23 @@ impl AgentHandle {
             topics,
             ..self.clone()
         }
+    }
+
+    /// Solves a goal, unless this node's state may not be read. Dropping the receiver ends the goal.
+    pub(crate) fn solve(
+        &self,
+        context: &Arc<Context>,
+        goal: Goal,
+    ) -> Result<mpsc::Receiver<SideEvent>, ErrorBody> {
+        (context.goals.solve)(self, context, goal)
+    }
+
+    /// Ends all engines that wait for a goal, and those that work when they are done.
+    pub(crate) fn drop_warm(&self) {
+        let mut warm = self.side_engines.warm();
+        self.side_engines.replacements.fetch_add(1, Ordering::SeqCst);
+        warm.clear();
+        lock(&self.side_engines.past).clear();
     }
 
     /// Returns the status that has the counters of all of the agent's engines.

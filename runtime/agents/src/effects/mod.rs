@@ -71,7 +71,9 @@ async fn send(
         return Ok(());
     }
     let (net, locations) =
-        locate(context, to, None, rights).await.ok_or("no such agent is known")?;
+        locate(&context.peers, to, None, rights).await.ok_or("no such agent is known")?;
     // There is at least one.
-    locations.first().map_or(Ok(()), |location| context.outbox.send(&net, location, to, from, term))
+    locations
+        .first()
+        .map_or(Ok(()), |location| context.peers.outbox.send(&net, location, to, from, term))
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod contention;
 pub(crate) mod outside_lock;
+pub(crate) mod sealed;
 pub(crate) mod side_engines;
 
 use crate::agent::outside_calls::{CallUnderWay, Caller, OutsideCalls};

@@ -4,17 +4,17 @@ use super::present::Present;
 use super::record::{self, Record};
 use super::rows::Rows;
 use super::shapes::{self, MAX_NAMED};
-use crate::newest::catch_up;
 use crate::staging::batches::{self, Batch, MAX_ATTEMPTS, MAX_BYTES};
 use crate::staging::{Guard, Hold};
-use crate::stopping;
 use std::collections::BTreeSet;
 use std::mem::take;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Draft, Op};
 use synod_core::kb::End;
 use synod_core::{invariant, spellings};
 use synod_space::Space;
+use synod_space::newest::catch_up;
 use synod_term::spelling::is_spelled;
 
 /// The size of the facts by which a corrected or grown file is recognised.

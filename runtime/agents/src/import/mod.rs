@@ -9,19 +9,29 @@ mod revision;
 mod rows;
 mod shapes;
 
-use crate::context::Context;
-use crate::newest::catch_up;
+use crate::peers::Peers;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use rows::Rows;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_space::Space;
+use synod_space::newest::catch_up;
 
 const MAX_ID_BYTES: usize = 64;
 
 /// Writes the facts of a body as the query's mode says.
-pub(crate) async fn import(
-    context: &Context,
+pub fn import<'a>(
+    peers: &'a Peers,
+    space: &'a Space,
+    query: ImportQuery,
+    body: BoxStream<'static, Bytes>,
+) -> BoxFuture<'a, Result<ImportedFacts, ErrorBody>> {
+    Box::pin(write(peers, space, query, body))
+}
+
+async fn write(
+    peers: &Peers,
     space: &Space,
     query: ImportQuery,
     body: BoxStream<'static, Bytes>,
@@ -39,7 +49,7 @@ pub(crate) async fn import(
     match query.mode {
         ImportMode::New | ImportMode::Missing => addition::add(space, query, rows).await,
         ImportMode::Replace | ImportMode::Update => {
-            revision::revise(context, space, &query, rows).await
+            revision::revise(peers, space, &query, rows).await
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The facts that a space has already, as an import compares them with its rows.
 
 use crate::staging::{Row, blocking};
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_core::kb::Indicator;
 use synod_space::Space;
 use synod_term::spelling::normal;

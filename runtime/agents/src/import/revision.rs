@@ -6,20 +6,19 @@
 use super::difference::{Difference, Key};
 use super::rows::Rows;
 use super::{present, shapes};
-use crate::context::Context;
-use crate::levels::has_level;
 use crate::load::subjects::declare_subjects;
-use crate::newest::catch_up;
+use crate::peers::Peers;
+use crate::schema;
 use crate::staging::batches::{self, Batch, MAX_BYTES, MAX_FACTS};
 use crate::staging::scratch::{self, Sweep};
 use crate::staging::{
     self, Guard, Hold, Old, Plan, Row, Stage, Unexchanged, Watch, blocking, disturbed,
 };
-use crate::{schema, stopping};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::sync::Arc;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, ImportMode, ImportQuery, ImportedFacts, error};
 use synod_core::command::{Exchange, MAX_DECLARATIONS, Op};
 use synod_core::invariant;
@@ -28,6 +27,7 @@ use synod_core::level::Level;
 use synod_core::migration::marks;
 use synod_core::subject::FORGOTTEN;
 use synod_space::Space;
+use synod_space::newest::catch_up;
 use synod_store::past::is_bookkeeping;
 use synod_term::{shape, spelling};
 
@@ -41,7 +41,7 @@ const MAX_ATTEMPTS: usize = 10;
 
 /// Makes the facts agree with the rows.
 pub(super) async fn revise(
-    context: &Context,
+    peers: &Peers,
     space: &Space,
     query: &ImportQuery,
     mut rows: Rows,
@@ -53,7 +53,7 @@ pub(super) async fn revise(
     let key = key_of(space, query, predicates).await?.map(Arc::new);
     let hold = scratch::hold(space).writing(predicates);
     let mut revision =
-        Revision { context, space, predicates, rows: Arc::new(all), key, began, is_check, hold };
+        Revision { peers, space, predicates, rows: Arc::new(all), key, began, is_check, hold };
     let mut attempts = 1;
     let done = loop {
         match revision.attempt().await {
@@ -138,7 +138,7 @@ async fn receive(space: &Space, rows: &mut Rows) -> Result<(ByPredicate, bool), 
 }
 
 struct Revision<'a> {
-    context: &'a Context,
+    peers: &'a Peers,
     space: &'a Space,
     predicates: &'a BTreeSet<Indicator>,
     rows: Arc<ByPredicate>,
@@ -181,7 +181,7 @@ impl Revision<'_> {
             return Ok(difference);
         }
         // The watches and rebuilds of an older member would miss the exchange.
-        if !has_level(space, Level::THIRD).await {
+        if !space.has_level(Level::THIRD).await {
             let why = "replacements and updates of this size need feature level 3: upgrade all members of the space, see `synod space members`";
             return Err(error(Code::Refused, why));
         }
@@ -265,7 +265,7 @@ impl Revision<'_> {
         let (space, stage) = (self.space, Stage::scratch());
         let known: Vec<_> = self.predicates.iter().cloned().collect();
         let sealed = stage.subjects(space, &known);
-        declare_subjects(self.context, space, &sealed).await.map_err(|e| e.body())?;
+        declare_subjects(self.peers, space, &sealed).await.map_err(|e| e.body())?;
         let staged = |of: &Indicator, fact: &Bytes| {
             let fact = shape::renamed(fact, &stage.name(&of.name)).unwrap_or_default();
             Op::Assert { end: End::Last, fact: fact.into() }

@@ -1,8 +1,8 @@
 //! Why facts cannot be imported after a migration, and which ones no program would see.
 
-use crate::stopping;
 use std::collections::BTreeSet;
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::migration::applied;

@@ -16,6 +16,7 @@ use crate::context::AgentHandle;
 use crate::file_names::as_original;
 use crate::load::beginning;
 use crate::log::AgentLog;
+use crate::peers::releases::check_members;
 use crate::program::definition::{Definition, definition_of};
 use crate::program::{LoadError, describe, warning};
 use crate::task::{self, HALTED};
@@ -95,7 +96,7 @@ impl Agents {
         }
         let begins_at = match &run.from {
             Some(from) => {
-                beginning::check_members(&self.context, &space)?;
+                check_members(&self.context.peers, &space)?;
                 Some(beginning::find(&space, from).await?)
             }
             None => None,
@@ -208,7 +209,7 @@ impl Agents {
 
     pub(crate) async fn stop_for(&self, name: &str, release: Release) -> Result<(), ErrorBody> {
         // A swap would start the agent again.
-        self.exchanges.wait_for_swap(name).await;
+        self.swaps.wait_for_swap(name).await;
         self.context.find(name)?;
         // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
         // its agent is the one that ends here. That may save its definition once more, and an error is told below.

@@ -190,7 +190,7 @@ impl LiveGoal {
                 Some(SideEvent::Failed(why)) => {
                     return failed(why);
                 }
-                None => return failed(crate::stopping()),
+                None => return failed(synod_api::stopping()),
             };
             answers.extend(found.into_iter().map(|answer| {
                 let found = self::found(answer);

@@ -76,7 +76,7 @@ pub(crate) async fn first(
                 return Ok((added.into_iter().map(|it| it.answer.text).collect(), index));
             }
             Ok(Some(News::Error(why))) => return Err(why),
-            Ok(None) => return Err(crate::stopping()),
+            Ok(None) => return Err(synod_api::stopping()),
             Err(_) if is_cut_off(&agent.space) => return Ok((Vec::new(), 0)),
             _ => {}
         }

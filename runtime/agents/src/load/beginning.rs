@@ -1,6 +1,5 @@
 //! Where in the log a new agent begins.
 
-use crate::context::Context;
 use crate::program::definition::Definition;
 use crate::program::{LoadError, Loaded, warning};
 use synod_api::clock::unix_micros;
@@ -8,7 +7,6 @@ use synod_api::{Code, ErrorBody, Problem, REBUILD_SUFFIX, RunRequest, error};
 use synod_core::apply::Outcome;
 use synod_core::command::{Command, Origin, Record, Rewind, Transaction};
 use synod_core::kb::{Indicator, Position};
-use synod_net::HISTORY_SINCE;
 use synod_space::{Ended, Space};
 use synod_store::past::{At, PastError};
 
@@ -31,7 +29,7 @@ pub(crate) async fn find(space: &Space, from: &str) -> Result<Position, ErrorBod
             at @ At::Time(_) => {
                 let past = space.past().await.map_err(|e| e.body())?;
                 let found = tokio::task::spawn_blocking(move || past.place_at(at)).await;
-                let found = found.map_err(|_| crate::stopping())?;
+                let found = found.map_err(|_| synod_api::stopping())?;
                 // What was done at that very time counts as before it.
                 found.map_err(|e| e.body())?.index + 1
             }
@@ -111,42 +109,6 @@ pub(crate) async fn warning_of_twin(
 fn written_facts(loaded: &Loaded) -> Vec<Indicator> {
     let declared = loaded.declared.iter().map(|it| it.predicate.clone());
     declared.filter(|of| loaded.written.contains(&format!("{}/{}", of.name, of.arity))).collect()
-}
-
-/// Returns the members of a space that run an earlier release, which would refuse commands of this version of the
-/// protocol, or that cannot be asked.
-fn old_members(context: &Context, space: &Space, version: u16) -> Vec<String> {
-    let membership = space.membership();
-    let others = membership.members().values().filter(|member| member.node != context.node);
-    let net = context.net();
-    others
-        .filter(|member| net.as_ref().is_none_or(|net| !net.speaks(&member.peer, version)))
-        .map(|member| member.node.clone())
-        .collect()
-}
-
-/// Whether all members and observers of a space are known to speak this version of the protocol.
-pub(crate) fn all_speak(context: &Context, space: &Space, version: u16) -> bool {
-    let net = context.net();
-    let observers = net.as_ref().map(|net| net.observers_of(&space.id())).unwrap_or_default();
-    let speaks = |peer: &[u8]| net.as_ref().is_some_and(|net| net.speaks(peer, version));
-    old_members(context, space, version).is_empty()
-        && observers.iter().all(|(_, peer, _)| speaks(peer))
-}
-
-/// Returns an error if a member of the space runs an earlier release, which would refuse commands that others apply.
-pub(crate) fn check_members(context: &Context, space: &Space) -> Result<(), ErrorBody> {
-    let old = old_members(context, space, HISTORY_SINCE);
-    if old.is_empty() {
-        return Ok(());
-    }
-    let text = format!(
-        "all members of the space {} must support this operation, but {} cannot be asked: start \
-         those members with this release of Synod, or remove them",
-        space.name(),
-        old.join(", ")
-    );
-    Err(error(Code::Unreachable, text))
 }
 
 /// Moves the cursor of an agent that was claimed just now. The command precedes those that the agent numbers from 1.

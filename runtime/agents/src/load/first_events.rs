@@ -3,9 +3,10 @@
 //! The first claim puts the cursor at the claim's own index. Before the agent handles anything, its holder moves the cursor
 //! back to where the `run` or `deploy` began. If the holder dies in between, the next one does that.
 
-use super::beginning::{check_members, rewind};
+use super::beginning::rewind;
 use crate::begun::{Begun, log_time};
 use crate::context::{AgentHandle, Context};
+use crate::peers::releases::check_members;
 use crate::program::LoadError;
 use crate::program::deployment::Seen;
 use std::ops::Range;
@@ -67,7 +68,7 @@ impl FirstEvents {
         }
         // Version 0.1.0 would refuse the command that the other members apply.
         if space.level() == Level::FIRST
-            && let Err(why) = check_members(context, space)
+            && let Err(why) = check_members(&context.peers, space)
         {
             let text = format!(
                 "the agent begins at index {}, without the events sent while it started: {}",

@@ -13,6 +13,7 @@ use crate::agent::webhooks::secrets_of;
 use crate::ask;
 use crate::context::{AgentHandle, Context};
 use crate::dialects::{check_datagram_forms, has_dialects, key_rule_of};
+use crate::engine::sealed::sealed_of;
 use crate::engine::{Engine, EngineError};
 use crate::errors::resource_error;
 use crate::goal::frames::problems;
@@ -31,7 +32,7 @@ pub(crate) use source::{hash_of, next_hash};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use subjects::{sealed_of, subjects_of};
+use subjects::subjects_of;
 use synod_agent_core::agenda::in_flight::Head;
 use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, Letters, Problem, error, lock};
@@ -134,7 +135,7 @@ pub(crate) async fn declare_subjects_of(
     if subjects::has_new(&handle.space, &subjects) {
         reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
     }
-    subjects::declare_subjects(context, &handle.space, &subjects).await
+    subjects::declare_subjects(&context.peers, &handle.space, &subjects).await
 }
 
 /// Starts an engine of an agent, and waits until it has loaded the program, whose subjects are still to be declared.
@@ -276,7 +277,7 @@ pub(crate) async fn load_past(
 ) -> Result<Engine, LoadError> {
     let (definition, space) = (&handle.definition, &handle.space);
     let role = Role::Side { agent: definition.name.clone(), lasting: false };
-    let start = definition.start(role, context, space, Some(base), index);
+    let start = first_frame(definition, role, context, space, Some(base), index);
     Ok(load_accepted(context, handle, start, Some(index)).await?.0)
 }
 
@@ -309,7 +310,10 @@ async fn start_at_present(
     role: Role,
 ) -> Result<(Start, synod_space::Base), LoadError> {
     let base = space.base().await.map_err(LoadError::NoBase)?;
-    Ok((definition.start(role, context, space, base.path.as_deref(), space.feed().applied()), base))
+    Ok((
+        first_frame(definition, role, context, space, base.path.as_deref(), space.feed().applied()),
+        base,
+    ))
 }
 
 async fn load_once(
@@ -508,41 +512,39 @@ fn mode_of(mode: frame::Mode) -> Mode {
     }
 }
 
-impl Definition {
-    /// Returns the first frame for an engine of this agent.
-    pub(crate) fn start(
-        &self,
-        role: Role,
-        context: &Context,
-        space: &Space,
-        base: Option<&Path>,
-        at: u64,
-    ) -> Start {
-        let text = |path: &Path| path.to_string_lossy().into_owned();
-        let (options, folder) = (&self.options, context.folders.of(&self.name));
-        Start {
-            version: frame::VERSION,
-            role,
-            node: context.node.clone(),
-            space: self.space.clone(),
-            program: text(&self.program),
-            files: Vec::new(),
-            modules: text(&folder.join("modules")),
-            base: base.map(text),
-            at,
-            limits: Limits {
-                time_ms: options.max_time_ms,
-                memory_bytes: self.max_memory(),
-                inferences: options.max_inferences,
-            },
-            copy_after: if options.copies { COPY_AFTER } else { 0 },
-            evaluates: options.copies,
-            letters: options.letters == Letters::Errors,
-            alias: options.rebuild.as_ref().map(alias),
-            subjects: sealed_of(space.subjects()),
-            swi: None,
-            sandbox: sandbox(options, context, space),
-        }
+/// Returns the first frame for an engine of an agent.
+fn first_frame(
+    definition: &Definition,
+    role: Role,
+    context: &Context,
+    space: &Space,
+    base: Option<&Path>,
+    at: u64,
+) -> Start {
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    let (options, folder) = (&definition.options, context.folders.of(&definition.name));
+    Start {
+        version: frame::VERSION,
+        role,
+        node: context.node.clone(),
+        space: definition.space.clone(),
+        program: text(&definition.program),
+        files: Vec::new(),
+        modules: text(&folder.join("modules")),
+        base: base.map(text),
+        at,
+        limits: Limits {
+            time_ms: options.max_time_ms,
+            memory_bytes: definition.max_memory(),
+            inferences: options.max_inferences,
+        },
+        copy_after: if options.copies { COPY_AFTER } else { 0 },
+        evaluates: options.copies,
+        letters: options.letters == Letters::Errors,
+        alias: options.rebuild.as_ref().map(alias),
+        subjects: sealed_of(space.subjects()),
+        swi: None,
+        sandbox: sandbox(options, context, space),
     }
 }
 

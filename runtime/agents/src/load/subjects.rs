@@ -1,9 +1,9 @@
 //! Tells a space which facts and events of a program name subjects, before the program writes any of them.
 
-use super::beginning::check_members;
 use crate::agenda::sealing::seal_agenda;
-use crate::context::Context;
 use crate::keys::{self, Holders};
+use crate::peers::Peers;
+use crate::peers::releases::check_members;
 use crate::program::alias::prefix;
 use crate::program::definition::Definition;
 use crate::program::{LoadError, Loaded};
@@ -16,8 +16,8 @@ use synod_core::invariant::exemption;
 use synod_core::kb::{End, Fact, Indicator};
 use synod_core::subject::{DECLARED, Declared, SealError};
 use synod_core::transaction::Draft;
-use synod_prolog::frame::{self, SealedFacts};
-use synod_space::{Committed, NotProposed, Space, SpaceSubjects, commit_draft};
+use synod_prolog::frame;
+use synod_space::{Committed, NotProposed, Space, commit_draft};
 use synod_term::Term;
 use tokio::time::sleep;
 
@@ -41,7 +41,7 @@ fn is_known(declared: &Declared, of: &frame::Declaration) -> bool {
 
 /// Declares what names subjects, and seals the facts from before. Returns whether the space did not know it.
 pub(crate) async fn declare_subjects(
-    context: &Context,
+    peers: &Peers,
     space: &Space,
     subjects: &[frame::Declaration],
 ) -> Result<bool, LoadError> {
@@ -64,9 +64,9 @@ pub(crate) async fn declare_subjects(
         }
         if !space.subjects().has_keys() {
             if !space.subjects().awaits_keys() {
-                check_members(context, space).map_err(|e| LoadError::NotClaimed(e.message))?;
+                check_members(peers, space).map_err(|e| LoadError::NotClaimed(e.message))?;
             }
-            keys::create(context, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
+            keys::create(peers, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
         }
         if !space.subjects().has_keys() {
             // Another member has them.
@@ -202,23 +202,4 @@ fn facts_until(state: &State, of: &Indicator, last: u64, max: usize) -> Vec<(i64
         fact.id.index <= last && (bytes <= MAX_SEALED_BYTES || bytes == fact.bytes.len())
     };
     facts.take_while(fits).take(max).map(|(order, fact)| (order, fact.bytes)).collect()
-}
-
-/// Returns what an engine has to know of the sealed facts in a base.
-pub(crate) fn sealed_of(subjects: &SpaceSubjects) -> Option<SealedFacts> {
-    if !subjects.is_used() {
-        return None;
-    }
-    // Read first, so that no later change is missed.
-    let changes = subjects.changes();
-    Some(sealed_facts(&subjects.declared(), changes))
-}
-
-/// The same, of a state that does not change any more.
-pub(crate) fn sealed_facts(declared: &Declared, changes: u64) -> SealedFacts {
-    let predicate =
-        |of: &Indicator| frame::Predicate { name: of.name.to_string(), arity: of.arity };
-    let predicates = declared.all().map(|(of, _)| predicate(of)).collect();
-    let arguments = declared.all().map(|(_, arguments)| arguments.to_vec()).collect();
-    SealedFacts { predicates, arguments, changes }
 }

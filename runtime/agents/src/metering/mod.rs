@@ -5,7 +5,6 @@
 
 mod named;
 
-use crate::Agents;
 use crate::agent::meter::{Call, Meter, Outcome, Sample, Via};
 use crate::context::{AgentHandle, Context};
 use crate::file_names::as_original;
@@ -158,24 +157,27 @@ fn sample(agent: &AgentHandle, call: &Call, meter: &Meter, message: &str) -> Sam
     Sample { message, destroyed: call.destroyed, ..Sample::default() }
 }
 
-impl Agents {
-    /// Returns the calls that this node has served for the agents of a space, or for one of them.
-    pub fn calls(&self, space: &Space, only: Option<&str>, by: Option<&Visitor>) -> CallReport {
-        let mut all = CallReport { time: unix_micros(), ..CallReport::default() };
-        let destroyed = Some(space.subjects()).filter(|it| !it.is_used()).map(|it| it.destroyed());
-        // Messages may quote the inputs of calls, which the log of the space keeps from tokens, too.
-        let sees_inputs = by.is_none_or(|it| matches!(it.credential, Credential::Member(_)));
-        for agent in self.context.agents().iter().filter(|it| it.space.is(space)) {
-            let (name, exports) = (&agent.definition.name, agent.status.routes());
-            let meters = exports.meters.iter().filter(|_| only.is_none_or(|it| it == name));
-            all.add(CallReport {
-                exports: meters.clone().map(|it| it.calls(name, all.time)).collect(),
-                failures: meters
-                    .flat_map(|it| it.failures(name, &self.context.node, destroyed, sees_inputs))
-                    .collect(),
-                ..CallReport::default()
-            });
-        }
-        all
+/// Returns the calls that this node has served for the agents of a space, or for one of them.
+pub fn calls(
+    context: &Context,
+    space: &Space,
+    only: Option<&str>,
+    by: Option<&Visitor>,
+) -> CallReport {
+    let mut all = CallReport { time: unix_micros(), ..CallReport::default() };
+    let destroyed = Some(space.subjects()).filter(|it| !it.is_used()).map(|it| it.destroyed());
+    // Messages may quote the inputs of calls, which the log of the space keeps from tokens, too.
+    let sees_inputs = by.is_none_or(|it| matches!(it.credential, Credential::Member(_)));
+    for agent in context.agents().iter().filter(|it| it.space.is(space)) {
+        let (name, exports) = (&agent.definition.name, agent.status.routes());
+        let meters = exports.meters.iter().filter(|_| only.is_none_or(|it| it == name));
+        all.add(CallReport {
+            exports: meters.clone().map(|it| it.calls(name, all.time)).collect(),
+            failures: meters
+                .flat_map(|it| it.failures(name, &context.node, destroyed, sees_inputs))
+                .collect(),
+            ..CallReport::default()
+        });
     }
+    all
 }

@@ -9,11 +9,9 @@ mod rules;
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
 use crate::load::subjects::declare_subjects;
-use crate::newest::second_level;
 use crate::program::{Loaded, shapes};
 use crate::staging::scratch::{self, Sweep};
 use crate::staging::{self, Hold, Plan, Stage, Unexchanged, Watch, batches};
-use crate::stopping;
 use bytes::Bytes;
 use rules::{Item, Rules, Stop};
 use std::collections::BTreeSet;
@@ -21,12 +19,14 @@ use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Claim, Exchange, Op};
 use synod_core::kb::{End, Indicator, key};
 use synod_core::migration::{Migration, is_same_agent, marks};
 use synod_core::subject::FORGOTTEN;
 use synod_space::Space;
+use synod_space::newest::second_level;
 use synod_term::Term;
 
 /// How often a migration begins, if its facts are written meanwhile or the space has no leader.
@@ -169,7 +169,7 @@ impl Run<'_> {
             return Err(error(Code::Refused, text));
         }
         let sealed = Stage::scratch().subjects(space, changed);
-        declare_subjects(self.context, space, &sealed).await.map(drop).map_err(|e| e.body())
+        declare_subjects(&self.context.peers, space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     /// Writes the next facts of the changed predicates to the stage. Returns how many they have, and will have.

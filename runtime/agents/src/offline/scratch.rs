@@ -3,8 +3,8 @@
 
 use super::process::{EngineFailure, Process, plain_start};
 use super::{Answer, no_module};
+use crate::engine::sealed::sealed_facts;
 use crate::goal::frames::{answer_of, problems, reply};
-use crate::load::subjects::sealed_facts;
 use crate::program::choice::installation;
 use crate::program::marks::is_mark_of_work;
 use std::collections::VecDeque;

@@ -153,7 +153,7 @@ fn local(agents: &Agents, space: &Space, name: &str, known: Option<&AgentHandle>
     let is_broken = definition.as_ref().is_none_or(|it| it.program.as_os_str().is_empty());
     let here = known.filter(|it| it.space.is(space));
     let phase = match state {
-        _ if agents.exchanges.is_swapping(name) => Phase::Busy,
+        _ if agents.swaps.is_swapping(name) => Phase::Busy,
         None | Some(State::Failed) if is_elsewhere && is_kept && !is_broken => Phase::Busy,
         None => Phase::Absent,
         // This node has opened the space anew since.

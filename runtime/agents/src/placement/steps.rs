@@ -7,11 +7,13 @@ use crate::context::Context;
 use crate::context::folders::read_definition;
 use crate::program::definition::Definition;
 use crate::program::deployment::{Seen, give_up, place, update};
-use crate::{Agents, StartReason, stopping};
+use crate::swaps::begun_file;
+use crate::{Agents, StartReason};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::LoadReason;
 use synod_agent_core::placement::{Chore, Step};
+use synod_api::stopping;
 use synod_api::{Code, Deployment, ErrorBody, RunRequest, Version, error, lock};
 use synod_space::Space;
 use tokio::task::spawn_blocking;
@@ -97,9 +99,9 @@ async fn start(
     let context = &agents.context;
     let rebuilt = context.agent(name).and_then(|it| it.definition.options.rebuild.clone());
     let swapped = rebuilt.as_ref().map_or(name, |of| &of.agent);
-    if let Err(e) = agents.exchanges.finish(space, swapped).await {
+    if let Err(e) = (agents.finish_swap)(agents, space, swapped).await {
         let text = format!("cannot finish the swap of {swapped} with its rebuild: {e}");
-        if agents.exchanges.has_begun(swapped) {
+        if begun_file(&agents.context, swapped).exists() {
             context.agent(name).iter().for_each(|it| it.status.set_failed(&text));
             return Err(error(Code::Busy, text));
         }

@@ -5,10 +5,10 @@
 //! A new version is pending until the agent is claimed with it. That claim is the switch; the entry only notes it afterwards.
 
 use super::versions;
-use crate::stopping;
 use std::collections::BTreeMap;
 use synod_agent_core::placement::Record;
 use synod_api::hex::hex;
+use synod_api::stopping;
 use synod_api::{AgentOptions, Code, Deployment, ErrorBody, Version, error};
 use synod_core::apply::{Agent, State};
 use synod_core::registry::{Entry, Registry};

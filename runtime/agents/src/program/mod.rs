@@ -8,6 +8,7 @@ pub(crate) mod deployment;
 pub(crate) mod marks;
 pub(crate) mod modules;
 pub(crate) mod needs;
+pub(crate) mod outside_answers;
 pub(crate) mod rebuilder;
 pub(crate) mod rebuilt;
 pub(crate) mod shapes;

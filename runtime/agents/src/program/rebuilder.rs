@@ -3,9 +3,11 @@
 //! The facts of a rebuild are the space's, and its program is one node's. Once another node has cleared them, that program
 //! would go on from the middle of the history, or on the facts of another program.
 
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error, stopping};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::kb::{End, Indicator};
+use synod_space::Space;
 use synod_term::Term;
 
 fn predicate(agent: &str) -> Indicator {
@@ -46,4 +48,42 @@ pub(crate) fn overtaken(agent: &str) -> String {
         "another node has started or dropped a rebuild of {agent}, so this node's rebuild has \
          lost its facts: discard it with `synod rebuild drop {agent}`"
     )
+}
+
+/// Returns an error if another member runs a rebuild of the agent.
+pub(crate) async fn check_no_other_rebuild(
+    here: &str,
+    space: &Space,
+    name: &str,
+) -> Result<(), ErrorBody> {
+    match holder_of_rebuild(space, name).await? {
+        Some((node, _)) if node != here => {
+            let text = format!(
+                "{name} is being rebuilt on node {node}: run `synod rebuild diff`, `accept` or \
+                 `drop` on that node"
+            );
+            Err(error(Code::Refused, text))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the member that holds an agent's rebuild, and since which epoch, if the space has several.
+pub(crate) async fn holder_of_rebuild(
+    space: &Space,
+    name: &str,
+) -> Result<Option<(String, u64)>, ErrorBody> {
+    if space.membership().members().len() < 2 {
+        return Ok(None);
+    }
+    // Another node may just have begun or dropped it. Without a quorum, the writes that follow fail.
+    let _ = space.read_index().await;
+    let rebuild = format!("{name}{REBUILD_SUFFIX}");
+    let look = space.read_state(move |state| {
+        let known = state.agents().get(&rebuild)?;
+        let holder = known.holder.clone()?;
+        let is_member = state.membership().members().values().any(|it| it.node == holder);
+        is_member.then_some((holder, known.epoch))
+    });
+    look.await.ok_or_else(stopping)
 }

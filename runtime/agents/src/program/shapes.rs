@@ -25,7 +25,7 @@ pub(crate) struct Shapes {
 pub(crate) async fn due(space: &Space, loaded: &Loaded) -> Result<Vec<Migration>, ErrorBody> {
     let shapes = Shapes::of(loaded);
     let look = space.read_state(move |state| shapes.due(state.kb()));
-    look.await.ok_or_else(crate::stopping)?.map_err(|why| error(Code::Refused, why))
+    look.await.ok_or_else(synod_api::stopping)?.map_err(|why| error(Code::Refused, why))
 }
 
 /// Refuses a program that is claimed, and whose facts have got other columns since. It would go on without a further claim,
@@ -49,7 +49,7 @@ pub(crate) async fn check_claimed(space: &Space, loaded: &Loaded) -> Result<(), 
             None => Ok(()),
         }
     });
-    look.await.ok_or_else(crate::stopping)?.map_err(|why| error(Code::Refused, why))
+    look.await.ok_or_else(synod_api::stopping)?.map_err(|why| error(Code::Refused, why))
 }
 
 fn outdated(now: &Indicator) -> String {

@@ -1,9 +1,9 @@
 //! Goes through the stored terms that a program is about to read, a part at a time.
 
 use super::changes::{Changes, Kind};
-use crate::stopping;
 use bytes::Bytes;
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_core::agenda::{Entry, SCHEDULES};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;

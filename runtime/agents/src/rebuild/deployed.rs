@@ -9,11 +9,12 @@ use crate::context::{AgentHandle, Context};
 use crate::program::choice::{engine_in, identity};
 use crate::program::definition::Definition;
 use crate::program::deployment::{Seen, text_name};
+use crate::program::rebuilder::check_no_other_rebuild;
 use crate::program::{program_text, rebuilder, rebuilt, sources, versions};
-use crate::stopping;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use synod_api::hex::{fixed, hex};
+use synod_api::stopping;
 use synod_api::{
     AgentOptions, Code, EngineKind, ErrorBody, REBUILD_SUFFIX, RebuildOf, RebuildRequest, Version,
     error, rfc3339,
@@ -200,7 +201,7 @@ pub(super) async fn fetch_previous(
     if has_own || rebuild_of(context, name).is_some() {
         return Ok(());
     }
-    nodes::check_no_other_rebuild(node, space, name).await?;
+    check_no_other_rebuild(node, space, name).await?;
     let names = [name.clone(), rebuild.clone()];
     let look = space.read_state(move |state| {
         let [name, rebuild] = &names;

@@ -3,8 +3,8 @@
 
 use super::history::all_commands;
 use crate::context::AgentHandle;
-use crate::stopping;
 use std::collections::BTreeSet;
+use synod_api::stopping;
 use synod_api::{ErrorBody, FactsDifference};
 use synod_core::agenda::result_in;
 use synod_core::command::{Command, Op};

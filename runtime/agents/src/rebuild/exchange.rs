@@ -7,29 +7,29 @@ use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, replaced, shared_by};
 use super::previous::save_previous;
 use super::standstill::{self, Standstill};
+use crate::Agents;
 use crate::context::{AgentHandle, Context};
 use crate::dialects::invariants_of;
 use crate::load::subjects::declare_subjects;
 use crate::program::definition::Definition;
 use crate::program::rebuilt::Rebuilt;
 use crate::staging::{self, Hold, Plan, Stage, Unexchanged, Watch};
-use crate::stopping;
+use crate::swaps::{Swaps, begun_file};
 use crate::task::kept;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
-use synod_api::{AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, error, lock};
+use synod_api::stopping;
+use synod_api::{AgentOptions, Code, ErrorBody, error};
 use synod_core::command::Exchange;
 use synod_core::transaction::Draft;
 use synod_space::{Space, commit_draft};
 use synod_store::folder::write_json;
 use tokio::time::sleep;
 
-/// The file in a rebuild's folder with an exchange that has begun.
-const BEGUN_FILE: &str = "exchange.json";
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// An exchange that has begun: both have ended at the same index, each in its epoch.
@@ -67,46 +67,28 @@ impl From<ErrorBody> for Unfinished {
     }
 }
 
-/// Marks an agent as being swapped, until it is dropped.
-pub(super) struct Swapping(Arc<Mutex<BTreeSet<String>>>, String);
-
-impl Drop for Swapping {
-    fn drop(&mut self) {
-        lock(&self.0).remove(&self.1);
-    }
-}
-
 /// Exchanges agents and their rebuilds, one at a time.
-#[derive(Clone)]
-pub(crate) struct Exchanges {
-    context: Arc<Context>,
-    turn: Arc<tokio::sync::Mutex<()>>,
-    swapping: Arc<Mutex<BTreeSet<String>>>,
+pub(super) struct Exchanges<'a> {
+    context: &'a Arc<Context>,
+    swaps: &'a Swaps,
 }
 
-impl Exchanges {
-    pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, turn: Arc::default(), swapping: Arc::default() }
-    }
+/// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
+pub fn finish<'a>(
+    agents: &'a Agents,
+    space: &'a Space,
+    name: &'a str,
+) -> BoxFuture<'a, Result<(), ErrorBody>> {
+    use Unfinished::{NotNoted, Overtaken, Refused, Undecided};
+    Box::pin(async move {
+        let concluded = Exchanges::of(agents).conclude(space, name, Hold::new(space)).await;
+        concluded.map_err(|(Refused(why) | Overtaken(why) | Undecided(why) | NotNoted(why))| why)
+    })
+}
 
-    /// Marks an agent as being swapped, unless it is already.
-    pub(super) fn mark(&self, agent: &str) -> Option<Swapping> {
-        let is_new = lock(&self.swapping).insert(agent.to_owned());
-        is_new.then(|| Swapping(Arc::clone(&self.swapping), agent.to_owned()))
-    }
-
-    /// Whether a swap is about to stop and start an agent or a rebuild. Nobody else may do so meanwhile.
-    pub(crate) fn is_swapping(&self, name: &str) -> bool {
-        let swapping = lock(&self.swapping);
-        swapping.contains(name)
-            || name.strip_suffix(REBUILD_SUFFIX).is_some_and(|of| swapping.contains(of))
-    }
-
-    /// Waits until that is over.
-    pub(crate) async fn wait_for_swap(&self, name: &str) {
-        while self.is_swapping(name) {
-            sleep(RETRY_INTERVAL).await;
-        }
+impl<'a> Exchanges<'a> {
+    pub(super) fn of(agents: &'a Agents) -> Self {
+        Self { context: &agents.context, swaps: &agents.swaps }
     }
 
     /// Exchanges an agent and its rebuild, which have ended.
@@ -159,7 +141,7 @@ impl Exchanges {
             deployed,
             reached: Some(reached),
         };
-        save(&self.begun_file(&agent.definition.name), &begun)
+        save(&begun_file(self.context, &agent.definition.name), &begun)
     }
 
     /// Has the agent's facts stay sealed when they are the rebuild's, also those that its program does not declare.
@@ -173,24 +155,16 @@ impl Exchanges {
         let name = &agent.definition.name;
         let replaced = replaced(space, name, &rebuild.definition).await?;
         let sealed = Stage::of_rebuild(name).subjects(space, &replaced);
-        declare_subjects(&self.context, space, &sealed).await.map(drop).map_err(|e| e.body())
-    }
-
-    /// Finishes the exchange of an agent, if one has begun. It waits for a quorum.
-    pub(crate) async fn finish(&self, space: &Space, name: &str) -> Result<(), ErrorBody> {
-        use Unfinished::{NotNoted, Overtaken, Refused, Undecided};
-        self.conclude(space, name, Hold::new(space))
-            .await
-            .map_err(|(Refused(why) | Overtaken(why) | Undecided(why) | NotNoted(why))| why)
+        declare_subjects(&self.context.peers, space, &sealed).await.map(drop).map_err(|e| e.body())
     }
 
     async fn conclude(&self, space: &Space, name: &str, hold: Hold) -> Result<(), Unfinished> {
-        let file = self.begun_file(name);
+        let file = begun_file(self.context, name);
         if !file.exists() {
             return Ok(());
         }
         // The agent and its rebuild both come here when the node starts.
-        let _alone = self.turn.lock().await;
+        let _alone = self.swaps.turn.lock().await;
         let Ok(begun) = std::fs::read(&file) else { return Ok(()) };
         let damaged = |e| error(Code::Damaged, format!("{}: {e}; remove it", file.display()));
         let begun: Begun =
@@ -258,7 +232,7 @@ impl Exchanges {
         let (program, engine) = match &begun.deployed {
             Some(swap) => {
                 // They are there, unless the node was down for so long that they were removed. The version may be gone, too.
-                drop(swap.provide(&self.context, space, &agent.name).await);
+                drop(swap.provide(self.context, space, &agent.name).await);
                 (swap.previous.file.clone(), Some(swap.previous.engine))
             }
             None => (agent.program.clone(), agent.options.engine),
@@ -273,15 +247,6 @@ impl Exchanges {
         folders.disable_autostart(&rebuild.name).map_err(|why| error(Code::Disk, why))?;
         self.context.unregister(&rebuild.name);
         Ok(())
-    }
-
-    /// Whether an exchange of the agent has begun, and is not finished.
-    pub(crate) fn has_begun(&self, agent: &str) -> bool {
-        self.begun_file(agent).exists()
-    }
-
-    fn begun_file(&self, agent: &str) -> PathBuf {
-        self.context.folders.of(&format!("{agent}{REBUILD_SUFFIX}")).join(BEGUN_FILE)
     }
 }
 

@@ -2,13 +2,15 @@
 
 use super::agenda::{self, AgendaDifference};
 use super::deployed::VersionSwap;
+use super::exchange::Exchanges;
 use super::exchange::Unfinished;
 use super::{check_level, rebuild_of, standstill, warnings};
+use crate::Agents;
 use crate::context::{AgentHandle, Context};
 use crate::errors::is_no_outside;
 use crate::letters::opened;
-use crate::{Agents, stopping};
 use synod_agent_core::Release;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Command, Origin, Record, Transaction};
 use synod_core::kb::Position;
@@ -58,7 +60,7 @@ impl Handover<'_> {
         set_exchanging(&agents.context, agent, true);
         pass_handled_changes(agent, rebuild, self.last).await?;
         drop_unanswered(agent, rebuild).await?;
-        agents.exchanges.exchange(agent, rebuild, self.version.clone(), standstill).await
+        Exchanges::of(agents).exchange(agent, rebuild, self.version.clone(), standstill).await
     }
 }
 

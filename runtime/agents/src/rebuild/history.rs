@@ -2,7 +2,7 @@
 
 use crate::change_reader::each_command;
 use crate::load::beginning::{self, BEGINNING};
-use crate::stopping;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::command::Command;
 use synod_space::Space;

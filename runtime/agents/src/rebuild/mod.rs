@@ -32,19 +32,22 @@ use crate::context::{AgentHandle, Context};
 use crate::lifecycle::info::info;
 use crate::load::{beginning, load_as};
 use crate::log::AgentLog;
+use crate::peers::releases::check_members;
 use crate::program::definition::definition_of;
 use crate::program::deployment::Seen;
+use crate::program::rebuilder::check_no_other_rebuild;
 use crate::program::warning;
 use crate::staging::{Stage, Watch};
-use crate::{Agents, reading, stopping};
+use crate::{Agents, reading};
 use difference::Difference;
 pub use difference::was_forgotten;
-pub(crate) use exchange::Exchanges;
+pub use exchange::finish;
 use futures_util::future::BoxFuture;
 use std::path::Path;
 use std::sync::Arc;
 pub use swap::{accept, take_back};
 use synod_agent_core::history::Reason;
+use synod_api::stopping;
 use synod_api::{
     AgentInfo, AgentOptions, Code, ErrorBody, REBUILD_SUFFIX, RebuildInfo, RebuildOf,
     RebuildRequest, RunRequest, error,
@@ -65,8 +68,8 @@ pub fn begin<'a>(
 ) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
     Box::pin(async move {
         let agent = rebuildable(agents, name).await?;
-        beginning::check_members(&agents.context, &agent.space)?;
-        agents.exchanges.finish(&agent.space, name).await?;
+        check_members(&agents.context.peers, &agent.space)?;
+        finish(agents, &agent.space, name).await?;
         if rebuild_of(&agents.context, name).is_some() {
             let text = format!(
                 "{name} is already being rebuilt: switch to the new program with `synod rebuild \
@@ -74,7 +77,7 @@ pub fn begin<'a>(
             );
             return Err(error(Code::Exists, text));
         }
-        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
         let copy = deployed::copy_new(&agents.context, &agent, &request).await?;
         let from = match request.from {
             Some(from) => from,
@@ -139,7 +142,7 @@ pub fn compare<'a>(
         let agent = agents.context.find_in_open_space(name)?;
         let rebuild = rebuild_of(&agents.context, name);
         if rebuild.is_none() {
-            nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+            check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
         }
         let shared = match &rebuild {
             Some(rebuild) => predicates::shared_by(&rebuild.definition),
@@ -207,10 +210,10 @@ pub async fn give_up(agents: &Agents, name: &str) -> Result<(), ErrorBody> {
         .find_in_open_space(name)
         .or_else(|e| agents.context.agent(&rebuild).ok_or(e))?
         .space;
-    if agents.exchanges.is_swapping(name) {
+    if agents.swaps.is_swapping(name) {
         return Err(being_swapped(name));
     }
-    agents.exchanges.finish(&space, name).await?;
+    finish(agents, &space, name).await?;
     let was_here =
         rebuild_of(&agents.context, name).is_some() || agents.context.is_starting(&rebuild);
     if was_here {
@@ -225,7 +228,7 @@ pub async fn give_up(agents: &Agents, name: &str) -> Result<(), ErrorBody> {
         previous::forget_previous(&folder);
         return Ok(());
     }
-    nodes::check_no_other_rebuild(&agents.context.node, &space, name).await?;
+    check_no_other_rebuild(&agents.context.node, &space, name).await?;
     forget_rebuild(&agents.context, &space, name).await?;
     deployed::remove_copies(&agents.context, name, None);
     agents.context.unregister(&rebuild);
@@ -242,7 +245,7 @@ fn rebuild_of(context: &Context, name: &str) -> Option<AgentHandle> {
 async fn rebuildable(agents: &Agents, name: &str) -> Result<AgentHandle, ErrorBody> {
     let context = &*agents.context;
     context.wait_for_start(name).await?;
-    if agents.exchanges.is_swapping(name) {
+    if agents.swaps.is_swapping(name) {
         return Err(being_swapped(name));
     }
     let agent = context.find_in_open_space(name)?;

@@ -3,13 +3,13 @@
 
 use crate::agent::status::Status;
 use crate::context::AgentHandle;
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_agent_core::history::Progress;
+use synod_api::stopping;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::{Change, Effect, State};
 use synod_core::kb::{Indicator, Position};

@@ -2,29 +2,11 @@
 //! while it runs.
 
 use super::written;
-use crate::program::rebuilder;
-use crate::stopping;
+use crate::program::rebuilder::{self, holder_of_rebuild};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::transaction::Draft;
 use synod_space::{Space, commit_draft};
-
-/// Returns an error if another member runs a rebuild of the agent.
-pub(crate) async fn check_no_other_rebuild(
-    here: &str,
-    space: &Space,
-    name: &str,
-) -> Result<(), ErrorBody> {
-    match holder_of_rebuild(space, name).await? {
-        Some((node, _)) if node != here => {
-            let text = format!(
-                "{name} is being rebuilt on node {node}: run `synod rebuild diff`, `accept` or \
-                 `drop` on that node"
-            );
-            Err(error(Code::Refused, text))
-        }
-        _ => Ok(()),
-    }
-}
 
 /// Returns why this node's rebuild, or its way back, is of no use, if another node has cleared its facts.
 pub(super) async fn why_overtaken(
@@ -75,21 +57,4 @@ pub(super) async fn release_rebuild(here: &str, space: &Space, name: &str) {
         // If it stays held, the other node says to drop it here.
         drop(space.release_agent(format!("{name}{REBUILD_SUFFIX}"), epoch).await);
     }
-}
-
-/// Returns the member that holds an agent's rebuild, and since which epoch, if the space has several.
-async fn holder_of_rebuild(space: &Space, name: &str) -> Result<Option<(String, u64)>, ErrorBody> {
-    if space.membership().members().len() < 2 {
-        return Ok(None);
-    }
-    // Another node may just have begun or dropped it. Without a quorum, the writes that follow fail.
-    let _ = space.read_index().await;
-    let rebuild = format!("{name}{REBUILD_SUFFIX}");
-    let look = space.read_state(move |state| {
-        let known = state.agents().get(&rebuild)?;
-        let holder = known.holder.clone()?;
-        let is_member = state.membership().members().values().any(|it| it.node == holder);
-        is_member.then_some((holder, known.epoch))
-    });
-    look.await.ok_or_else(stopping)
 }

@@ -1,11 +1,11 @@
 //! The predicates whose facts an agent and its rebuild exchange, and those that they leave to others.
 
-use crate::ask::outside;
 use crate::program::definition::Definition;
 use crate::program::marks::is_mark;
+use crate::program::outside_answers;
 use crate::staging::{Pair, Stage};
-use crate::stopping;
 use std::collections::BTreeSet;
+use synod_api::stopping;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
@@ -23,7 +23,7 @@ pub(super) async fn shared(space: &Space, agent: &str) -> Result<Vec<String>, Er
     let (own, rebuild) = (agent.to_owned(), format!("{agent}{REBUILD_SUFFIX}"));
     let look = space.read_state(move |state| {
         let others = state.agents().keys().filter(|name| **name != own && **name != rebuild);
-        let answers = outside::predicate();
+        let answers = outside_answers::predicate();
         let all: BTreeSet<&Indicator> =
             others.flat_map(|name| declared(state, name)).chain([&answers]).collect();
         all.into_iter().map(Indicator::to_string).collect()
@@ -40,7 +40,7 @@ pub(super) async fn declared_among(
     let rebuild = format!("{agent}{REBUILD_SUFFIX}");
     let look = space.read_state(move |state| {
         let own: Vec<String> = declared(state, &rebuild).iter().map(|of| of.to_string()).collect();
-        shared.retain(|of| own.contains(of) && *of != outside::predicate().to_string());
+        shared.retain(|of| own.contains(of) && *of != outside_answers::predicate().to_string());
         shared
     });
     look.await.ok_or_else(stopping)

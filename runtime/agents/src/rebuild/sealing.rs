@@ -6,8 +6,8 @@ use crate::load::subjects::subjects_of;
 use crate::program::Loaded;
 use crate::program::alias::prefix;
 use crate::program::definition::Definition;
-use crate::stopping;
 use std::collections::BTreeSet;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::kb::Indicator;
 

@@ -1,11 +1,12 @@
 //! Stops an agent and its rebuild at the same index, and lets them go on if the swap is refused.
 
+use crate::Agents;
 use crate::agent::partitions::Grouping;
 use crate::agent::request::request;
 use crate::context::AgentHandle;
-use crate::{Agents, stopping};
 use std::time::Duration;
 use synod_agent_core::{LoadReason, Request};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use tokio::time::timeout;
 

@@ -2,6 +2,7 @@
 
 use super::difference::last_forgotten;
 use super::exchange::Unfinished;
+use super::exchange::finish;
 use super::handover::{Handover, compare_work};
 use super::loaded_files::LoadedFiles;
 use super::predicates::{pairs, shared_by};
@@ -16,12 +17,14 @@ use crate::lifecycle::info::info;
 use crate::program::definition::Definition;
 use crate::program::marks::needs_of;
 use crate::program::needs::{granted_by, missing_flags};
+use crate::program::rebuilder::check_no_other_rebuild;
 use crate::program::{deployment, rebuilt, warning};
 use crate::staging::check;
-use crate::{Agents, reading, stopping};
+use crate::{Agents, reading};
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_agent_core::Release;
+use synod_api::stopping;
 use synod_api::{
     AgentInfo, AgentOptions, Code, ErrorBody, FactsDifference, Problem, REBUILD_SUFFIX, RunRequest,
     error,
@@ -43,7 +46,7 @@ pub fn accept<'a>(
 ) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
     Box::pin(async move {
         let agent = rebuildable(agents, name).await?;
-        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
         let rebuild = rebuild_of(&agents.context, name).ok_or_else(|| not_rebuilt(name))?;
         nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
         // The program from before the last exchange gets back the facts that it has written itself.
@@ -63,7 +66,7 @@ pub fn take_back<'a>(
 ) -> BoxFuture<'a, Result<AgentInfo, ErrorBody>> {
     Box::pin(async move {
         let agent = rebuildable(agents, name).await?;
-        agents.exchanges.finish(&agent.space, name).await?;
+        finish(agents, &agent.space, name).await?;
         deployed::fetch_previous(&agents.context, &agent).await?;
         // A rebuild that runs without this file is a new one, and no way back.
         let folder = agents.context.folders.of(&format!("{name}{REBUILD_SUFFIX}"));
@@ -76,7 +79,7 @@ pub fn take_back<'a>(
             );
             error(Code::NotFound, text)
         })?;
-        nodes::check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
+        check_no_other_rebuild(&agents.context.node, &agent.space, name).await?;
         nodes::check_not_overtaken(&agents.context.node, &agent.space, name).await?;
         let running = rebuild_of(&agents.context, name);
         let is_fresh = running.is_none();
@@ -175,7 +178,7 @@ async fn stop_and_swap(
     is_strict: bool,
 ) -> Result<AgentInfo, ErrorBody> {
     let (space, name) = (&agent.space, &agent.definition.name);
-    let _swapping = agents.exchanges.mark(name).ok_or_else(|| being_swapped(name))?;
+    let _swapping = agents.swaps.mark(name).ok_or_else(|| being_swapped(name))?;
     let (mut handover, mut warnings) = match stop_and_check(agents, agent, rebuild, is_strict).await
     {
         Ok(stopped) => stopped,

@@ -3,9 +3,10 @@
 
 use super::letters::{names, only_in};
 use super::previous::has_previous;
+use crate::Agents;
 use crate::context::AgentHandle;
 use crate::program::rebuilt;
-use crate::{Agents, stopping};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 
 /// Describes such events, if there are any.

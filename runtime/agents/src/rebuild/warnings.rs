@@ -5,13 +5,14 @@ use super::letters::{MAX_NAMED, added, names};
 use super::loaded_files::LoadedFiles;
 use super::predicates::{declared, pairs, shared_by};
 use super::{deployed, unsent};
-use crate::ask::outside;
+use crate::Agents;
 use crate::context::AgentHandle;
 use crate::load::hash_of;
 use crate::program::definition::Definition;
+use crate::program::outside_answers;
 use crate::program::{NO_EXPORTS, warning};
 use crate::reading::declarations::changed_by;
-use crate::{Agents, stopping};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::kb::Indicator;
 use synod_space::Space;
@@ -135,8 +136,9 @@ async fn of_predicates(
                 .collect()
         };
         let mut texts = Vec::new();
-        let is_shared =
-            |of: &&&Indicator| shared.contains(&of.to_string()) && ***of != outside::predicate();
+        let is_shared = |of: &&&Indicator| {
+            shared.contains(&of.to_string()) && ***of != outside_answers::predicate()
+        };
         for predicate in new.iter().filter(is_shared) {
             let others = others_with(predicate);
             let why = match others.is_empty() {

@@ -1,9 +1,9 @@
 //! The side that asks: it has the first node that can solve a goal, and forwards its events.
 
 use super::with_timeout;
-use crate::context::Context;
 use crate::errors::refused_call;
 use crate::goal::{Goal, GoalContext, SideEvent};
+use crate::peers::Peers;
 use crate::peers::lookup::{self, Location};
 use crate::peers::stream::{CallStream, Control, IdleStreams};
 use crate::peers::{sources, wire};
@@ -62,13 +62,13 @@ impl RemoteGoal {
 /// Solves a goal on the first of these nodes that can. After [`SideEvent::More`] it waits for its step. Dropping
 /// the receiver ends the goal.
 pub(crate) fn solve(
-    context: &Context,
+    peers: &Peers,
     (net, locations): (Arc<Net>, Vec<Location>),
     remote: RemoteGoal,
 ) -> mpsc::Receiver<SideEvent> {
     let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
-    let streams = Arc::clone(&context.call_streams);
-    let known = Arc::clone(&context.locations);
+    let streams = Arc::clone(&peers.call_streams);
+    let known = Arc::clone(&peers.locations);
     tokio::spawn(async move {
         let call = Call { net: &net, streams: &streams, remote: &remote, events: &events };
         let mut solved = call.solve_at_first(&locations).await;

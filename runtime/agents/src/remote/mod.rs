@@ -9,7 +9,7 @@
 pub(crate) mod callees;
 mod client;
 
-use crate::context::Context;
+use crate::peers::Peers;
 use crate::peers::lookup::{self, Location};
 use crate::peers::stream;
 pub use client::only_observed;
@@ -21,15 +21,15 @@ use tokio::time::timeout;
 
 /// Returns the other nodes that run an agent, in spaces that `rights` cover.
 pub(crate) async fn locate(
-    context: &Context,
+    peers: &Peers,
     agent: &str,
     space: Option<&str>,
     rights: &Rights,
 ) -> Option<(Arc<Net>, Vec<Location>)> {
-    let net = context.net().filter(|_| rights.cover_agent(agent))?;
+    let net = peers.net().filter(|_| rights.cover_agent(agent))?;
     // What others may reach depends on who they are.
     let is_kept = matches!(rights, Rights::Own) && space.is_none();
-    if is_kept && let Some(known) = context.locations.of(agent) {
+    if is_kept && let Some(known) = peers.locations.of(agent) {
         return Some((net, known));
     }
     let locations = lookup::find(&net, agent, space, rights).await;
@@ -37,7 +37,7 @@ pub(crate) async fn locate(
         return None;
     }
     if is_kept {
-        context.locations.set(agent, &locations);
+        peers.locations.set(agent, &locations);
     }
     Some((net, locations))
 }

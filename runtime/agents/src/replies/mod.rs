@@ -6,10 +6,10 @@ mod roster;
 mod verdict;
 
 use crate::context::Context;
-use crate::stopping;
 use follower::{Followers, Woken};
 use std::sync::Arc;
 use std::time::Duration;
+use synod_api::stopping;
 use synod_api::{
     Code, DEFAULT_WAIT_MS, ErrorBody, EventReply, EventStatus, MAX_WAIT_MS, Wait, error,
 };

@@ -21,8 +21,7 @@ use synod_net::{Agent, Net, Record, Service, Serving};
 
 impl Service for Agents {
     fn start(&self, net: &Arc<Net>) {
-        // Set once: a node takes part in one network.
-        drop(self.context.net.set(Arc::downgrade(net)));
+        self.context.peers.connect(net);
         tokio::spawn(subscribe(Arc::downgrade(net), Arc::clone(&self.context)));
     }
 

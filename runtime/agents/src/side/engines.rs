@@ -6,23 +6,12 @@ use crate::engine::{Engine, EngineError};
 use crate::load::{load_past, load_side};
 use crate::resident::resident;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use synod_agent_core::goals::{Conditions, Loss, Response};
 use synod_api::{Code, ErrorBody, error};
 use synod_prolog::Death;
 
 /// How often past facts are written for an engine, if their tables turn out damaged.
 const MAX_ATTEMPTS: usize = 3;
-
-impl AgentHandle {
-    /// Ends all engines that wait for a goal, and those that work when they are done.
-    pub(crate) fn drop_warm(&self) {
-        let mut warm = self.side_engines.warm();
-        self.side_engines.replacements.fetch_add(1, Ordering::SeqCst);
-        warm.clear();
-        synod_api::lock(&self.side_engines.past).clear();
-    }
-}
 
 pub(super) fn conditions(context: &Context, agent: &AgentHandle) -> Conditions {
     let options = context.options_of(agent);

@@ -18,8 +18,8 @@ mod unavailable;
 use crate::context::goals::Client;
 use crate::context::{AgentHandle, Context};
 use crate::goal::{Goal, SideEvent};
-use crate::load::beginning::all_speak;
 use crate::metering;
+use crate::peers::releases::all_speak;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_agent_core::goals::{self, Input};
@@ -31,19 +31,17 @@ use tokio::sync::{mpsc, oneshot};
 /// Capacity of the queue of a goal's events. When it is full, the engine waits.
 const MAX_QUEUED_EVENTS: usize = 64;
 
-impl AgentHandle {
-    /// Solves a goal, unless this node's state may not be read. Dropping the receiver ends the goal.
-    pub(crate) fn solve(
-        &self,
-        context: &Arc<Context>,
-        goal: Goal,
-    ) -> Result<mpsc::Receiver<SideEvent>, ErrorBody> {
-        self.space.check_reads(Reading::Own).map_err(|why| why.body())?;
-        self.space.check_confirmed().map_err(|why| why.body())?;
-        let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
-        tokio::spawn(attend(self.clone(), Arc::clone(context), goal, events));
-        Ok(receiver)
-    }
+/// Carries out [`AgentHandle::solve`].
+pub(crate) fn solve(
+    agent: &AgentHandle,
+    context: &Arc<Context>,
+    goal: Goal,
+) -> Result<mpsc::Receiver<SideEvent>, ErrorBody> {
+    agent.space.check_reads(Reading::Own).map_err(|why| why.body())?;
+    agent.space.check_confirmed().map_err(|why| why.body())?;
+    let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
+    tokio::spawn(attend(agent.clone(), Arc::clone(context), goal, events));
+    Ok(receiver)
 }
 
 /// Hands a goal to the state machine, and tells that when the client leaves.
@@ -131,8 +129,8 @@ fn described(
 ) -> goals::Goal<Rights> {
     let once = goal.transaction_number();
     // An earlier release refuses transactions of several clients, and a number without a session would fail its whole group.
-    let commits_alone =
-        once.is_some() && (label.is_none() || !all_speak(context, &agent.space, CLIENTS_SINCE));
+    let commits_alone = once.is_some()
+        && (label.is_none() || !all_speak(&context.peers, &agent.space, CLIENTS_SINCE));
     goals::Goal {
         kind: goal.kind.clone(),
         text: goal.text.clone(),

@@ -1,10 +1,10 @@
 //! Reads and writes many facts in parts. Other writers get their turn in between, and agents stay within the feed.
 
 use super::watch::{Watch, disturbed};
-use crate::stopping;
 use bytes::Bytes;
 use std::time::Duration;
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_core::command::{Draft, Op};
 use synod_core::kb::Indicator;
 use synod_space::{Committed, NotProposed, Space, commit_draft, proposal_error, unknown_outcome};

@@ -2,16 +2,16 @@
 
 use super::replica;
 use super::stage::Pair;
-use crate::newest::second_level;
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Draft, Exchange, Op};
 use synod_core::invariant::{Definition, owner, predicate, stored};
 use synod_core::kb::{End, Indicator, Kb, catch_damage, key};
 use synod_prolog::invariant::{Checker, legacy_invariant, relation};
 use synod_space::Space;
+use synod_space::newest::second_level;
 
 /// The most violations of an invariant that are listed.
 const MAX_LISTED: usize = 20;

@@ -2,10 +2,10 @@
 
 use super::batches::MAX_FACTS;
 use super::replica;
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_api::json::text_of;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::Effect;
 use synod_core::invariant::{Definition, STORED, stored};

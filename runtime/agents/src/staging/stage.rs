@@ -3,8 +3,8 @@
 use super::batches::{self, MAX_FACTS};
 use super::watch::{Watch, disturbed};
 use crate::program::alias::prefix;
-use crate::stopping;
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_core::command::Op;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::migration::STAGED;

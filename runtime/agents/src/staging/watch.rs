@@ -3,9 +3,9 @@
 //! Staging may take longer than the versions of keys reach back. So each command reads the watched predicates at a recent
 //! index, at which they were still as in the beginning.
 
-use crate::stopping;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::command::{Draft, Op};
 use synod_core::kb::{Indicator, Kb, Position, key};

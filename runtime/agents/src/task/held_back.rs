@@ -47,7 +47,7 @@ impl Task {
             }
         };
         // The agent has removed the answers that were due.
-        let shared = shared.filter(|of| *of != crate::ask::outside::predicate());
+        let shared = shared.filter(|of| *of != crate::program::outside_answers::predicate());
         self.handle.status.doubts().unwritten.extend(shared.map(|of| of.to_string()));
         self.held_back(&what);
     }

@@ -1,13 +1,14 @@
 //! Sets up what a handler or a call saw, and says in what a second run may differ from the first.
 
-use super::checked;
 use super::recorded::{self, Batch, Entry, Run};
+use super::{checked, elsewhere, explain};
+use crate::Agents;
 use crate::context::AgentHandle;
 use crate::letters::opened;
-use crate::{Agents, stopping};
 use std::ops::Range;
 use synod_agent_core::history::Reason;
 use synod_agent_core::{UNRECORDED, reason_and_place};
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, Explanation, GoalRequest, REBUILD_SUFFIX, TraceRequest, error};
 use synod_core::apply::{DeadLetter, State};
 use synod_core::command::Command;
@@ -18,44 +19,38 @@ use synod_space::Space;
 use synod_store::past::{Past, PastError};
 use synod_term::Term;
 
-impl Agents {
-    /// Runs the handler of a past event or a letter again, or a recorded call, without effects. Also returns the agent's space.
-    pub async fn trace(
-        &self,
-        name: &str,
-        request: TraceRequest,
-    ) -> Result<(Explanation, Space), ErrorBody> {
-        let (at, max_steps) = (position(&request.position)?, checked(request.max_steps)?);
-        let agent = self.context.find_in_open_space(name);
-        let agent = agent.map_err(|unknown| self.elsewhere(name).unwrap_or(unknown))?;
-        let (space, sealed) = (agent.space.clone(), agent.space.subjects().declared());
-        space
-            .subjects()
-            .check_readable(sealed.all().map(|(of, _)| of))
-            .map_err(|why| why.body())?;
-        let names = [
-            format!("{}@{}", agent.definition.name, self.context.node),
-            agent.definition.name.clone(),
-        ];
-        let now = space.read_state(move |state| Present::of(state, names, at)).await;
-        let scene =
-            Scene { agent: agent.clone(), now: now.ok_or_else(stopping)?, at, notes: Vec::new() };
-        let past = space.past().await.map_err(|e| e.body())?;
-        let set_up =
-            tokio::task::spawn_blocking(move || scene.set_up(&past, request.as_of, max_steps));
-        let (kind, index, notes) = set_up.await.map_err(|_| stopping())??;
-        let goal =
-            GoalRequest { goal: "true".to_owned(), as_of: Some(index), ..GoalRequest::default() };
-        let mut explanation = self.explain(&agent, kind, goal).await?;
-        if matches!(&*explanation.steps, [_, end] if end.depth == 0 && end.port == "fail" && !end.cut && end.goal.starts_with("on("))
-        {
-            explanation
-                .notes
-                .push("no clause of on/1 matches it, so the agent passes it over".to_owned());
-        }
-        explanation.notes.splice(..0, notes);
-        Ok((explanation, space))
+/// Runs the handler of a past event or a letter again, or a recorded call, without effects. Also returns the agent's space.
+pub async fn trace(
+    agents: &Agents,
+    name: &str,
+    request: TraceRequest,
+) -> Result<(Explanation, Space), ErrorBody> {
+    let (at, max_steps) = (position(&request.position)?, checked(request.max_steps)?);
+    let agent = agents.context.find_in_open_space(name);
+    let agent = agent.map_err(|unknown| elsewhere(agents, name).unwrap_or(unknown))?;
+    let (space, sealed) = (agent.space.clone(), agent.space.subjects().declared());
+    space.subjects().check_readable(sealed.all().map(|(of, _)| of)).map_err(|why| why.body())?;
+    let names = [
+        format!("{}@{}", agent.definition.name, agents.context.node),
+        agent.definition.name.clone(),
+    ];
+    let now = space.read_state(move |state| Present::of(state, names, at)).await;
+    let scene =
+        Scene { agent: agent.clone(), now: now.ok_or_else(stopping)?, at, notes: Vec::new() };
+    let past = space.past().await.map_err(|e| e.body())?;
+    let set_up = tokio::task::spawn_blocking(move || scene.set_up(&past, request.as_of, max_steps));
+    let (kind, index, notes) = set_up.await.map_err(|_| stopping())??;
+    let goal =
+        GoalRequest { goal: "true".to_owned(), as_of: Some(index), ..GoalRequest::default() };
+    let mut explanation = explain(agents, &agent, kind, goal).await?;
+    if matches!(&*explanation.steps, [_, end] if end.depth == 0 && end.port == "fail" && !end.cut && end.goal.starts_with("on("))
+    {
+        explanation
+            .notes
+            .push("no clause of on/1 matches it, so the agent passes it over".to_owned());
     }
+    explanation.notes.splice(..0, notes);
+    Ok((explanation, space))
 }
 
 /// Reads a position as lists of letters, handlers and `synod broadcast` show it.

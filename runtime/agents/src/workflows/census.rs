@@ -4,10 +4,10 @@
 //! counts only compare clause orders.
 
 use super::stored::{agents, runs_of};
-use crate::stopping;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
+use synod_api::stopping;
 use synod_api::workflows::{Counts, WorkflowStatus};
 use synod_api::{ErrorBody, lock};
 use synod_core::kb::Indicator;

@@ -6,9 +6,9 @@ use super::watch::Watch;
 use super::words::short;
 use crate::agenda::declared::leading_claims;
 use crate::agenda::pending::catch_up;
-use crate::stopping;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
+use synod_api::stopping;
 use synod_api::workflows::WorkflowCommand::{
     self, Abort, Cancel, Drop, Resume, Signal, Skip, Start,
 };

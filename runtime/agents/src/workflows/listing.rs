@@ -6,9 +6,9 @@ use super::view::{self, BRIEF, FULL};
 use super::watch::Watch;
 use super::words::short;
 use crate::agenda::pending::{SEARCHES, catch_up};
-use crate::stopping;
 use bytes::Bytes;
 use std::time::Duration;
+use synod_api::stopping;
 use synod_api::workflows::{
     MAX_LISTED, MAX_WAIT_MS, WorkflowInfo, WorkflowRequest, WorkflowStatus, Workflows,
     WorkflowsRequest,

@@ -2,8 +2,8 @@
 
 use super::stored::{Reader, Run, item_of, parts, runs_of};
 use super::words::{self, short, whole};
-use crate::stopping;
 use std::sync::Arc;
+use synod_api::stopping;
 use synod_api::workflows::{
     WorkflowBranch, WorkflowInfo, WorkflowLetter, WorkflowResult, WorkflowStatus, WorkflowStep,
 };

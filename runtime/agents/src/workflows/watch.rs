@@ -2,8 +2,8 @@
 
 use super::stored::Run;
 use super::view::{self, FULL};
-use crate::stopping;
 use synod_api::ErrorBody;
+use synod_api::stopping;
 use synod_api::workflows::{WorkflowInfo, WorkflowStatus};
 use synod_core::apply::Effect;
 use synod_prolog::workflow::facts_of;

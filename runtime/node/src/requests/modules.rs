@@ -39,7 +39,7 @@ pub fn publish<'a>(
         let text = text.strip_prefix('\u{feff}').unwrap_or(&text).to_owned();
         let users = module_users::users(&space, &name).await?;
         check_on_engines(agents, &space, &name, &text, engine, &users).await?;
-        let warnings = dependents::of_module(agents, &space, &name, &text, &users).await;
+        let warnings = dependents::of_module(&agents.context, &space, &name, &text, &users).await;
         if let Some(unrecorded) = history(&space, &name).await?.unrecorded {
             record(&space, &name, &unrecorded).await?;
         }

@@ -8,9 +8,9 @@ mod modules;
 mod run;
 
 pub use super::process::EngineFailure;
-use crate::ask::outside::known_in;
 use crate::program::choice::engine_in;
 use crate::program::marks::importable;
+use crate::program::outside_answers::known_in;
 use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;

@@ -4,11 +4,11 @@ use crate::agent::status::Status;
 use crate::change_reader::Reader;
 use crate::letters::opened;
 use crate::rebuild::moment;
-use crate::stopping;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_agent_core::Unread;
+use synod_api::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_core::agenda::{
     BY_DECLARATION, Entry, Held, ONCE, SCHEDULES, SENDER, author_by, author_in, result_in,
