@@ -19,20 +19,17 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod",
         "",
-        "agents api backup bench bridge capability cli control core erasure files gateway groups \
-         introducer mesh net node pengines prolog space store term tunnels udp-shim verbs web",
+        "api backup bench bridge capability cli context control core erasure files gateway \
+         groups history introducer mesh net node offline pengines programs prolog space store \
+         supervisor term tunnels udp-shim verbs web",
     ),
+    ("synod-agenda", "runtime/agents/agenda", "agent-core api core programs prolog space term"),
     ("synod-agent-core", "runtime/agent-core", "api calendar core engine-api term"),
-    (
-        "synod-agents",
-        "runtime/agents",
-        "agent-core api bridge core http json net prolog space store term udp-shim",
-    ),
     ("synod-api", "runtime/api", "term"),
     (
         "synod-backup",
         "runtime/capabilities/backup",
-        "agents api bridge capability cli core net space store",
+        "api bridge capability cli context core net programs space store",
     ),
     (
         "synod-bench",
@@ -40,20 +37,49 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge cli core files gateway groups introducer mesh net store term tunnels",
     ),
     ("synod-bridge", "bridge", ""),
+    (
+        "synod-bulk",
+        "runtime/agents/bulk",
+        "agenda api core json programs prolog remote space store term",
+    ),
     ("synod-calendar", "runtime/calendar", "term"),
     ("synod-capability", "runtime/capability", "api bridge cli core net space term udp-shim"),
     ("synod-cli", "runtime/cli", "api http store"),
     (
+        "synod-context",
+        "runtime/agents/context",
+        "agent-core api bridge core engine-client http json net programs prolog remote space \
+         store term udp-shim",
+    ),
+    (
         "synod-control",
         "runtime/control",
-        "agents api bridge capability cli core net node space store term",
+        "agenda api bridge bulk capability cli core deploy goals history net node programs \
+         space store supervisor term",
     ),
     ("synod-core", "runtime/core", "term"),
+    (
+        "synod-deploy",
+        "runtime/agents/deploy",
+        "agenda agent-core api bulk context core engine-client engines offline programs prolog \
+         space store supervisor term",
+    ),
     ("synod-engine-api", "runtime/engine-api", "core json solver term"),
+    (
+        "synod-engine-client",
+        "runtime/agents/engine-client",
+        "agent-core api core net programs prolog space store term",
+    ),
+    (
+        "synod-engines",
+        "runtime/agents/engines",
+        "agenda agent-core api bulk context core engine-client http json net programs prolog \
+         remote space store term",
+    ),
     (
         "synod-erasure",
         "runtime/capabilities/erasure",
-        "agents api capability cli core net space store term",
+        "api capability cli core history net programs space store supervisor term",
     ),
     (
         "synod-files",
@@ -61,10 +87,22 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge capability cli core net space store term",
     ),
     ("synod-gateway", "runtime/capabilities/gateway", "api bridge capability cli net store"),
+    (
+        "synod-goals",
+        "runtime/agents/goals",
+        "agent-core api bridge bulk context core engine-client engines http json net programs \
+         prolog remote space store term udp-shim",
+    ),
     ("synod-groups", "runtime/capabilities/groups", "api bridge capability cli net store term"),
+    (
+        "synod-history",
+        "runtime/agents/history",
+        "agenda agent-core api bulk context core engine-client engines goals offline programs \
+         prolog remote space store supervisor term",
+    ),
     ("synod-http", "runtime/http", "json term"),
-    ("synod-json", "runtime/json", "term"),
     ("synod-introducer", "runtime/capabilities/introducer", "api bridge capability cli net"),
+    ("synod-json", "runtime/json", "term"),
     (
         "synod-mesh",
         "runtime/capabilities/mesh",
@@ -74,14 +112,36 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-node",
         "runtime/node",
-        "agents api bridge capability cli core net prolog space store term udp-shim",
+        "agenda api bridge capability cli context core engine-client engines goals history net \
+         offline programs prolog remote space store supervisor term udp-shim",
+    ),
+    (
+        "synod-offline",
+        "runtime/agents/offline",
+        "agenda agent-core api core engine-client http json programs prolog store term",
     ),
     ("synod-pengines", "runtime/capabilities/pengines", "api capability net store term"),
+    (
+        "synod-programs",
+        "runtime/agents/programs",
+        "agent-core api core http json prolog space store term",
+    ),
     ("synod-prolog", "prolog", "calendar core engine-api http json solver term"),
+    (
+        "synod-remote",
+        "runtime/agents/remote",
+        "api bridge core engine-client net programs prolog space term",
+    ),
     ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
     ("synod-solver", "runtime/solver", "term"),
     ("synod-space", "runtime/space", "api core store term"),
     ("synod-store", "runtime/store", "api core term"),
+    (
+        "synod-supervisor",
+        "runtime/agents/supervisor",
+        "agenda agent-core api bridge bulk context core engine-client engines goals http net \
+         programs prolog remote space store term udp-shim",
+    ),
     ("synod-term", "runtime/term", ""),
     (
         "synod-tunnels",

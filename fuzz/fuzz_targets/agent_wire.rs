@@ -3,7 +3,9 @@
 //! proposals has the same items however it is cut into chunks.
 #![no_main]
 
-// The files below name the engine's crate, which would bring Scryer with it.
+// The files below name these crates, which would bring Scryer with them.
+extern crate self as synod_engine_client;
+extern crate self as synod_remote;
 extern crate synod_engine_api as synod_prolog;
 
 use bytes::Bytes;
@@ -11,25 +13,23 @@ use libfuzzer_sys::fuzz_target;
 use std::fmt::Debug;
 use synod_prolog::frame;
 
-#[path = "../../runtime/agents/src/peers/messages.rs"]
+#[path = "../../runtime/agents/remote/src/messages.rs"]
 #[allow(dead_code)]
 mod messages;
 #[path = "../../runtime/control/src/propose/wire.rs"]
 #[allow(dead_code)]
 mod propose;
 
-#[path = "../../runtime/agents/src/peers"]
+#[path = "../../runtime/agents/remote/src/wire.rs"]
 #[allow(dead_code)]
-mod peers {
-    pub mod wire;
-}
+mod wire;
 
-#[path = "../../runtime/agents/src/service"]
+#[path = "../../runtime/agents/supervisor/src/service"]
 #[allow(dead_code)]
 mod service {
     mod place_wire;
 
-    use crate::peers::wire;
+    use crate::wire;
 
     pub fn check(bytes: &[u8]) {
         if let Ok(request) = wire::CallRequest::decode(bytes) {
@@ -52,7 +52,7 @@ mod service {
     }
 }
 
-/// What `peers` needs of `agents/src/goal/mod.rs`, which would bring the agents with it.
+/// What `wire` needs of `synod_engine_client::goal`.
 mod goal {
     use crate::frame::Answer;
 

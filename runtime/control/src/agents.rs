@@ -65,7 +65,7 @@ async fn plan_run(
     JsonInSpace(request): JsonInSpace<RunRequest>,
 ) -> Reply<RunPlan> {
     Ok(Json(
-        synod_agents::resending::plan_run(
+        synod_history::resending::plan_run(
             &node.agents,
             &node.spaces.get(request.space.as_deref())?,
             request,
@@ -154,7 +154,9 @@ async fn place(
     node.network.join().await?;
     let standby = usize::try_from(standby).unwrap_or(usize::MAX);
     let author = author(&node.spaces, user);
-    Ok(Json(synod_agents::place(&node.agents, &space, run, on.as_deref(), standby, &author).await?))
+    Ok(Json(
+        synod_supervisor::place(&node.agents, &space, run, on.as_deref(), standby, &author).await?,
+    ))
 }
 
 async fn move_agent(
@@ -164,7 +166,7 @@ async fn move_agent(
 ) -> Reply<AgentInfo> {
     node.network.join().await?;
     let author = author(&node.spaces, request.author);
-    Ok(Json(synod_agents::hand_over(&node.agents, &name, &request.node, &author).await?))
+    Ok(Json(synod_supervisor::hand_over(&node.agents, &name, &request.node, &author).await?))
 }
 
 async fn predicates(

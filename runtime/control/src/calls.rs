@@ -34,12 +34,8 @@ async fn calls(
 ) -> Reply<CallReport> {
     let QueryInSpace(CallsQuery { space, agent, whole }) = query;
     let space = node.spaces.get(space.as_deref())?;
-    let mut report = synod_agents::metering::calls(
-        &node.agents.context,
-        &space,
-        agent.as_deref(),
-        by.as_deref(),
-    );
+    let mut report =
+        synod_goals::metering::calls(&node.agents.context, &space, agent.as_deref(), by.as_deref());
     if whole {
         overview::add_calls(&node, &space, agent.as_deref(), by.as_deref(), &mut report).await;
     }

@@ -13,7 +13,6 @@ use bytes::Bytes;
 use serde::Deserialize;
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
-use synod_agents::{Presence, agents_in};
 use synod_api::{ActAs, Code, ErrorBody, Visitor, error};
 use synod_bridge::PeerId;
 use synod_capability::{ApiError, RawBody, mark_listening};
@@ -21,6 +20,7 @@ use synod_net::Place;
 use synod_node::Node;
 use synod_node::network::member_api::Forwarded;
 use synod_space::Space;
+use synod_supervisor::{Presence, agents_in};
 
 pub(super) const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
@@ -222,7 +222,7 @@ pub(super) async fn unless_coming(node: &Node, agent: Option<&str>, why: ErrorBo
     let is_coming = node.stop.has_begun()
         || node.awaits_agent.load(Ordering::Relaxed)
         || node.cluster.as_ref().is_some_and(|it| !it.can_serve())
-        || !synod_agents::placement::missing(&node.agents, &node.spaces.all()).await.is_empty();
+        || !synod_supervisor::placement::missing(&node.agents, &node.spaces.all()).await.is_empty();
     ApiError(if is_coming {
         error(Code::Busy, "the agent may be about to start here: try again, or ask another member")
     } else {

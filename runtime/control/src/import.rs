@@ -26,7 +26,7 @@ async fn import(
     // A body that breaks off is one with too few facts.
     let chunks = body.into_data_stream().scan((), |(), chunk| ready(chunk.ok()));
     Ok(Json(
-        synod_agents::import::import(&node.agents.context.peers, &space, query, chunks.boxed())
+        synod_bulk::import::import(&node.agents.context.peers, &space, query, chunks.boxed())
             .await?,
     ))
 }

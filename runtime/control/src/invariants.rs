@@ -3,11 +3,12 @@
 use super::handler::{InSpace, Reply};
 use axum::Json;
 use axum::extract::State;
-use synod_agents::{invariants, schema};
 use synod_api::{DropInvariants, InvariantInfo, RelationInfo};
+use synod_bulk::invariants;
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{JsonInSpace, QueryInSpace, Routes};
 use synod_node::Node;
+use synod_programs::schema;
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new()

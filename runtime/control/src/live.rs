@@ -8,11 +8,11 @@ use super::streaming::events_response;
 use axum::extract::State;
 use axum::response::Response;
 use serde_json::json;
-use synod_agents::Presence;
 use synod_api::{LiveEvent, LiveRequest};
 use synod_capability::Role::Ask;
 use synod_capability::{ApiError, JsonInSpace, Routes};
 use synod_node::Node;
+use synod_supervisor::Presence;
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new().post("/v1/live", Ask.in_agent(), live).streams::<LiveEvent>()

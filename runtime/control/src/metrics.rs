@@ -257,7 +257,7 @@ fn exports(out: &mut Metrics, node: &Node) {
     let spaces = node.spaces.all();
     let reports: Vec<_> = spaces
         .values()
-        .map(|it| (it.name(), synod_agents::metering::calls(&node.agents.context, it, None, None)))
+        .map(|it| (it.name(), synod_goals::metering::calls(&node.agents.context, it, None, None)))
         .collect();
     let mut all = Vec::new();
     for (space, report) in &reports {

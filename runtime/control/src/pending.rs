@@ -3,7 +3,7 @@
 use super::handler::Reply;
 use axum::Json;
 use axum::extract::State;
-use synod_agents::pending;
+use synod_agenda::pending;
 use synod_api::{Code, Pending, PendingRequest, error};
 use synod_capability::Role::{Read, Write};
 use synod_capability::{JsonInSpace, Routes, read_text};

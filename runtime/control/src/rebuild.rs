@@ -4,11 +4,12 @@ use super::handler::{AgentName, InQuery, Reply};
 use axum::Json;
 use axum::extract::State;
 use serde_json::{Value, json};
-use synod_agents::{Presence, agents_in, rebuild};
 use synod_api::{AcceptQuery, AgentInfo, Code, RebuildInfo, RebuildRequest};
 use synod_capability::Role::{Admin, Read};
 use synod_capability::{ApiError, JsonBody, Routes};
+use synod_history::rebuild;
 use synod_node::Node;
+use synod_supervisor::{Presence, agents_in};
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new()

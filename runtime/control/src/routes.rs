@@ -18,7 +18,6 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
-use synod_agents::{Presence, SolveKind};
 use synod_api::{
     AbortRequest, Answers, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo, ModuleText,
     ModuleVersionInfo, Outcome, Proof, PublishRequest, Published, SessionOpened, SessionRequest,
@@ -28,9 +27,11 @@ use synod_capability::Role::{Admin, Ask, Read, Write};
 use synod_capability::{ApiError, JsonInSpace, QueryInSpace, Routes, names_space};
 use synod_core::export::MEDIA_TYPE;
 use synod_core::kb::Indicator;
+use synod_goals::SolveKind;
 use synod_node::requests::followed::Followed;
 use synod_node::requests::{modules, sessions};
 use synod_node::{Node, network, overview, parts, readiness, running, status};
+use synod_supervisor::Presence;
 use synod_term::text::{self, Dialect};
 
 names_space!(ChangesQuery, OutcomeQuery);

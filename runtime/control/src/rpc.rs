@@ -17,10 +17,10 @@ use futures_util::TryStreamExt;
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use synod_agents::Rpc;
 use synod_api::{Answer, Code, ErrorBody, LiveEvent, Outcome, error};
 use synod_capability::Role::{Ask, Read};
 use synod_capability::{ApiError, RawBody, Routes, mark_listening};
+use synod_goals::Rpc;
 use synod_node::Node;
 
 const MAX_KEY_BYTES: usize = 255;

@@ -1,7 +1,7 @@
 //! The OpenAPI document of an agent's typed exports. It is of version 3.0, which more generators take than 3.1.
 
 use serde_json::{Map, Value, json};
-use synod_agents::RpcRoute;
+use synod_goals::RpcRoute;
 
 /// Each is listed, since some generators pass over ranges and defaults.
 const ERRORS: [(&str, &str); 8] = [

@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
-use synod_agents::{Answered, Rpc};
 use synod_api::{Code, ErrorBody, error};
+use synod_goals::{Answered, Rpc};
 
 const INDEX: &str = "synod-index";
 const REPLAYED: &str = "idempotent-replayed";

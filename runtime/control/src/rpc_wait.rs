@@ -11,10 +11,11 @@ use axum::http::HeaderValue;
 use axum::response::Response;
 use futures_util::future::OptionFuture;
 use std::time::Duration;
-use synod_agents::{Answered, Presence, Rpc};
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::site::Expiry;
+use synod_goals::{Answered, Rpc};
 use synod_node::Node;
+use synod_supervisor::Presence;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// The pause before a read is tried again that no member could wait for, as during a failover.

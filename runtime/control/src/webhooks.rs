@@ -6,11 +6,12 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
-use synod_agents::{Presence, Undelivered, Webhook};
 use synod_api::{Code, WebhookOutcome};
 use synod_capability::{Access, ApiError, RawBody, Routes};
+use synod_goals::{Undelivered, Webhook};
 use synod_node::Node;
 use synod_node::network::member_api::Forwarded;
+use synod_supervisor::Presence;
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new()

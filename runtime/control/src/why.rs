@@ -21,7 +21,7 @@ async fn why(
     JsonInSpace(mut request): JsonInSpace<WhyRequest>,
 ) -> Reply<Explanation> {
     request.goal = bound(&request.goal, &request.bindings)?;
-    Ok(Json(with_writers(&node, synod_agents::why::why(&node.agents, request).await?).await?))
+    Ok(Json(with_writers(&node, synod_history::why::why(&node.agents, request).await?).await?))
 }
 
 async fn trace(
@@ -30,7 +30,7 @@ async fn trace(
     JsonBody(request): JsonBody<TraceRequest>,
 ) -> Reply<Explanation> {
     let reader = node.logs.reader().await?;
-    let traced = synod_agents::why::trace(&node.agents, &name, request).await?;
+    let traced = synod_history::why::trace(&node.agents, &name, request).await?;
     drop(reader);
     Ok(Json(with_writers(&node, traced).await?))
 }

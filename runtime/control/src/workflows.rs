@@ -7,8 +7,8 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde_json::json;
-use synod_agents::workflows::{self, Prepared};
-use synod_agents::{Presence, SolveKind};
+use synod_agenda::workflows;
+use synod_agenda::workflows::Prepared;
 use synod_api::workflows::{
     WorkflowCommandRequest, WorkflowCommanded, WorkflowInfo, WorkflowRequest, Workflows,
     WorkflowsRequest,
@@ -16,7 +16,9 @@ use synod_api::workflows::{
 use synod_api::{Code, GoalEvent, GoalRequest};
 use synod_capability::Role::{Read, Write};
 use synod_capability::{ApiError, JsonInSpace, Routes, read_text};
+use synod_goals::SolveKind;
 use synod_node::{Node, running};
+use synod_supervisor::Presence;
 
 pub(super) fn router() -> Routes<Node> {
     Routes::new()

@@ -48,13 +48,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
-use synod_agents::placement;
-use synod_agents::{Accept, Agents, Trust, check_node_grants};
 use synod_bridge::IDENTITY_FILE;
 use synod_capability::{Part, lock};
+use synod_context::{Accept, check_node_grants};
 use synod_space::{Space, rates};
 use synod_store::cgroup::memory_limit;
 use synod_store::folder::{Folder, FolderError, name_reminder};
+use synod_supervisor::placement;
+use synod_supervisor::{Agents, Trust};
 use synod_udp_shim::network::monitor::Monitor;
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -182,7 +183,7 @@ impl Node {
             tracing::warn!("{warning}");
         }
         let monitor = config.monitor;
-        let settings = synod_agents::Settings {
+        let settings = synod_supervisor::Settings {
             node: folder.name.clone(),
             executable: config.executable,
             folder: folder.agents(),
@@ -202,7 +203,7 @@ impl Node {
                 .goal_memory
                 .unwrap_or_else(|| memory_limit().map_or(0, |all| all / 4 * 3)),
         };
-        let agents = Agents::new(settings, synod_agents::rebuild::finish);
+        let agents = Agents::new(settings, synod_history::rebuild::finish);
         let parts = parts::parts(config.capabilities, folder.root(), monitor.as_ref());
         for part in &parts {
             let configured = part.configure(&config.settings);
@@ -299,7 +300,7 @@ async fn sample(spaces: Weak<Spaces>, agents: Agents) {
         spaces.sample_disk();
         agents.sample(now);
         for space in spaces.all().values() {
-            synod_agents::hold_retention(&agents, space).await;
+            synod_supervisor::hold_retention(&agents, space).await;
         }
     }
 }

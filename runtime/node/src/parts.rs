@@ -8,11 +8,12 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use synod_agents::{Capabilities, Solving, TermGoal};
 use synod_api::{Code, ErrorBody, GoalRequest, Members, RunRequest, Solved, error};
 use synod_capability::{
     Call, Capability, Courier, Host, Part, PrepareSpace, PrivateNetwork, SolveResult, SolvedGoal,
 };
+use synod_context::{Capabilities, Solving};
+use synod_goals::TermGoal;
 use synod_net::Net;
 use synod_space::Space;
 use synod_term::Term;

@@ -3,10 +3,11 @@
 use super::Node;
 use futures_util::future::join_all;
 use std::sync::atomic::Ordering;
-use synod_agents::{module_users, observe_agents, placement};
 use synod_api::Ready;
 use synod_core::readiness::{Observed, ObservedSpace, Reason};
+use synod_engines::module_users;
 use synod_space::{Reading, Space};
+use synod_supervisor::{observe_agents, placement};
 
 /// Whether this node can serve a request, and why not.
 pub async fn ready(node: &Node) -> Ready {

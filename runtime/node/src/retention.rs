@@ -17,7 +17,7 @@ pub fn retain(
         let setting: Setting =
             retain.parse().map_err(|e: RetentionError| error(Code::BadRequest, e.to_string()))?;
         // Before the change, which may delete what tells that an agent is behind.
-        let mut behind = synod_agents::agents_behind(&space).await;
+        let mut behind = synod_supervisor::agents_behind(&space).await;
         let (shown, overridden) = if all_members {
             space.retain_on_all_members(setting.0).await?;
             (setting, own_settings(node, &space).await)

@@ -39,7 +39,7 @@ pub struct NodeConfig {
     /// Whether it is started for an agent, and is not ready until that runs.
     pub awaits_agent: bool,
     /// Whether members of a space may start agents of it here. By default only those of its cluster may.
-    pub accepts_programs: Option<synod_agents::Trust>,
+    pub accepts_programs: Option<synod_supervisor::Trust>,
     /// The limits and permissions of deployed agents.
     pub deployed_options: synod_api::AgentOptions,
     /// Whether it is only there for `synod test`, and so runs programs whatever they need.

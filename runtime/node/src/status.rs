@@ -8,10 +8,10 @@ use super::spaces::losses::{loss_warnings, lost_end};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
-use synod_agents::module_users;
 use synod_api::workflows::WorkflowStatus;
 use synod_api::{MonitorInfo, SpaceInfo, Status};
 use synod_core::apply::{Member, MemberRole};
+use synod_engines::module_users;
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 
@@ -20,8 +20,8 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
     Box::pin(async move {
         let mut spaces = Vec::new();
         for space in node.spaces.all().values() {
-            let workflows = synod_agents::workflows::counts(space).await;
-            let declined = synod_agents::placement::declined(&node.agents, space).await;
+            let workflows = synod_agenda::workflows::counts(space).await;
+            let declined = synod_supervisor::placement::declined(&node.agents, space).await;
             let info = space.info().await.map(|info| SpaceInfo { workflows, declined, ..info });
             spaces.extend(info.map(|info| with_members(&node.network, space, info)));
         }
@@ -50,7 +50,7 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
             warnings.extend(two_histories(&node.spaces, name).map(|two| format!("{name}: {two}")));
         }
         for space in open.values() {
-            warnings.extend(synod_agents::overtaken_warnings(space).await);
+            warnings.extend(synod_supervisor::overtaken_warnings(space).await);
         }
         let of_spaces = |why: fn(&Space) -> Option<String>| {
             open.values().filter_map(move |s| Some(format!("{}: {}", s.name(), why(s)?)))
@@ -59,7 +59,7 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
             .extend(of_spaces(Space::divergence_warning).chain(of_spaces(Space::rebuild_reason)));
         warnings.extend(once_each(&spaces, |space| space.near.as_slice()));
         warnings.extend(module_users::failures(&node.agents.context).await);
-        warnings.extend(synod_agents::datagram_warnings(&node.agents));
+        warnings.extend(synod_supervisor::datagram_warnings(&node.agents));
         warnings.extend(agents.iter().flat_map(|a| near(&a.name, &a.near)));
         for agent in &agents {
             if let ("failed" | "waiting" | "paused", Some(why)) = (&*agent.state, &agent.why) {
@@ -99,7 +99,7 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
             default_space: Some(node.spaces.default_name().unwrap_or_default()),
             uptime_s: node.started.elapsed().as_secs(),
             drain_ms: node.agents.drain_time().as_millis() as u64,
-            memory: synod_agents::resident(std::process::id()).unwrap_or(0),
+            memory: synod_engine_client::resident(std::process::id()).unwrap_or(0),
             goals: Some(goals),
             refused_frames: node.network.joined().map_or(0, |net| net.refusals()),
             rejoins: node.memberships.rejoins.load(Ordering::Relaxed),

@@ -5,11 +5,11 @@ use super::project::{self, Project};
 use super::test::{AGENT, program_text, tested_by};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use synod_agents::check::{Checked, Report};
-use synod_agents::choice;
-use synod_agents::scratch::Files;
 use synod_api::{AgentOptions, Problem};
 use synod_cli::{EngineArg, Failure, Global, PackArgs, Verdict, format_problem, say};
+use synod_offline::check::{Checked, Report};
+use synod_offline::scratch::Files;
+use synod_programs::choice;
 
 /// Find the mistakes in a program, without a node
 ///

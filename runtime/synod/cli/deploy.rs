@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use synod_agents::sources;
 use synod_api::{
     DeployPlan, DeployRequest, Deployed, Deployment, MemberOverview, Overview, RollbackRequest,
     Status,
@@ -17,6 +16,7 @@ use synod_capability::MAX_BODY_BYTES;
 use synod_cli::{
     CallError, Client, EngineArg, Failure, Global, Table, Verdict, consent, encode, say, units,
 };
+use synod_programs::sources;
 use synod_verbs::{SpaceArg, lines};
 use tokio::time::{Instant, sleep};
 

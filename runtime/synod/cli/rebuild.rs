@@ -5,11 +5,11 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_agents::sources;
 use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::{
     CallError, Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units,
 };
+use synod_programs::sources;
 use synod_verbs::lines::print_warnings;
 use tokio::time::sleep;
 

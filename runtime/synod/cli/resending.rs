@@ -19,7 +19,7 @@ pub(super) async fn check(client: &Client, run: &RunRequest, asks: bool) -> Resu
 /// The same for the node in this process.
 pub(super) async fn check_here(node: &Node, run: &RunRequest, asks: bool) -> Result<(), Failure> {
     let Ok(space) = node.spaces.get(run.space.as_deref()) else { return Ok(()) };
-    confirm(synod_agents::resending::plan_run(&node.agents, &space, run.clone()).await, asks).await
+    confirm(synod_history::resending::plan_run(&node.agents, &space, run.clone()).await, asks).await
 }
 
 async fn confirm(plan: Result<RunPlan, ErrorBody>, asks: bool) -> Result<(), Failure> {

@@ -13,12 +13,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
-use synod_agents::{Expected, placement};
 use synod_api::clock::unix_micros;
 use synod_api::{AgentInfo, ErrorBody, LogLine, RunRequest};
 use synod_api::{Code, SOCKET_NAME};
 use synod_cli::{Failure, Global, Verdict, say};
+use synod_context::Expected;
 use synod_node::Node;
+use synod_supervisor::placement;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_verbs::lines;
 use tokio::sync::{mpsc, oneshot};
@@ -35,7 +36,7 @@ pub(super) fn go_on_in_background(
     args: &NodeArgs,
     (begun, deployed): (SystemTime, Vec<String>),
 ) -> Result<(), Failure> {
-    let mut detached = [synod_agents::detached_since(data, begun), deployed].concat();
+    let mut detached = [synod_context::detached_since(data, begun), deployed].concat();
     detached.sort();
     detached.dedup();
     if detached.is_empty() {

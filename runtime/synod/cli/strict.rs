@@ -10,9 +10,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use synod_agents::{NO_EXPORTS, choice, sources};
 use synod_api::{DeployRequest, Deployed, Deployment, EngineKind, Problem, Status};
 use synod_cli::{Client, Failure, encode, say, units};
+use synod_programs::{NO_EXPORTS, choice, sources};
 use synod_prolog::{lint, source_text};
 
 #[derive(Debug, Args)]

@@ -10,8 +10,6 @@ use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use synod_agents::scratch::Files;
-use synod_agents::{choice, sources};
 use synod_api::{
     AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, LogLine, ModuleText,
     PublishRequest, RunRequest,
@@ -19,6 +17,8 @@ use synod_api::{
 use synod_cli::{
     CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client, encode,
 };
+use synod_offline::scratch::Files;
+use synod_programs::{choice, sources};
 use synod_verbs::{down, lines};
 
 /// The name of the agent whose program is tested.

@@ -10,9 +10,9 @@ use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
-use synod_agents::{DEPLOYED_FOLDER, MISSED_FILE};
 use synod_api::hex::hex;
 use synod_bridge::{Identity, KeyError};
+use synod_context::{DEPLOYED_FOLDER, MISSED_FILE};
 use synod_store::folder::{self, Folder, FolderError, LOCAL, RESTORING};
 use synod_store::json;
 

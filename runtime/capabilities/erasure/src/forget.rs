@@ -6,7 +6,6 @@ use super::users;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_agents::{agents_behind, is_of_rebuild, was_forgotten};
 use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error};
 use synod_capability::{Host, read_text};
 use synod_core::apply::State;
@@ -15,7 +14,10 @@ use synod_core::invariant::exemption;
 use synod_core::kb::{End, Indicator};
 use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
 use synod_core::transaction::Draft;
+use synod_history::was_forgotten;
+use synod_programs::is_of_rebuild;
 use synod_space::{Committed, Reading, Space, commit_draft, proposal_error};
+use synod_supervisor::agents_behind;
 use synod_term::{Term, shape, spelling};
 use tokio::task::spawn_blocking;
 

@@ -1,10 +1,10 @@
 //! The user whom a request to forget names. The log has users as the callers of writes, each sealed by a key of their own.
 
 use super::unsealed::Plain;
-use synod_agents::was_forgotten;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::blocking;
 use synod_core::subject::{KeyId, KeyRing, user_subject};
+use synod_history::was_forgotten;
 use synod_space::Space;
 use synod_store::past::At;
 use synod_term::Term;

@@ -17,7 +17,6 @@ use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
-use synod_agents::Agents;
 use synod_api::lacks_space;
 use synod_bridge::PeerId;
 use synod_capability::lock;
@@ -25,6 +24,7 @@ use synod_core::apply::MemberRole;
 use synod_core::group::forming::{self, Standing, Step};
 use synod_net::Net;
 use synod_space::{Space, Unavailable};
+use synod_supervisor::Agents;
 use tokio::time::{Instant, sleep};
 use wire::Key;
 

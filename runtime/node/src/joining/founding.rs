@@ -9,13 +9,13 @@ use crate::spaces::Spaces;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use synod_agents::Agents;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_net::{Net, NetConfig};
 use synod_space::Space;
 use synod_store::files::UNCONFIRMED;
 use synod_store::folder::{left_ids, replace_file};
+use synod_supervisor::Agents;
 
 /// How long a node without shared spaces waits for peers that mDNS finds, or that dial its address.
 const DISCOVERY_TIME: Duration = Duration::from_secs(1);

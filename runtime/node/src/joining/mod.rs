@@ -28,8 +28,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
-use synod_agents::Agents;
-use synod_agents::placement;
 use synod_api::hex::{fixed, hex};
 use synod_api::{Code, ErrorBody, Members, error};
 use synod_capability::{PrepareSpace, SoleMember, lock};
@@ -42,6 +40,8 @@ use synod_space::{Ended, FOUNDER, Space, Unavailable, proposal_error};
 use synod_store::folder::{
     LOCAL, MemberFile, ObserverFile, PlaceText, genesis_id, random, random_key,
 };
+use synod_supervisor::Agents;
+use synod_supervisor::placement;
 use tokio::task::spawn_blocking;
 
 /// How long the node waits until it leads a prepared space.

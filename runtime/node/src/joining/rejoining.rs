@@ -16,13 +16,13 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use synod_agents::placement;
 use synod_api::ErrorBody;
 use synod_api::hex::hex;
 use synod_capability::lock;
 use synod_net::{Joined, Lost, Net, rejoin};
 use synod_space::{OpenSpaceError, Space};
 use synod_store::folder::{FolderError, MemberFile, random};
+use synod_supervisor::placement;
 
 /// How long a starting node tries to rejoin before it goes on without the space.
 const START_TIMEOUT: Duration = Duration::from_secs(5);

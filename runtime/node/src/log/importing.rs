@@ -7,10 +7,10 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use std::pin::pin;
 use std::sync::Arc;
-use synod_agents::Agents;
 use synod_api::{Code, ErrorBody, Imported, error};
 use synod_space::{LocalMember, Space};
 use synod_store::past::import::{Import, ImportError};
+use synod_supervisor::Agents;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 

@@ -10,11 +10,11 @@ use super::spaces::Spaces;
 use member_api::MemberApi;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use synod_agents::Agents;
 use synod_api::{Code, ErrorBody, PeerEvent, error};
 use synod_capability::Part;
 use synod_net::{Net, NetConfig, NetError, Service};
 use synod_store::folder::LOCAL;
+use synod_supervisor::Agents;
 use tokio::sync::{OnceCell, mpsc};
 
 /// The entries of the peer log that may wait for a client. The journal holds the others.

@@ -11,14 +11,14 @@ use futures_util::future::join_all;
 use report::{Report, overview};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use synod_agents::agents_in;
-use synod_agents::placement::missing_grants;
 use synod_api::{CallReport, Deployed, MemberOverview, Status, Visitor};
 use synod_bridge::PeerId;
 use synod_cli::encode;
 use synod_core::apply::{Member, MemberRole};
 use synod_net::{Net, Place};
 use synod_space::Space;
+use synod_supervisor::agents_in;
+use synod_supervisor::placement::missing_grants;
 use tokio::time::timeout;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,9 +2,10 @@
 
 use crate::spaces::Spaces;
 use std::sync::{Arc, Weak};
-use synod_agents::{Agents, is_cut_off};
 use synod_api::{Code, ErrorBody, GoalRequest, error};
+use synod_goals::is_cut_off;
 use synod_space::{Feed, Space};
+use synod_supervisor::Agents;
 
 /// Where the events of an endless stream come from.
 #[derive(Clone)]

@@ -4,17 +4,20 @@ use crate::outcome::{committed, stopping_error};
 use crate::spaces::Spaces;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
-use synod_agents::versions::ModuleVersion;
-use synod_agents::{Agents, check, dependents, module_users, versions};
 use synod_api::{
     Code, EngineKind, ErrorBody, ModuleVersionInfo, Problem, PublishRequest, Published, error,
     rfc3339,
 };
 use synod_core::apply::{Outcome, Refusal, State};
 use synod_core::command::{Command, MAX_NAME_BYTES};
+use synod_engines::{dependents, module_users};
+use synod_offline::check;
+use synod_programs::versions;
+use synod_programs::versions::ModuleVersion;
 use synod_prolog::SWI_HINT;
 use synod_space::Committed;
 use synod_space::{Ended, Space};
+use synod_supervisor::Agents;
 use tokio::task::spawn_blocking;
 
 /// How often a module is published anew if others publish it at the same time.

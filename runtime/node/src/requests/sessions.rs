@@ -7,7 +7,6 @@
 use crate::outcome::{applied, committed, stopping_error};
 use crate::spaces::Spaces;
 use bytes::Bytes;
-use synod_agents::Agents;
 use synod_api::{Code, ErrorBody, GoalRequest, Once, Outcome, Proof, SessionOpened, error};
 use synod_core::agenda::SENDER;
 use synod_core::apply;
@@ -22,6 +21,7 @@ use synod_space::{
     refusal_error, unknown_outcome,
 };
 use synod_store::folder::random;
+use synod_supervisor::Agents;
 use synod_term::shape::is_variable;
 use tokio::sync::mpsc;
 

@@ -10,11 +10,11 @@ use crate::spaces::Spaces;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
-use synod_agents::Agents;
 use synod_core::apply::Membership;
 use synod_core::command::{Command, Mode};
 use synod_net::Net;
 use synod_space::{MemberProgress, Space};
+use synod_supervisor::Agents;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// While all members are reachable and unchanged, so many checks are skipped between two that read the space's state.

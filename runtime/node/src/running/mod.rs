@@ -4,9 +4,11 @@ pub(super) mod failover;
 
 use super::requests::sessions::keep_to_session;
 use super::spaces::Spaces;
-use synod_agents::{Agents, SolveKind, choice};
 use synod_api::{AgentInfo, Code, ErrorBody, GoalEvent, GoalRequest, RunRequest, error};
+use synod_goals::SolveKind;
+use synod_programs::choice;
 use synod_space::{OBSERVER_ERROR, Space};
+use synod_supervisor::Agents;
 use tokio::sync::mpsc;
 
 /// Runs a program as an agent. Returns when it is loaded and claimed.
@@ -40,7 +42,7 @@ pub async fn solve(
     let solved = agents.goals.solve(kind, goal).await;
     solved.map_err(|e| match spaces.get(space.as_deref()) {
         Ok(space) if space.is_observed() && e.code == Code::NotFound => {
-            synod_agents::only_observed(&space)
+            synod_remote::only_observed(&space)
         }
         Err(closed) if e.code == Code::NotFound && closed.code == Code::Damaged => closed,
         _ => e,

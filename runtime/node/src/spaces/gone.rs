@@ -3,10 +3,10 @@
 use super::Spaces;
 use super::opening::check_name;
 use std::collections::BTreeSet;
-use synod_agents::Agents;
-use synod_agents::placement;
 use synod_space::Space;
 use synod_store::folder::opened_spaces;
+use synod_supervisor::Agents;
+use synod_supervisor::placement;
 
 /// Closes the spaces that this node has had, or keeps agents of, and has not found at its start.
 pub(crate) fn close_gone_spaces(spaces: &Spaces, agents: &Agents) {

@@ -20,8 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
-use synod_agents::Agents;
-use synod_agents::placement;
 use synod_api::{Code, ErrorBody, SpaceInfo, error, implied_default, no_default};
 use synod_core::log::disk::Disk;
 use synod_core::retention::Retention;
@@ -29,6 +27,8 @@ use synod_net::Net;
 use synod_space::{Space, Unavailable};
 use synod_store::FsDisk;
 use synod_store::folder::{Folder, LOCAL};
+use synod_supervisor::Agents;
+use synod_supervisor::placement;
 use tokio::task::spawn_blocking;
 
 /// The spaces in a node's data folder.
@@ -189,7 +189,7 @@ impl Spaces {
         if let Some(confirmation) = self.confirmation_of(space.name()) {
             confirmation.begin(&space);
         }
-        tokio::spawn(synod_agents::fire_schedules(space.clone()));
+        tokio::spawn(synod_agenda::fire_schedules(space.clone()));
         let mut spaces = self.open.write().unwrap_or_else(PoisonError::into_inner);
         spaces.insert(space.name().to_owned(), space);
     }

@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-use synod_agents::{choice, sources};
 use synod_api::{ActAs, Deployment, EngineKind};
 use synod_cli::{Client, Failure, Global, encode, eprint, say};
+use synod_programs::{choice, sources};
 
 /// What the command line has asked for.
 pub(super) struct Setup {

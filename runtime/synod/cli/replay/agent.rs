@@ -11,12 +11,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
-use synod_agents::replay::{Program, Told};
-use synod_agents::scratch::Files;
 use synod_cli::{Failure, Global, Out, Progress, Verdict, say};
 use synod_core::command::Command;
 use synod_core::export::{self, Item, MEDIA_TYPE};
 use synod_core::subject::Subjects;
+use synod_offline::replay::{Program, Told};
+use synod_offline::scratch::Files;
 use synod_store::past::export::Exporter;
 use synod_store::past::subjects_of;
 use synod_store::past::{At, Filter, Past, PastError, Span};
@@ -184,7 +184,7 @@ impl Replay {
         mut out: Out,
     ) -> Result<Summary, Failure> {
         let mut progress = Progress::new("replaying");
-        let mut replay: Option<synod_agents::replay::Replay> = None;
+        let mut replay: Option<synod_offline::replay::Replay> = None;
         let (mut last_time, mut is_over) = (None, false);
         for_each_command(source, self.file.as_deref(), |space, index, time, command| {
             if self.until.is_some_and(|until| is_after(until, index, time)) {
@@ -196,7 +196,7 @@ impl Replay {
                     synod_store::past::kb::ReplayError::Corrected(index).to_string(),
                 ));
             }
-            let new = || synod_agents::replay::Replay::new(program.clone(), agent, space);
+            let new = || synod_offline::replay::Replay::new(program.clone(), agent, space);
             let replay = replay.get_or_insert_with(new);
             let compared =
                 replay.command(time, command).map_err(|e| Failure::error(e.to_string()))?;

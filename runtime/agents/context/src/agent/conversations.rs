@@ -1,0 +1,50 @@
+//! What an agent has lately heard and sent by UDP: whom the agent may answer, and which datagrams are its own. No I/O.
+
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, SocketAddrV4};
+use std::time::Instant;
+use synod_agent_core::echoes::Sender;
+use synod_udp_shim::Recent;
+
+/// Senders that can be answered, at least.
+const MAX_SENDERS: usize = 4096;
+/// Own datagrams that are recognised when they return, at least.
+const MAX_ECHOES: usize = 65_536;
+
+/// An event's index in the log, and its number within the command.
+pub type Event = (u64, u32);
+
+/// How an address was last heard of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Way {
+    /// At the agent's sockets for this group.
+    InGroup(SocketAddrV4),
+    /// As the source of an ordered datagram.
+    InLog(Event),
+}
+
+/// The UDP traffic of one agent.
+#[derive(Debug, Default)]
+pub struct Conversations {
+    /// The forms of datagrams that its program has clauses for, each as `name/arity`.
+    pub forms: Vec<String>,
+    /// Whether its program asserts and retracts nothing.
+    pub stores_nothing: bool,
+    /// The senders that it may answer, and how each was heard.
+    pub heard: Recent<SocketAddr, Way, MAX_SENDERS>,
+    /// The marks of what the agent has sent.
+    pub sent: Recent<u64, (), MAX_ECHOES>,
+    /// What it has answered, by the port from which it sends.
+    pub senders: BTreeMap<u16, Sender>,
+    /// How many of its answers were dropped as echoes.
+    pub echoes: u64,
+    /// When an answer was last dropped as an echo.
+    pub last_echo: Option<Instant>,
+}
+
+impl Conversations {
+    /// Whether the agent has sent the datagram with this mark.
+    pub fn is_own(&self, mark: u64) -> bool {
+        self.sent.get(&mark).is_some()
+    }
+}

@@ -1,0 +1,558 @@
+//! Starts an engine and waits until it has loaded its program.
+
+pub mod beginning;
+pub mod first_events;
+mod fit;
+pub mod fitness;
+pub mod left_behind;
+mod regroup;
+mod source;
+
+use crate::ask;
+use crate::reading::{self, Scope};
+pub use source::hash_of;
+pub use source::next_hash;
+use source::{deployed, first_changed, saved_hash};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_agent_core::agenda::in_flight::Head;
+use synod_api::hex::hex;
+use synod_api::{AgentOptions, Code, Letters, Problem, error, lock};
+use synod_bulk::subjects;
+use synod_bulk::subjects::subjects_of;
+use synod_context::agent::webhooks::secrets_of;
+use synod_context::{AgentHandle, Context};
+use synod_core::command::{Declaration, Layout, Mode, partition_name};
+use synod_core::kb::Indicator;
+use synod_core::migration::Migration;
+use synod_engine_client::engine::sealed::sealed_of;
+use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::goal::frames::problems;
+use synod_programs::alias::alias;
+use synod_programs::choice::{engine_in, installation_for, overruled};
+use synod_programs::columns::Columns;
+use synod_programs::definition::{COPY_AFTER, Definition};
+use synod_programs::deployment::give_up;
+use synod_programs::dialects::{check_datagram_forms, has_dialects, key_rule_of};
+use synod_programs::errors::resource_error;
+use synod_programs::marks::native;
+use synod_programs::needs::Needs;
+use synod_programs::shapes;
+use synod_programs::{LoadError, Loaded, warning, with_printed};
+use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
+use synod_prolog::reading::Reading;
+use synod_space::Space;
+use synod_term::Term;
+use tokio::time::{sleep, timeout};
+
+/// How long loading may take beyond the program's own time limit.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(35);
+/// Delay before an engine's base is written again, after that has failed.
+const BASE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Engines started for one load, at most. One that starts slowly can fall too far behind the space, and the program may
+/// be saved while it is loaded.
+const MAX_ATTEMPTS: usize = 3;
+
+/// Starts a fresh engine for an agent that runs or stands by in a mode, and waits until it has loaded the program.
+/// `known` is the hash of the program that ran before, if nobody has asked for a new one.
+pub async fn load(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    epoch: u64,
+    mode: Mode,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    if let Some(regrouped) = regroup::load(context, handle, epoch).await {
+        return regrouped;
+    }
+    if let Some((n, _)) = handle.partition {
+        // It has the files that the main engine has read, which has declared all that is in them.
+        let name = partition_name(&handle.definition.name, n);
+        let role = Role::Agent { name, epoch, first: false };
+        let (start, _base) =
+            start_at_present(context, &handle.definition, &handle.space, role).await?;
+        let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
+        let start = Start { files: files.to_vec(), ..start };
+        let (engine, loaded) = load_once(context, handle, start, program, None).await?;
+        check_claimed_shapes(handle, &loaded).await?;
+        return Ok((engine, Loaded { files, ..loaded }));
+    }
+    loop {
+        let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
+        if loaded.mode != mode {
+            let why = "the mode in agent/1 has changed: stop the agent and run it again";
+            let refusal =
+                error(Code::Refused, format!("{why}, or run `synod deploy remove` first"));
+            give_up(
+                &handle.space,
+                &handle.definition.name,
+                &hex(&loaded.program),
+                &context.node,
+                &refusal,
+            )
+            .await;
+            return Err(LoadError::NotClaimed(why.to_owned()));
+        }
+        // A standby is checked when it claims the agent.
+        if epoch > 0 {
+            check_claimed_shapes(handle, &loaded).await?;
+        }
+        if !declare_subjects_of(context, handle, &loaded).await? {
+            return Ok((engine, loaded));
+        }
+    }
+}
+
+/// Refuses a program that its migrations cannot make fit the facts.
+pub async fn check_shapes(handle: &AgentHandle, loaded: &Loaded) -> Result<(), LoadError> {
+    if handle.definition.has_shapes() {
+        shapes::due(&handle.space, loaded).await.map_err(|why| LoadError::Migration(why.into()))?;
+    }
+    Ok(())
+}
+
+/// The same for a program that may run under the claim that the agent has.
+pub async fn check_claimed_shapes(handle: &AgentHandle, loaded: &Loaded) -> Result<(), LoadError> {
+    if handle.definition.has_shapes() {
+        shapes::check_claimed(&handle.space, loaded)
+            .await
+            .map_err(|why| LoadError::Migration(why.into()))?;
+    }
+    Ok(())
+}
+
+/// Declares the subjects of a program. That is for good, so whatever may refuse the program comes first. Returns whether
+/// it has to be loaded again: the replica of its engine must know what is sealed.
+pub async fn declare_subjects_of(
+    context: &Context,
+    handle: &AgentHandle,
+    loaded: &Loaded,
+) -> Result<bool, LoadError> {
+    let subjects = subjects_of(&handle.definition, loaded, &handle.space);
+    if subjects::has_new(&handle.space, &subjects) {
+        reading::check(context, handle, loaded, Scope::FactsAndEvents).await?;
+    }
+    subjects::declare_subjects(&context.peers, &handle.space, &subjects).await
+}
+
+/// Starts an engine of an agent, and waits until it has loaded the program, whose subjects are still to be declared.
+pub async fn load_agent(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    epoch: u64,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    let name = handle.definition.name.clone();
+    let is_kept = context.is_kept(&name);
+    let role = Role::Agent { name, epoch, first: false };
+    loop {
+        match load_as(context, handle, role.clone(), known).await {
+            // An agent that starts with the node runs as soon as the disk has room.
+            Err(LoadError::NoBase(_)) if is_kept && !context.is_stopping() => {
+                sleep(BASE_RETRY_INTERVAL).await;
+            }
+            Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
+                left_behind::add_warnings(context, handle, &mut loaded).await;
+                return Ok((engine, loaded));
+            }
+            loaded => return loaded,
+        }
+    }
+}
+
+/// Starts an engine in a role, and waits until it has loaded the program.
+pub async fn load_as(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    known: Option<[u8; 32]>,
+) -> Result<(Engine, Loaded), LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
+    let blobs = context.folders.blobs_of(space);
+    // On a disk that hangs, even the attempt to create a folder that exists would keep a query waiting.
+    if !blobs.is_dir() {
+        drop(std::fs::create_dir_all(blobs));
+    }
+    if let Some(program) = deployed(context, handle).await? {
+        return load_known(context, handle, role, &[], program).await;
+    }
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let program = saved_hash(definition, known).await?;
+        // A version with this text may have come and gone.
+        lock(&context.deployed.paths).remove(&(definition.name.clone(), program));
+        let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
+        let loaded = load_once(context, handle, start, program, None).await;
+        // The engine has read the file after this node did.
+        if hash_of(definition).await? != program {
+            if attempts < MAX_ATTEMPTS {
+                continue;
+            }
+            return Err(LoadError::Changing(definition.program.clone()));
+        }
+        match loaded {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            Err(failure) => return Err(failure.into()),
+            Ok(loaded) => return Ok(loaded),
+        }
+    }
+}
+
+/// Starts another engine with a program that was loaded before, whatever its files contain by now.
+pub async fn load_again(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    loaded: &Loaded,
+) -> Result<Engine, LoadError> {
+    Ok(load_known(context, handle, role, &loaded.files, loaded.program).await?.0)
+}
+
+/// Starts an engine with a program whose files are given, or never change.
+pub async fn load_known(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    role: Role,
+    files: &[SourceFile],
+    program: [u8; 32],
+) -> Result<(Engine, Loaded), LoadError> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let (start, _base) =
+            start_at_present(context, &handle.definition, &handle.space, role.clone()).await?;
+        let start = Start { files: files.to_vec(), ..start };
+        match load_once(context, handle, start, program, None).await {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            again => return Ok(again?),
+        }
+    }
+}
+
+/// Starts an engine for goals.
+pub async fn load_side(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+) -> Result<(Engine, Loaded), LoadError> {
+    loop {
+        let accepted = handle.side_engines.accepted();
+        let (engine, loaded) = load_any_side(context, handle).await?;
+        if fit::for_goals(context, handle, &loaded, accepted).await? {
+            return Ok((engine, loaded));
+        }
+    }
+}
+
+async fn load_any_side(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+) -> Result<(Engine, Loaded), LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let role = Role::Side { agent: definition.name.clone(), lasting: definition.options.toplevel };
+    if handle.side_engines.accepted().is_none() {
+        return load_as(context, handle, role, None).await;
+    }
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
+        match load_accepted(context, handle, start, None).await {
+            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+            loaded => return Ok(loaded?),
+        }
+    }
+}
+
+/// Starts an engine for goals on the facts in `base`, which are those of `index`.
+pub async fn load_past(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    base: &Path,
+    index: u64,
+) -> Result<Engine, LoadError> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let role = Role::Side { agent: definition.name.clone(), lasting: false };
+    let start = first_frame(definition, role, context, space, Some(base), index);
+    Ok(load_accepted(context, handle, start, Some(index)).await?.0)
+}
+
+/// Starts an engine for goals with the program that the agent runs, whatever its files contain by now. Otherwise goals
+/// and handlers would write by different rules.
+async fn load_accepted(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    start: Start,
+    fixed_version: Option<u64>,
+) -> Result<(Engine, Loaded), LoadFailure> {
+    let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
+    if let Some(path) = first_changed(Arc::clone(&files)).await {
+        let name = &handle.definition.name;
+        let text = format!(
+            "{path} has changed; goals use the previous version until you run `synod agent reload \
+             {name}`"
+        );
+        handle.log.line("warning", &text);
+    }
+    let start = Start { files: files.to_vec(), ..start };
+    load_once(context, handle, start, program, fixed_version).await
+}
+
+/// Returns the first frame for an engine that begins with the facts as they are, and what keeps their files.
+async fn start_at_present(
+    context: &Context,
+    definition: &Definition,
+    space: &Space,
+    role: Role,
+) -> Result<(Start, synod_space::Base), LoadError> {
+    let base = space.base().await.map_err(LoadError::NoBase)?;
+    Ok((
+        first_frame(definition, role, context, space, base.path.as_deref(), space.feed().applied()),
+        base,
+    ))
+}
+
+async fn load_once(
+    context: &Arc<Context>,
+    handle: &AgentHandle,
+    start: Start,
+    program: [u8; 32],
+    fixed_version: Option<u64>,
+) -> Result<(Engine, Loaded), LoadFailure> {
+    let (definition, space) = (&handle.definition, &handle.space);
+    let begins_at = match start.role {
+        Role::Agent { .. } => handle.status.next_index(),
+        Role::Side { .. } | Role::Check => 0,
+    };
+    let (kind, options) = (engine_in(&program), &*context.options_with(handle, program));
+    let swi = installation_for(kind, options).await.map_err(LoadFailure::Other)?;
+    let deployed = context
+        .deployed
+        .path(&definition.name, program)
+        .map(|it| it.to_string_lossy().into_owned());
+    let is_deployed = deployed.is_some();
+    let (main, sandbox) = (deployed.unwrap_or(start.program), sandbox(options, context, space));
+    let modules = handle.side_engines.modules_folder.get().cloned().unwrap_or(start.modules);
+    let start = Start { swi, program: main, modules, sandbox, ..start };
+    let has_spellings = start.swi.is_some();
+    let engine = Engine::start(&context.template, space.clone(), &handle.log, start).await;
+    let mut engine = engine.map_err(|e| LoadFailure::Other(LoadError::Spawn(e)))?;
+    fixed_version.iter().for_each(|version| engine.fix_version(*version));
+    (engine.begins_at, engine.program) = (begins_at, program);
+    let limit = Duration::from_millis(definition.options.max_time_ms) + LOAD_TIMEOUT;
+    let exchange = async {
+        let mut printed = Vec::new();
+        loop {
+            match engine.receive().await? {
+                FromEngine::Loaded {
+                    declared,
+                    invariants,
+                    partitions,
+                    key_rule,
+                    migrations,
+                    read_as,
+                    has_chars,
+                    needs,
+                    mode,
+                    records,
+                    letters,
+                    datagrams,
+                    datagram_forms,
+                    subjects,
+                    events,
+                    mut handlers,
+                    mut schedules,
+                    written,
+                    outward,
+                    exports,
+                    files,
+                    warnings,
+                    output,
+                } => {
+                    handle.log.output(&output);
+                    let needs = match Needs::of(needs.as_deref(), options) {
+                        Ok(needs) => needs.with_secrets(secrets_of(&exports)),
+                        Err(why) => {
+                            let problem = warning(&definition.program.display().to_string(), why);
+                            let problem = Problem { severity: "error".to_owned(), ..problem };
+                            return Ok(Err(LoadError::Program(vec![problem])));
+                        }
+                    };
+                    if let Err(why) = check_datagram_forms(space, &datagram_forms).await {
+                        return Ok(Err(LoadError::Invariants(why.into())));
+                    }
+                    let declared = declared.into_iter().map(declaration).collect();
+                    let (mode, mut warnings) = (mode_of(mode), problems(warnings));
+                    warnings.extend(overruled(kind, options, &definition.program));
+                    // A rebuild has to stop at one place, and a toplevel is for goals.
+                    let layout = match options.rebuild.is_some() || options.toplevel {
+                        true => Layout::default(),
+                        false => {
+                            match key_rule_of(space, &definition.name, program, key_rule).await {
+                                Ok(rule) => Layout { count: partitions, rule, ..Layout::default() },
+                                Err(why) => return Ok(Err(LoadError::Invariants(why.into()))),
+                            }
+                        }
+                    };
+                    if !definition.has_shapes() {
+                        (handlers, schedules) = Default::default();
+                    }
+                    let lacks_dialects = !invariants.is_empty() && !has_dialects(space).await;
+                    let columns = Columns::of(definition, &invariants, is_deployed);
+                    let mut migrations: Vec<_> =
+                        migrations.iter().filter_map(|it| Migration::of(it)).collect();
+                    if options.rebuild.is_some() {
+                        let (columns, own) = (columns.clone(), migrations.clone());
+                        let look = space.read_state(move |it| columns.history(it.kb(), &own));
+                        migrations = look.await.unwrap_or(migrations);
+                    }
+                    let patterns = read_as.iter().filter_map(|it| Term::decode(it).ok());
+                    return Ok(Ok(Loaded {
+                        layout,
+                        declared,
+                        invariants: invariants.into(),
+                        lacks_dialects,
+                        migrations,
+                        columns,
+                        needs,
+                        mode,
+                        records,
+                        letters,
+                        datagrams,
+                        datagram_forms,
+                        subjects,
+                        events,
+                        handlers: handlers.iter().filter_map(|it| Head::read(it)).collect(),
+                        schedules: schedules.into(),
+                        written,
+                        outward,
+                        exports,
+                        program,
+                        files: files.into(),
+                        has_spellings,
+                        reading: Reading::new(native(kind, has_chars), patterns),
+                        imports: engine.imports.clone(),
+                        modules: engine.modules().clone(),
+                        warnings,
+                    }));
+                }
+                FromEngine::NotLoaded { problems: found, output } => {
+                    handle.log.output(&output);
+                    handle.log.end_line();
+                    let found = with_printed(problems(found), &definition.program, &output);
+                    return Ok(Err(LoadError::Program(found)));
+                }
+                FromEngine::Propose { proposal, .. } => {
+                    let why = "a program cannot write facts while it loads: use on(start)";
+                    let outcome = Outcome::Refused { error: resource_error(why) };
+                    engine.send_outcome(proposal, outcome).await?;
+                }
+                FromEngine::Effects { effects, .. } => {
+                    if let Some(frame::Effect::Output { bytes }) = effects.last() {
+                        printed.clone_from(bytes);
+                    }
+                    handle.log_output(effects);
+                }
+                FromEngine::Halted { status: 0, warnings } => {
+                    return Ok(Err(LoadError::Halted(problems(warnings))));
+                }
+                FromEngine::Halted { status, warnings } => {
+                    let found = with_printed(problems(warnings), &definition.program, &printed);
+                    return Ok(Err(LoadError::HaltedWith(status, found)));
+                }
+                frame => {
+                    ask::answer(context, space, &definition.name, &mut engine, frame).await?;
+                }
+            }
+        }
+    };
+    match timeout(limit, exchange).await {
+        Err(_) => Err(LoadFailure::Other(LoadError::TooSlow(limit))),
+        Ok(Err(EngineError::Behind | EngineError::Damaged)) => Err(LoadFailure::Behind),
+        Ok(Err(why @ EngineError::Drained)) => {
+            Err(LoadFailure::Other(LoadError::NotClaimed(why.to_string())))
+        }
+        Ok(Err(EngineError::Dead(death))) => {
+            Err(LoadFailure::Other(LoadError::Died(death.to_string())))
+        }
+        Ok(Ok(Err(e))) => Err(LoadFailure::Other(e)),
+        Ok(Ok(Ok(loaded))) => Ok((engine, loaded)),
+    }
+}
+
+enum LoadFailure {
+    Behind,
+    Other(LoadError),
+}
+
+impl From<LoadFailure> for LoadError {
+    fn from(failure: LoadFailure) -> Self {
+        match failure {
+            LoadFailure::Behind => {
+                Self::Died("could not keep up with the changes in the space".to_owned())
+            }
+            LoadFailure::Other(e) => e,
+        }
+    }
+}
+
+fn declaration(declared: frame::Declaration) -> Declaration {
+    let predicate = Indicator::new(&declared.name, declared.arity);
+    Declaration { predicate, keys: declared.keys }
+}
+
+fn mode_of(mode: frame::Mode) -> Mode {
+    match mode {
+        frame::Mode::One => Mode::One,
+        frame::Mode::Each => Mode::Each,
+    }
+}
+
+/// Returns the first frame for an engine of an agent.
+fn first_frame(
+    definition: &Definition,
+    role: Role,
+    context: &Context,
+    space: &Space,
+    base: Option<&Path>,
+    at: u64,
+) -> Start {
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    let (options, folder) = (&definition.options, context.folders.of(&definition.name));
+    Start {
+        version: frame::VERSION,
+        role,
+        node: context.node.clone(),
+        space: definition.space.clone(),
+        program: text(&definition.program),
+        files: Vec::new(),
+        modules: text(&folder.join("modules")),
+        base: base.map(text),
+        at,
+        limits: Limits {
+            time_ms: options.max_time_ms,
+            memory_bytes: definition.max_memory(),
+            inferences: options.max_inferences,
+        },
+        copy_after: if options.copies { COPY_AFTER } else { 0 },
+        evaluates: options.copies,
+        letters: options.letters == Letters::Errors,
+        alias: options.rebuild.as_ref().map(alias),
+        subjects: sealed_of(space.subjects()),
+        swi: None,
+        sandbox: sandbox(options, context, space),
+    }
+}
+
+fn sandbox(options: &AgentOptions, context: &Context, space: &Space) -> Sandbox {
+    let blobs = context.folders.blobs_of(space).to_string_lossy().into_owned();
+    let of_space = space.state_folders().into_iter().chain([blobs]);
+    Sandbox {
+        on: options.sandbox,
+        read: options.allow_read.iter().cloned().chain(of_space).collect(),
+        write: options.allow_write.clone(),
+        net: options.allow_net,
+    }
+}

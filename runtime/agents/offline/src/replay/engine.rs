@@ -1,0 +1,408 @@
+//! The engine of a replay. It receives the frames that a node would send, one after another.
+
+use super::modules::Modules;
+use super::run::{Line, NewRun};
+use crate as offline;
+use crate::Answer;
+use crate::process::{EngineFailure, Process, plain_start};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_agent_core::UNRECORDED;
+use synod_api::EngineKind;
+use synod_core::apply::{Change, Effect as Changed};
+use synod_core::invariant::STORED;
+use synod_core::kb::{Indicator, Kb};
+use synod_core::subject::Subjects;
+use synod_core::transaction::Draft;
+use synod_engine_client::goal::frames::reply;
+use synod_programs::choice::{engine_of, identity, installation};
+use synod_programs::definition::COPY_AFTER;
+use synod_programs::errors::{existence_error, no_outside};
+use synod_programs::marks::indicator_list;
+use synod_programs::modules::write_files;
+use synod_programs::program_text;
+use synod_prolog::frame::{
+    Ask, Changes, Declaration, Effect, Failed, FromEngine, Limits, Outcome, Role, Run, Start,
+    ToEngine, Trigger,
+};
+use synod_prolog::spawn;
+use synod_term::Term;
+use synod_term::cbor::Writer;
+
+/// Bytes of facts in one frame, unless a single fact is larger.
+const MAX_FACTS_BYTES: usize = 1 << 20;
+/// How long beyond its time limit an engine may send nothing.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Returns what was answered to a goal that is solved outside only once, by its key.
+pub(super) type Outside<'a> = &'a mut dyn FnMut(&[u8]) -> Result<Term, Term>;
+
+/// The program of a replay, and its limits.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// This program's executable, from which engines are started as well.
+    pub executable: PathBuf,
+    /// The absolute path of the program's file.
+    pub file: PathBuf,
+    /// Its engine, unless it names one. The default is the one that the agent had at the time.
+    pub engine: Option<EngineKind>,
+    /// The packs of SWI-Prolog that it may load.
+    pub packs: Vec<String>,
+    /// The folders that it may read beside its own.
+    pub readable: Vec<String>,
+    /// A folder for modules of the space.
+    pub modules: PathBuf,
+    /// The space's name.
+    pub space: String,
+    /// The subjects of the space, if this host has their keys.
+    pub subjects: Option<Arc<Subjects>>,
+    /// Milliseconds that one handler may take.
+    pub max_time_ms: u64,
+    /// Bytes of memory that the engine may use.
+    pub max_memory: u64,
+}
+
+/// The result of a batch of triggers.
+pub(super) struct Handled {
+    pub(super) would: NewRun,
+    /// The effects that concern the agent itself, such as its watches.
+    pub(super) own: Vec<Effect>,
+    /// Whether the engine must be replaced.
+    pub(super) is_over: bool,
+}
+
+/// A running engine, killed when dropped.
+pub(super) struct Engine {
+    process: Process,
+    declared: BTreeSet<Indicator>,
+    records: bool,
+    /// The hash of its program, unless that loads other files, of which a hash tells nothing.
+    pub(super) whole_hash: Option<[u8; 32]>,
+    /// Changes that were not sent to it yet.
+    pending: Writer,
+    /// Whether invariants have changed. They may read facts that it lacks.
+    pub(super) has_old_invariants: bool,
+    batches: u64,
+    /// Whether it has asked for triggers.
+    is_idle: bool,
+    /// The space's modules that it has loaded, each with the index at which it was published.
+    modules: BTreeMap<String, u64>,
+    /// The agents of which it has imported all exports, each with these if they were known.
+    imports: BTreeMap<String, Option<Vec<String>>>,
+}
+
+impl Engine {
+    /// Starts an engine with the facts of `kb` at `version`, and loads the program.
+    pub(super) fn start(
+        program: &Program,
+        (agent, recorded): (&str, EngineKind),
+        modules: &Modules,
+        kb: &Kb,
+        version: u64,
+    ) -> Result<Self, EngineFailure> {
+        let asked = program.engine.unwrap_or(recorded);
+        // The engine says what is wrong with a file that cannot be read.
+        let kind = engine_of(&program.file, Some(asked)).unwrap_or(asked);
+        let swi = installation(kind, &program.packs)?;
+        let spawned = spawn(&program.executable, ["engine"], Stdio::inherit());
+        let timeout = match program.max_time_ms {
+            0 => None,
+            ms => Some(Duration::from_millis(ms) + SILENCE_TIMEOUT),
+        };
+        let role = Role::Agent { name: agent.to_owned(), epoch: 1, first: true };
+        let (time_ms, memory_bytes) = (program.max_time_ms, program.max_memory);
+        let mut start = Start {
+            space: program.space.clone(),
+            at: version,
+            limits: Limits { time_ms, memory_bytes, inferences: 0 },
+            copy_after: COPY_AFTER,
+            swi,
+            ..plain_start(role, "replay", &program.file, &program.modules)
+        };
+        start.sandbox.read.clone_from(&program.readable);
+        let mut engine = Self {
+            process: Process::start(spawned, start, timeout)?,
+            declared: BTreeSet::new(),
+            records: false,
+            whole_hash: program_text(&program.file).ok().map(|text| identity(&text, Some(kind))),
+            pending: Writer::new(),
+            has_old_invariants: false,
+            batches: 0,
+            is_idle: false,
+            modules: BTreeMap::new(),
+            imports: BTreeMap::new(),
+        };
+        engine.load(program, modules, kb, version)?;
+        // Every fresh engine handles this first.
+        let mut outside = |key: &[u8]| Err(no_outside(key));
+        engine.handle((version, 0), vec![Trigger::Engine], kb, modules, &mut outside)?;
+        Ok(engine)
+    }
+
+    /// Whether the program asks for a record of all that it sends.
+    pub(super) fn records(&self) -> bool {
+        self.records
+    }
+
+    /// Whether the program reads or writes the facts of a predicate.
+    pub(super) fn declares(&self, predicate: &Indicator) -> bool {
+        self.declared.contains(predicate)
+    }
+
+    /// Whether one of the engine's modules has another text now, or an agent that it imports has other exports.
+    pub(super) fn has_other_modules(&self, modules: &Modules) -> bool {
+        let published = |name: &str| modules.get(name).map_or(0, |(index, _)| index);
+        self.modules.iter().any(|(name, loaded)| published(name) != *loaded)
+            || self.imports.iter().any(|(of, loaded)| modules.remote.get(of) != loaded.as_ref())
+    }
+
+    /// Adds a change to those that are sent with the next triggers.
+    pub(super) fn add_change(&mut self, change: &Change) {
+        self.has_old_invariants |= change.predicates().any(|of| &*of.name == STORED);
+        let declared = &self.declared;
+        change.write_for(&mut self.pending, |predicate| declared.contains(predicate));
+    }
+
+    fn load(
+        &mut self,
+        program: &Program,
+        modules: &Modules,
+        kb: &Kb,
+        version: u64,
+    ) -> Result<(), EngineFailure> {
+        loop {
+            match self.process.receive()? {
+                FromEngine::Wants { predicates } => self.set_declared(&predicates),
+                FromEngine::Pull { .. } => self.send_facts(kb, version)?,
+                FromEngine::Loaded { records, files, .. } => {
+                    let is_known =
+                        |path: &Path| path == program.file || path.starts_with(&program.modules);
+                    self.whole_hash.take_if(|_| !files.iter().all(|it| is_known(it.path.as_ref())));
+                    self.records = records;
+                    return Ok(());
+                }
+                FromEngine::NotLoaded { mut problems, .. } => {
+                    for problem in &mut problems {
+                        problem.file =
+                            offline::without(&problem.file, &[program.modules.as_path()]);
+                    }
+                    return Err(EngineFailure::Program(problems));
+                }
+                FromEngine::Halted { .. } => {
+                    return Err(EngineFailure::Died(
+                        "called halt while loading the program".to_owned(),
+                    ));
+                }
+                other => self.answer(other, modules, version, Some(program))?,
+            }
+        }
+    }
+
+    /// Has the program handle triggers, at a version of the facts and a time.
+    pub(super) fn handle(
+        &mut self,
+        (version, time): (u64, u64),
+        items: Vec<Trigger>,
+        kb: &Kb,
+        modules: &Modules,
+        outside: Outside<'_>,
+    ) -> Result<Handled, EngineFailure> {
+        let new = || Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
+        let mut before = new();
+        while !self.is_idle {
+            let frame = self.process.receive()?;
+            self.handle_frame(frame, version, (kb, modules), outside, &mut before)?;
+        }
+        self.is_idle = false;
+        let mut handled = new();
+        self.batches += 1;
+        let sequence = std::mem::take(&mut self.pending).into_vec();
+        let changes = Changes { time, sequence, ..offline::no_changes(version) };
+        let (batch, watched) = (self.batches, Vec::new());
+        self.process.send(&ToEngine::Triggers {
+            batch,
+            changes,
+            items,
+            watched,
+            is_fixed: true,
+            locates: false,
+        })?;
+        while !self.is_idle && !handled.is_over {
+            let frame = self.process.receive()?;
+            self.handle_frame(frame, version, (kb, modules), outside, &mut handled)?;
+        }
+        Ok(handled)
+    }
+
+    fn handle_frame(
+        &mut self,
+        frame: FromEngine,
+        version: u64,
+        (kb, modules): (&Kb, &Modules),
+        outside: Outside<'_>,
+        handled: &mut Handled,
+    ) -> Result<(), EngineFailure> {
+        match frame {
+            FromEngine::Next => self.is_idle = true,
+            FromEngine::Renew { .. } => handled.is_over = true,
+            FromEngine::Halted { status, .. } => {
+                handled.would.notes.push(format!("the program called halt({status})"));
+                handled.is_over = true;
+            }
+            FromEngine::Propose { proposal, run, draft, effects, .. } => {
+                let draft = Draft::read(&Bytes::from(draft));
+                let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
+                draft.ops.iter().for_each(|op| handled.would.add(op, kb));
+                handled.add_run(&run, effects);
+                // The program sees its writes as committed, but the facts stay those of the log.
+                self.outcome(proposal, Outcome::Committed { index: version }, version)?;
+            }
+            FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
+            FromEngine::Ask { ask: Ask::Outside { key } } => {
+                self.process.send(&reply(outside(&key)))?;
+            }
+            other => self.answer(other, modules, version, None)?,
+        }
+        Ok(())
+    }
+
+    /// Answers a frame as far as that is possible without a node.
+    fn answer(
+        &mut self,
+        frame: FromEngine,
+        modules: &Modules,
+        version: u64,
+        program: Option<&Program>,
+    ) -> Result<(), EngineFailure> {
+        if let FromEngine::Ask { ask: Ask::Module { name } } = &frame {
+            let published = modules.get(name).map_or(0, |(index, _)| index);
+            self.modules.insert(name.clone(), published);
+        }
+        if let FromEngine::Ask { ask: Ask::Imports { agent } } = &frame {
+            let known =
+                self.imports.entry(agent.clone()).or_insert(modules.remote.get(agent).cloned());
+            return self
+                .process
+                .send(&reply(Ok(indicator_list(known.as_deref().unwrap_or_default()))));
+        }
+        let module = |name: &str| module(modules, program, name);
+        match offline::answer(frame, version, module) {
+            Answer::Frame(answer) => self.process.send(&answer),
+            Answer::NotNeeded => Ok(()),
+            Answer::Unhandled(other) => {
+                Err(EngineFailure::Frame(format!("unexpected frame {}", other.variant())))
+            }
+        }
+    }
+
+    fn outcome(
+        &mut self,
+        proposal: u64,
+        outcome: Outcome,
+        version: u64,
+    ) -> Result<(), EngineFailure> {
+        let changes = offline::no_changes(version);
+        self.process.send(&ToEngine::Outcome { proposal, outcome, changes })
+    }
+
+    fn set_declared(&mut self, declared: &[Declaration]) {
+        self.declared = declared.iter().map(|d| Indicator::new(&d.name, d.arity)).collect();
+    }
+
+    /// Sends all facts of the predicates that the program declares, as one change in several frames.
+    fn send_facts(&mut self, kb: &Kb, version: u64) -> Result<(), EngineFailure> {
+        let mut effects = Vec::new();
+        let mut bytes = 0;
+        let mut frames = Vec::new();
+        for (predicate, facts) in kb.predicates().filter(|(name, _)| self.declared.contains(*name))
+        {
+            for (order, fact) in facts.facts_after(None) {
+                bytes += fact.bytes.len();
+                let (predicate, fact) = (predicate.clone(), fact.bytes.clone());
+                let n = u32::try_from(effects.len()).unwrap_or(u32::MAX);
+                effects.push((n, Changed::Asserted { predicate, order, fact }));
+                if bytes > MAX_FACTS_BYTES {
+                    frames.push(std::mem::take(&mut effects));
+                    bytes = 0;
+                }
+            }
+        }
+        frames.push(effects);
+        let last = frames.len() - 1;
+        for (n, effects) in frames.into_iter().enumerate() {
+            let mut w = Writer::new();
+            Change {
+                index: version.max(1),
+                by: String::new(),
+                is_by_agent: false,
+                effects,
+                time: 0,
+            }
+            .write(&mut w);
+            let (more, to) = (n < last, if n < last { 0 } else { version });
+            let changes =
+                Changes { more, time: 0, sequence: w.into_vec(), ..offline::no_changes(to) };
+            self.process.send(&ToEngine::Changes { changes })?;
+            if more {
+                self.expect_pull()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn expect_pull(&mut self) -> Result<(), EngineFailure> {
+        match self.process.receive()? {
+            FromEngine::Pull { .. } => Ok(()),
+            _ => Err(EngineFailure::Frame("expected a request for facts".to_owned())),
+        }
+    }
+}
+
+impl Handled {
+    fn add_run(&mut self, run: &Run, effects: Vec<Effect>) {
+        if let Run::Batch { failed, .. } = run {
+            let note = |f: &Failed| {
+                format!("the handler of trigger {} did not succeed: {}", f.item + 1, f.text)
+            };
+            self.would.notes.extend(failed.iter().map(note));
+        }
+        for effect in effects {
+            if let Effect::Unrecorded { what } = &effect {
+                self.would.unrecorded.push(what.clone());
+            }
+            if let Some(term) = effect.sent_term() {
+                let unrecorded = || Term::atom(UNRECORDED).encode().unwrap_or_default();
+                self.would.sent.push(Line::sent(&term.unwrap_or_else(unrecorded)));
+            }
+            self.own.extend(Some(effect).filter(Effect::is_of_agent));
+        }
+    }
+}
+
+/// Writes a module's text to a file that the engine may read, and returns the path.
+fn module(modules: &Modules, program: Option<&Program>, name: &str) -> Result<Term, Term> {
+    let gone = || existence_error("module", Term::atom(name));
+    let ((_, text), program) = modules.get(name).zip(program).ok_or_else(gone)?;
+    let path = write_files(&program.modules, name, text).map_err(|_| gone())?;
+    Ok(Term::string(&*path.to_string_lossy()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_sent_to_a_multicast_group_is_compared() {
+        let mut handled = Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
+        let (scope, term) = ("g".to_owned(), Term::atom("a").encode().unwrap());
+        let run =
+            Run::Batch { batch: 1, first: 0, done: 1, failed: Vec::new(), skipped: Vec::new() };
+        handled.add_run(&run, vec![Effect::UdpSend { scope, term, cause: None }]);
+        let sent = Term::structure("udp_send", ["g", "a"].map(Term::atom)).encode().unwrap();
+        assert_eq!(handled.would.sent, [Line::sent(&sent)]);
+    }
+}

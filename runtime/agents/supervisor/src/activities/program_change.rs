@@ -1,0 +1,69 @@
+//! What the claim of an agent means for the agenda. It is carried out before the first handler of the epoch runs.
+
+use std::sync::Arc;
+use synod_agenda::declared;
+use synod_agent_core::agenda::in_flight::{Head, lost_heads};
+use synod_api::{Code, ErrorBody};
+use synod_context::AgentHandle;
+use synod_core::level::Level;
+use synod_engines::in_flight;
+use synod_programs::marks::handlers_of;
+use synod_programs::{LoadError, Loaded};
+use synod_space::newest::second_level;
+
+/// The claim of an agent for a program, which may be the one that it had.
+pub(crate) struct ProgramChange {
+    /// The agent's name in the space.
+    agent: String,
+    heads: Arc<[Head]>,
+    /// The clauses of the last claim that the program lacks.
+    lost: Vec<Head>,
+}
+
+impl ProgramChange {
+    /// To be called before the claim, which replaces the only other record of the previous program's clauses.
+    pub(crate) async fn prepare(
+        handle: &AgentHandle,
+        agent: &str,
+        loaded: &Loaded,
+    ) -> Result<Self, LoadError> {
+        let (space, name) = (&handle.space, agent.to_owned());
+        let not_claimed = |why: ErrorBody| match why.code {
+            Code::NoQuorum => LoadError::NoQuorum,
+            _ => LoadError::NotClaimed(why.message),
+        };
+        if !loaded.schedules.is_empty() && space.level() < Level::SECOND {
+            second_level(space, "declared schedules").await.map_err(not_claimed)?;
+        }
+        let before =
+            space.read_state(move |state| state.agents().get(&name).map(handlers_of)).await;
+        let lost = lost_heads(&before.flatten().unwrap_or_default(), &loaded.handlers);
+        if !lost.is_empty() {
+            in_flight::record(space, agent, &lost, None).await.map_err(not_claimed)?;
+        }
+        Ok(Self { agent: agent.to_owned(), heads: Arc::clone(&loaded.handlers), lost })
+    }
+
+    /// To be called after the claim. If this fails, nothing is lost: the leader settles the schedules, and all work that the
+    /// lost clauses match becomes letters.
+    pub(crate) async fn finish(self, handle: &AgentHandle) {
+        let AgentHandle { space, definition, log, .. } = handle;
+        if !definition.has_shapes() {
+            return;
+        }
+        // First, so that removed schedules do not count as pending work.
+        if let Err(why) = declared::settle(space, Some(&definition.name)).await {
+            log.line(
+                "warning",
+                &format!("the declared schedules are not in force yet: {}", why.message),
+            );
+        }
+        if let Err(why) = in_flight::record(space, &self.agent, &self.lost, Some(&self.heads)).await
+        {
+            let text = "the work that was pending for dropped clauses could not be recorded, so \
+                 newer work without a clause becomes dead letters too until the agent is \
+                 restarted";
+            log.line("warning", &format!("{text}: {}", why.message));
+        }
+    }
+}

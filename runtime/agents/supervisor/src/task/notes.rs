@@ -1,0 +1,148 @@
+//! Puts what an agent reports of itself into its status, its log and its folder.
+
+use super::{Task, kept};
+use crate::activities::holder;
+use std::sync::atomic::Ordering;
+use synod_agent_core::{Failure, LettersFirst, LoadReason, Note, Outdated};
+use synod_context::agent::missed;
+use synod_engine_client::log::level_name;
+use synod_programs::describe;
+use synod_programs::file_names::as_original;
+use synod_programs::rebuilder::overtaken;
+
+/// The line in the log of an agent that has ended itself.
+pub(crate) const HALTED: &str = "the program called halt: the agent is stopped";
+
+impl Task {
+    pub(super) async fn note(&mut self, note: Note) {
+        let Some(note) = self.note_of_partitions(note) else { return };
+        let (status, name) = (&self.handle.status, &self.handle.definition.name);
+        let pid = self.engine.as_ref().map_or(0, |engine| engine.pid);
+        let file = |file: &str| self.context.folders.of(name).join(file);
+        match note {
+            Note::Held(_) if self.activities.is_none() => {
+                self.activities = Some(holder::start(&self.context, &self.handle, &self.name));
+            }
+            Note::Standby(_) | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
+            _ => {}
+        }
+        match note {
+            Note::Log(level, text) => self.log(level_name(level), &as_original(&text)),
+            Note::Held(epoch) => status.set_held(&self.name, epoch),
+            Note::Engine => status.set_engine(pid),
+            Note::Running => status.set_running(pid),
+            Note::Waiting(why) => status.set_waiting(&why),
+            Note::Standby(node) => status.set_standby(&node, pid),
+            Note::Outdated(why) => self.say_outdated(why),
+            Note::Paused(why) => {
+                self.log("error", &why);
+                tracing::warn!("agent {name}: {why}");
+                status.set_begins_with_letters(false);
+                status.set_paused(&why);
+            }
+            Note::Stopped(why) => self.say_stopped(&why),
+            Note::Halted => {
+                self.log("info", HALTED);
+                self.say_stopped("the program called halt");
+            }
+            Note::Died(why) => {
+                self.handle.totals().add_death();
+                status.set_waiting(&why);
+                tracing::info!("agent {name}: the engine {why}; starting a new engine");
+            }
+            Note::Reached(index) => status.set_handled_index(index),
+            Note::Handled(count, failures) => {
+                failures.iter().for_each(|failure| self.count(failure));
+                self.handle.totals().add_handled(count, failures.len() as u64);
+            }
+            Note::Letter(displaced) => {
+                status.doubts().dropped_letters += displaced as u64;
+                tracing::info!(
+                    "agent {name}: an event became a dead letter: see `synod agent letters {name}`"
+                );
+            }
+            Note::LettersFirst(first) => {
+                let files = (first == LettersFirst::Done).then(|| self.loaded.files_hash());
+                kept::write(file(kept::LAST_FILES), files).await;
+                status.set_begins_with_letters(files.is_none());
+            }
+            Note::Takeover(reason, is_edited) => self.show_takeover(reason, is_edited),
+            Note::Changed(epoch) => {
+                self.handle.log.set_misordered(false);
+                self.handle.log.fallbacks().0.clear();
+                self.log("info", "the program has changed, so the agent continues in a new epoch");
+                tracing::info!(
+                    "agent {name}: the program has changed, so the agent continues in epoch \
+                     {epoch}"
+                );
+            }
+            Note::Shared(_) if self.handle.space.is_alone() => {}
+            Note::Shared(hash) => kept::write(file(kept::SHARED_PROGRAM), Some(hash)).await,
+            Note::HeldEffect(effect) => self.held_effect(&effect),
+            Note::HeldWrite(op) => self.held_write(op),
+            Note::Repeated(progress, unrepeated) => {
+                status.doubts().unrepeated = unrepeated;
+                self.steps.set_progress(progress);
+            }
+            Note::OwnEvent(event) => self.count_event(&event, &mut status.doubts().received),
+        }
+    }
+
+    fn count(&self, failure: &Failure) {
+        let status = self.handle.totals();
+        if failure.missed > 0 {
+            status.add_missed(failure.missed);
+            missed::save(&self.context.folders.of(&self.handle.definition.name), status.missed());
+        }
+        let mut doubts = status.doubts();
+        doubts.skipped = doubts.skipped.or(failure.skipped.filter(|_| failure.is_error));
+        doubts.note_failed(failure.skipped.into_iter());
+        status.add_skipped(failure.skipped.is_some().into());
+    }
+
+    fn show_takeover(&self, reason: LoadReason, is_edited: bool) {
+        self.handle.status.doubts().is_edited |= is_edited;
+        // Also if nobody has asked for the new program, or waits for it any longer. A toplevel's engine has its session.
+        if is_edited && !self.handle.definition.options.toplevel {
+            self.handle.drop_warm();
+            self.context.live.solve_again(&self.handle.definition.name);
+        }
+        if is_edited || reason != LoadReason::Renew {
+            self.warnings.iter().for_each(|warning| self.log("warning", &describe(warning)));
+        }
+        self.handle.status.set_warnings(self.warnings.clone());
+    }
+
+    fn say_stopped(&self, why: &str) {
+        self.handle.status.set_stopped(why);
+        tracing::info!("agent {}: stopped running: {why}", self.handle.definition.name);
+    }
+
+    fn say_outdated(&self, outdated: Outdated) {
+        let (name, program) =
+            (&self.handle.definition.name, self.handle.definition.program.display());
+        let why = match (&self.handle.definition.options.rebuild, outdated) {
+            (Some(of), _) => overtaken(&of.agent),
+            (None, Outdated::Unfit) => self.handle.status.lacks().unwrap_or_default(),
+            (None, _) if self.handle.side_engines.is_deployed.load(Ordering::Relaxed) => {
+                "this node cannot take over the agent, because it lacks the deployed version: \
+                 start the node with `--accept members`, and check `synod agent logs` for load \
+                 errors"
+                    .to_owned()
+            }
+            (None, Outdated::Replaced) => format!(
+                "this node cannot take over the agent, because another node has changed the \
+                 program: copy the new program to {program}, and it is loaded automatically"
+            ),
+            (None, Outdated::Rebuilt) => format!(
+                "this node cannot take over the agent, because its facts were rebuilt by a \
+                 program other than {program}: run `synod agent stop {name}`, then `synod run \
+                 FILE --agent {name}` with the new program"
+            ),
+        };
+        if self.handle.status.run_state().why.as_ref() != Some(&why) {
+            self.log("warning", &why);
+            self.handle.status.set_waiting(&why);
+        }
+    }
+}
