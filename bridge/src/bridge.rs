@@ -8,7 +8,6 @@ use crate::frame::{Kind, Lane};
 use crate::guests::Guest;
 use crate::limits::{MAX_GOSSIP, MAX_NAME, MAX_TOPICS};
 use crate::listeners::Listening;
-use crate::lock::lock;
 use crate::overlays::{Carried, Overlays};
 use crate::send_queue::SendError;
 use crate::stats::{Counters, Stats};
@@ -16,9 +15,10 @@ use crate::stream::Stream;
 use crate::{Error, Identified, Listener, journal, raw};
 use libp2p::core::transport::ListenerId;
 use libp2p::{Multiaddr, PeerId, StreamProtocol};
+use parking_lot::Mutex;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -224,7 +224,7 @@ impl Bridge {
         if topic.is_empty() || topic.len() > MAX_NAME {
             return Err(PublishError::Name);
         }
-        match lock(&self.gossip.batcher).push(Instant::now(), topic, bytes) {
+        match self.gossip.batcher.lock().push(Instant::now(), topic, bytes) {
             Ok(changed) => {
                 self.counters.add(&self.counters.published, 1);
                 if changed {

@@ -4,7 +4,6 @@ use crate::address;
 use crate::budget::{Budget, Permit};
 use crate::frame::{Kind, Lane};
 use crate::limits::{Limits, MAX_STREAM_REQUESTS};
-use crate::lock::lock;
 use crate::pacing::Pacer;
 use crate::send_queue::{SendError, SendQueue};
 use crate::stats::Traffic;
@@ -13,10 +12,11 @@ use libp2p::futures::task::AtomicWaker;
 use libp2p::multiaddr::Protocol;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};
+use parking_lot::{Mutex, RwLock};
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 
@@ -156,7 +156,7 @@ impl Conn {
         reply: oneshot::Sender<Result<Stream, OpenError>>,
     ) -> Result<(), OpenError> {
         let permit = self.streams_out.try_acquire(1).ok_or(OpenError::TooMany(self.peer))?;
-        let mut requests = lock(&self.stream_requests);
+        let mut requests = self.stream_requests.lock();
         if requests.len() >= MAX_STREAM_REQUESTS {
             return Err(OpenError::TooMany(self.peer));
         }
@@ -171,7 +171,7 @@ impl Conn {
     }
 
     pub(crate) fn next_stream_request(&self) -> Option<StreamRequest> {
-        lock(&self.stream_requests).pop_front()
+        self.stream_requests.lock().pop_front()
     }
 
     pub(crate) fn state(&self) -> ConnState {
@@ -190,7 +190,7 @@ impl Conn {
 
     /// Closes the queues. Returns how many messages they still had.
     pub(crate) fn close(&self) -> u64 {
-        lock(&self.stream_requests).clear();
+        self.stream_requests.lock().clear();
         self.out.iter().map(SendQueue::close).sum()
     }
 }
@@ -205,7 +205,7 @@ pub(crate) struct Peers {
 impl Peers {
     /// Returns the connection that messages to a peer use.
     pub(crate) fn get(&self, peer: &PeerId) -> Option<Arc<Conn>> {
-        self.conns.read().unwrap_or_else(PoisonError::into_inner).get(peer)?.last().cloned()
+        self.conns.read().get(peer)?.last().cloned()
     }
 
     pub(crate) async fn wait_connected(&self, peer: &PeerId) {
@@ -221,7 +221,7 @@ impl Peers {
 
     /// Adds a connection. Returns whether it is the peer's first.
     pub(crate) fn add(&self, conn: Arc<Conn>) -> bool {
-        let mut peers = self.conns.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.conns.write();
         let conns = peers.entry(conn.peer).or_default();
         conns.push(conn);
         let is_first = conns.len() == 1;
@@ -232,7 +232,7 @@ impl Peers {
 
     /// Removes a connection. Returns it, and whether it was the peer's last.
     pub(crate) fn remove(&self, peer: &PeerId, id: ConnectionId) -> Option<(Arc<Conn>, bool)> {
-        let mut peers = self.conns.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.conns.write();
         let conns = peers.get_mut(peer)?;
         let at = conns.iter().position(|conn| conn.id == id)?;
         let conn = conns.remove(at);
@@ -244,12 +244,12 @@ impl Peers {
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<Conn>> {
-        let peers = self.conns.read().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.conns.read();
         peers.values().flatten().cloned().collect()
     }
 
     pub(crate) fn all_with(&self, peer: &PeerId) -> Vec<Arc<Conn>> {
-        let peers = self.conns.read().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.conns.read();
         peers.get(peer).cloned().unwrap_or_default()
     }
 }

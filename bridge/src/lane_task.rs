@@ -5,10 +5,10 @@
 
 use crate::conn::{Conn, ConnState};
 use crate::lane::{LaneError, LaneReports, Reader, Writer};
-use crate::lock::lock;
 use crate::report::{Report, Shared};
+use parking_lot::Mutex;
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::task::AbortHandle;
 
@@ -47,15 +47,15 @@ impl LaneTask {
     }
 
     pub(crate) fn add_writer(&self, writer: Writer) {
-        lock(&self.exchange).writers.push(writer);
+        self.exchange.lock().writers.push(writer);
     }
 
     pub(crate) fn add_reader(&self, reader: Reader) {
-        lock(&self.exchange).readers.push(reader);
+        self.exchange.lock().readers.push(reader);
     }
 
     pub(crate) fn take_reports(&self) -> impl Iterator<Item = Report> {
-        let reports = std::mem::take(&mut lock(&self.exchange).reports);
+        let reports = std::mem::take(&mut self.exchange.lock().reports);
         let ack = reports.has_beacon_ack.then_some(Report::BeaconAck);
         let peers = reports.peers.map(Report::Peers);
         let duplicate = reports.duplicate.map(Report::Duplicate);
@@ -82,7 +82,7 @@ impl LaneDriver {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.conn.lanes_waker.register(cx.waker());
         {
-            let mut inner = lock(&self.exchange);
+            let mut inner = self.exchange.lock();
             self.writers.append(&mut inner.writers);
             self.readers.append(&mut inner.readers);
         }
@@ -94,7 +94,7 @@ impl LaneDriver {
         new.error = self.move_messages(cx, &mut new).err();
         let has_ended = new.error.is_some();
         if has_ended || new.has_beacon_ack || new.peers.is_some() || new.duplicate.is_some() {
-            let mut inner = lock(&self.exchange);
+            let mut inner = self.exchange.lock();
             let reports = &mut inner.reports;
             reports.has_beacon_ack |= new.has_beacon_ack;
             reports.peers = new.peers.or(reports.peers.take());

@@ -67,7 +67,6 @@ mod lane_task;
 pub mod limits;
 mod links;
 mod listeners;
-mod lock;
 mod muxer;
 mod node;
 mod overlays;

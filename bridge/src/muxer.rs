@@ -6,17 +6,17 @@
 //!
 //! Closing returns at once. The task then has a second to send what is left.
 
-use crate::lock::lock;
 use crate::stream_tracker::{StreamTracker, Tracked};
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerEvent};
 use libp2p::futures::task::AtomicWaker;
 use libp2p::{Multiaddr, futures};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -96,7 +96,7 @@ impl<S: Send + 'static> SpawnedMuxer<S> {
         cx: &mut Context<'_>,
         take: impl FnOnce(&mut State<S>) -> Option<T>,
     ) -> Poll<io::Result<T>> {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         if let Some(taken) = take(&mut state) {
             return Poll::Ready(Ok(taken));
         }
@@ -110,7 +110,7 @@ impl<S: Send + 'static> SpawnedMuxer<S> {
 
 impl<S> Drop for SpawnedMuxer<S> {
     fn drop(&mut self) {
-        lock(&self.0.state).is_dropped = true;
+        self.0.state.lock().is_dropped = true;
         self.0.task.wake();
     }
 }
@@ -151,7 +151,7 @@ where
 
     fn poll_close(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         {
-            let mut state = lock(&self.0.state);
+            let mut state = self.0.state.lock();
             state.is_closing = true;
             let closed = (io::ErrorKind::NotConnected, "the connection is closed".to_owned());
             state.ended.get_or_insert(closed);
@@ -184,7 +184,7 @@ where
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.shared.task.register(cx.waker());
         let (is_closing, mut wants_outbound) = {
-            let state = lock(&self.shared.state);
+            let state = self.shared.state.lock();
             if state.is_dropped && !state.is_closing {
                 return Poll::Ready(());
             }
@@ -241,7 +241,7 @@ where
 
     /// Returns whether another inbound stream may be accepted. If not, taking one wakes this task.
     fn has_room(&self) -> bool {
-        let mut state = lock(&self.shared.state);
+        let mut state = self.shared.state.lock();
         state.is_full = state.inbound.len() >= MAX_INBOUND;
         !state.is_full
     }
@@ -254,7 +254,7 @@ where
     /// Changes the state and wakes libp2p's task.
     fn update(&self, change: impl FnOnce(&mut State<M::Substream>)) {
         let waker = {
-            let mut state = lock(&self.shared.state);
+            let mut state = self.shared.state.lock();
             change(&mut state);
             state.waker.take()
         };

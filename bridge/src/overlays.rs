@@ -3,11 +3,10 @@
 
 use crate::address::host;
 use crate::book::split_peer_id;
-use crate::lock::lock;
 use libp2p::{Multiaddr, PeerId};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
-use std::sync::Mutex;
 
 /// Why an overlay hands the packets for an address to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,13 +49,13 @@ impl Overlays {
     }
 
     pub(crate) fn set(&self, name: &str, overlay: Overlay) {
-        lock(&self.by_name).insert(name.to_owned(), overlay);
+        self.by_name.lock().insert(name.to_owned(), overlay);
     }
 
     /// Returns why a peer would carry a connection with itself at an address, by this host's routes of now.
     pub(crate) fn carried(&self, peer: PeerId, address: &Multiaddr) -> Option<Carried> {
         let ip = host(address)?;
-        let all: Vec<_> = lock(&self.by_name).values().filter_map(|it| it(peer, ip)).collect();
+        let all: Vec<_> = self.by_name.lock().values().filter_map(|it| it(peer, ip)).collect();
         if all.contains(&Carried::Alias) {
             return Some(Carried::Alias);
         }
@@ -64,7 +63,7 @@ impl Overlays {
     }
 
     pub(crate) fn is_alias(&self, peer: PeerId, ip: IpAddr) -> bool {
-        lock(&self.by_name).values().any(|overlay| overlay(peer, ip) == Some(Carried::Alias))
+        self.by_name.lock().values().any(|overlay| overlay(peer, ip) == Some(Carried::Alias))
     }
 
     pub(crate) fn refuses_dial(&self, to: &Multiaddr) -> bool {

@@ -3,12 +3,12 @@
 
 use crate::address::is_websocket;
 use crate::limits::Limits;
-use crate::lock::lock;
 use libp2p::relay::{Config, RateLimiter};
 use libp2p::{Multiaddr, PeerId};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Circuits that browsers have opened.
@@ -31,11 +31,11 @@ pub(crate) struct Circuits(Mutex<HashMap<PeerId, usize>>);
 
 impl Circuits {
     pub(crate) fn add(&self, source: PeerId) {
-        *lock(&self.0).entry(source).or_default() += 1;
+        *self.0.lock().entry(source).or_default() += 1;
     }
 
     pub(crate) fn remove(&self, source: &PeerId) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         match all.get_mut(source) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(all.remove(source)),
@@ -43,7 +43,7 @@ impl Circuits {
     }
 
     fn has_room(&self) -> bool {
-        lock(&self.0).values().sum::<usize>() < MAX_CIRCUITS
+        self.0.lock().values().sum::<usize>() < MAX_CIRCUITS
     }
 }
 

@@ -6,10 +6,9 @@
 
 use crate::frame::{HEADER_BYTES, Header, Kind};
 use crate::limits::MAX_TRACKS;
-use crate::lock::lock;
 use libp2p::PeerId;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::Mutex;
 
 /// Queued messages are put together into one write until it has this size.
 const WRITE_BYTES: usize = 64 << 10;
@@ -70,7 +69,7 @@ impl SendQueue {
 
     /// Returns the track of a flow, which never changes, and whether the track is new.
     pub(crate) fn track_of(&self, flow: u64) -> (usize, bool) {
-        let flows = &mut lock(&self.queue).flows;
+        let flows = &mut self.queue.lock().flows;
         match flows.iter().position(|known| *known == flow) {
             Some(track) => (track, false),
             None if flows.len() == MAX_TRACKS => (flow as usize % MAX_TRACKS, false),
@@ -83,7 +82,7 @@ impl SendQueue {
 
     /// Returns a track that needs a stream, once.
     pub(crate) fn next_new_track(&self) -> Option<usize> {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         (queue.requested + 1 < queue.flows.len()).then(|| {
             queue.requested += 1;
             queue.requested
@@ -92,7 +91,7 @@ impl SendQueue {
 
     /// Leaves the messages of a track that has got no stream to track 0.
     pub(crate) fn give_up(&self, track: usize) {
-        let tracks = &mut lock(&self.queue).tracks;
+        let tracks = &mut self.queue.lock().tracks;
         tracks[track].is_given_up = true;
         let frames = std::mem::take(&mut tracks[track].frames);
         tracks[0].frames.extend(frames);
@@ -105,7 +104,7 @@ impl SendQueue {
         kind: Kind,
         bytes: Vec<u8>,
     ) -> Result<(), SendError> {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         if queue.is_closed {
             return Err(SendError::NotConnected(peer));
         }
@@ -122,12 +121,12 @@ impl SendQueue {
     }
 
     pub(crate) fn free(&self) -> usize {
-        self.max.saturating_sub(lock(&self.queue).bytes + HEADER_BYTES)
+        self.max.saturating_sub(self.queue.lock().bytes + HEADER_BYTES)
     }
 
     /// Moves queued messages into a buffer for one write. Returns how many.
     pub(crate) fn fill(&self, track: usize, buffer: &mut Vec<u8>) -> u64 {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         let mut taken = 0;
         while buffer.len() < WRITE_BYTES {
             let Some((kind, bytes)) = queue.tracks[track].frames.pop_front() else {
@@ -142,7 +141,7 @@ impl SendQueue {
     }
 
     pub(crate) fn close(&self) -> u64 {
-        let mut queue = lock(&self.queue);
+        let mut queue = self.queue.lock();
         queue.is_closed = true;
         queue.bytes = 0;
         std::mem::take(&mut queue.tracks).iter().map(|track| track.frames.len() as u64).sum()

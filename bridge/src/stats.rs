@@ -1,8 +1,7 @@
 //! Counters.
 
-use crate::lock::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! counters {
@@ -26,7 +25,7 @@ macro_rules! counters {
             pub(crate) fn read(&self) -> Stats {
                 Stats {
                     $($name: self.$name.load(Ordering::Relaxed),)*
-                    refusals: lock(&self.refusals).clone(),
+                    refusals: self.refusals.lock().clone(),
                 }
             }
         }
@@ -97,7 +96,7 @@ impl Counters {
     }
 
     pub(crate) fn refuse(&self, reason: &'static str) {
-        *lock(&self.refusals).entry(reason).or_default() += 1;
+        *self.refusals.lock().entry(reason).or_default() += 1;
     }
 }
 

@@ -47,10 +47,3 @@ pub use join::{
 pub use recent::Recent;
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
 pub use sys::{allow_fragments, drop_count};
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-/// Locks a mutex, even if a thread has panicked while it held it.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -7,7 +7,6 @@ use crate::event::{Event, Payload, Refusal};
 use crate::frame::{Kind, Lane};
 use crate::guests::{Fault, NOTICE};
 use crate::limits::MAX_TOPICS;
-use crate::lock::lock;
 use crate::{Error, SubscribeError};
 use libp2p::PeerId;
 use libp2p::gossipsub::{IdentTopic, Message, PublishError};
@@ -70,14 +69,14 @@ impl Node {
         }
         self.gossip_retry_at = None;
         for _ in 0..MAX_FRAMES_PER_TURN {
-            let Some((topic, frame)) = lock(&self.gossip.batcher).next(now) else {
+            let Some((topic, frame)) = self.gossip.batcher.lock().next(now) else {
                 return;
             };
             let name = IdentTopic::new(in_network(&topic));
             match self.swarm.behaviour_mut().gossip.publish(name, frame.clone()) {
                 Ok(_) => self.counters.add(&self.counters.gossip_frames_out, 1),
                 Err(PublishError::AllQueuesFull(_)) => {
-                    lock(&self.gossip.batcher).put_back(topic, frame);
+                    self.gossip.batcher.lock().put_back(topic, frame);
                     self.gossip_retry_at = Some(now + RETRY_DELAY);
                     return;
                 }

@@ -34,7 +34,6 @@ use crate::limits::{
 };
 use crate::links::Links;
 use crate::listeners::Listening;
-use crate::lock::lock;
 use crate::overlays::Overlays;
 use crate::policy::Policy;
 use crate::raw::streams::{Incoming, Protocols, Streams};
@@ -361,7 +360,7 @@ impl Node {
             self.handle_timers(Instant::now());
             // Signing a flood of gossip must not keep the connections' tasks, with their heartbeats and receipts, from this thread.
             let now = Instant::now();
-            if lock(&gossip.batcher).due(now).is_some_and(|due| due <= now) {
+            if gossip.batcher.lock().due(now).is_some_and(|due| due <= now) {
                 tokio::task::yield_now().await;
             }
         };
@@ -374,7 +373,7 @@ impl Node {
     /// Returns when [`handle_timers`](Self::handle_timers) has to run at the latest.
     fn next_wake(&self) -> Instant {
         let now = Instant::now();
-        let gossip = self.gossip_retry_at.or_else(|| lock(&self.gossip.batcher).due(now));
+        let gossip = self.gossip_retry_at.or_else(|| self.gossip.batcher.lock().due(now));
         [
             gossip,
             self.has_unsaved_book.then_some(self.save_at),

@@ -7,7 +7,6 @@
 
 use super::window::Window;
 use super::{Pacer, exempt};
-use crate::lock::lock;
 use libp2p::futures::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use libp2p::{Stream, StreamProtocol};
 use std::future::poll_fn;
@@ -61,7 +60,7 @@ pub(crate) async fn answer(mut stream: Stream) -> io::Result<()> {
     let mut mark = [0; 2];
     loop {
         stream.read_exact(&mut mark).await?;
-        lock(&pacer.0).peers_round_trip = Duration::from_millis(u16::from_be_bytes(mark).into());
+        pacer.0.lock().peers_round_trip = Duration::from_millis(u16::from_be_bytes(mark).into());
         stream.write_all(&[0]).await?;
         stream.flush().await?;
         tokio::task::coop::consume_budget().await;

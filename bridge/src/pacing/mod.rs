@@ -19,10 +19,9 @@ mod window;
 
 pub(crate) use muxer::{PacedMuxer, exempt};
 
-use crate::lock::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Mutex;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 use window::{StreamId, Window};
@@ -59,19 +58,19 @@ impl State {
 impl Pacer {
     /// The longest round trip that either side has measured of late.
     pub(crate) fn round_trip(&self) -> Duration {
-        let state = lock(&self.0);
+        let state = self.0.lock();
         state.window.as_ref().map_or(Duration::ZERO, Window::round_trip).max(state.peers_round_trip)
     }
 
     fn set_window(&self, window: Option<Window>) {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.window = window;
         state.wake_writers();
     }
 
     /// Waits until a stream may write. Returns how many bytes.
     fn poll_room(&self, stream: StreamId, cx: &Context<'_>) -> Poll<usize> {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         match state.window.as_mut().map_or(usize::MAX, |it| it.room(stream, Instant::now())) {
             0 => {
                 state.writers.insert(stream, cx.waker().clone());
@@ -94,7 +93,7 @@ impl Pacer {
             None => usize::MAX,
         };
         let written = ready!(write(cx, room))?;
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         if let (Some(window), Some(stream)) = (&mut state.window, stream) {
             window.wrote(stream, written);
         }
@@ -105,7 +104,7 @@ impl Pacer {
 
     /// Waits until a mark is due. Returns the round trip to report in it.
     fn poll_mark(&self, cx: &Context<'_>) -> Poll<Duration> {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         match &state.window {
             Some(window) if window.wants_mark(Instant::now()) => Poll::Ready(window.round_trip()),
             _ => {
@@ -117,7 +116,7 @@ impl Pacer {
 
     /// Tells the window of a mark or a receipt.
     fn update(&self, change: impl FnOnce(&mut Window, Instant)) {
-        let (mut state, now) = (lock(&self.0), Instant::now());
+        let (mut state, now) = (self.0.lock(), Instant::now());
         if let Some(window) = &mut state.window {
             change(window, now);
         }

@@ -3,7 +3,6 @@
 
 use super::Pacer;
 use super::window::StreamId;
-use crate::lock::lock;
 use libp2p::core::muxing::{
     StreamMuxer, StreamMuxerBox, StreamMuxerEvent, StreamMuxerExt as _, SubstreamBox,
 };
@@ -86,7 +85,7 @@ pub(crate) struct Paced {
 
 impl Drop for Paced {
     fn drop(&mut self) {
-        let waker = self.id.and_then(|id| lock(&self.pacer.0).writers.remove(&id));
+        let waker = self.id.and_then(|id| self.pacer.0.lock().writers.remove(&id));
         drop(waker);
     }
 }

@@ -3,7 +3,6 @@
 
 use crate::address::is_relayed;
 use crate::limits::SETUP_TIMEOUT;
-use crate::lock::lock;
 use libp2p::core::transport::PortUse;
 use libp2p::core::upgrade::{InboundUpgrade, ReadyUpgrade};
 use libp2p::core::{Endpoint, UpgradeInfo};
@@ -15,10 +14,11 @@ use libp2p::swarm::{
     NetworkBehaviour, NotifyHandler, StreamUpgradeError, SubstreamProtocol, ToSwarm,
 };
 use libp2p::{Multiaddr, PeerId, Stream, StreamProtocol};
+use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::{mpsc, oneshot};
 
@@ -43,14 +43,14 @@ pub(crate) struct Protocols(Arc<Mutex<Vec<StreamProtocol>>>);
 
 impl Protocols {
     pub(crate) fn add(&self, protocol: StreamProtocol) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if !all.contains(&protocol) {
             all.push(protocol);
         }
     }
 
     pub(crate) fn remove(&self, protocol: &str) {
-        lock(&self.0).retain(|known| known.as_ref() != protocol);
+        self.0.lock().retain(|known| known.as_ref() != protocol);
     }
 }
 
@@ -59,7 +59,7 @@ impl UpgradeInfo for Protocols {
     type InfoIter = Vec<StreamProtocol>;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        lock(&self.0).clone()
+        self.0.lock().clone()
     }
 }
 

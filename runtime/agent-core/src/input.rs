@@ -4,7 +4,8 @@ use crate::letters::Letters;
 use crate::standing::Standing;
 use crate::tenure::Program;
 use crate::triggers::{Mailbox, Read};
-use std::sync::{Arc, MutexGuard};
+use std::ops::DerefMut;
+use std::sync::Arc;
 use synod_api::ErrorBody;
 use synod_core::apply::Outcome;
 use synod_core::kb::Position;
@@ -130,7 +131,7 @@ pub enum Verdict {
 /// What a node has in memory about an agent's space and engine. Nothing here waits.
 pub trait View {
     /// The triggers without a position that wait.
-    fn mailbox(&self) -> MutexGuard<'_, Mailbox>;
+    fn mailbox(&self) -> impl DerefMut<Target = Mailbox>;
     /// The index of the space on this node.
     fn applied(&self) -> u64;
     /// Whether there may be an event at a position or after it.

@@ -3,7 +3,8 @@
 use super::node::{BenchNode, Folder};
 use super::report::Report;
 use clap::Args;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::{PublishedLines, TopicMessage};
 use synod_cli::{Events, Failure, client::parse_json, units, upload};
@@ -108,16 +109,16 @@ struct Window {
 
 impl Window {
     fn advance(&self, received: u64) {
-        *self.received.lock().unwrap_or_else(PoisonError::into_inner) = received;
+        *self.received.lock() = received;
         self.advanced.notify_one();
     }
 
     /// Waits until more than `published` messages may be published, and returns the new limit.
     fn wait_beyond(&self, published: u64) -> u64 {
-        let received = self.received.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut received = self.received.lock();
         let is_closed = |received: &mut u64| *received + MAX_AHEAD <= published;
-        let received = self.advanced.wait_while(received, is_closed);
-        *received.unwrap_or_else(PoisonError::into_inner) + MAX_AHEAD
+        self.advanced.wait_while(&mut received, is_closed);
+        *received + MAX_AHEAD
     }
 }
 

@@ -7,9 +7,10 @@ use axum::http::header::CONTENT_LENGTH;
 use axum::middleware::Next;
 use axum::response::Response;
 use http_body_util::BodyExt;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{Code, Credential, Visitor, lock};
+use synod_api::{Code, Credential, Visitor};
 pub(super) use synod_capability::mark_listening;
 use synod_capability::{ApiError, Listening};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -118,7 +119,7 @@ impl Slot {
             };
             ApiError::new(Code::Busy, why)
         })?;
-        *lock(held) = Held::Pooled { _portion: portion };
+        *held.lock() = Held::Pooled { _portion: portion };
         Ok(())
     }
 }

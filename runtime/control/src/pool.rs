@@ -1,8 +1,8 @@
 //! A capacity of which no caller gets more than is left for the others.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
-use synod_api::lock;
+use std::sync::Arc;
 
 #[derive(Debug)]
 pub(super) struct Pool(Mutex<Taken>);
@@ -28,7 +28,7 @@ impl Pool {
 
     /// Takes an amount, unless the caller would then have more than is free. Without a caller, all can be taken.
     pub(super) fn take(self: &Arc<Self>, caller: Option<&str>, amount: usize) -> Option<Portion> {
-        let mut taken = lock(&self.0);
+        let mut taken = self.0.lock();
         let free = taken.free.checked_sub(amount)?;
         if let Some(caller) = caller {
             let own = taken.by_caller.get(caller).copied().unwrap_or(0) + amount;
@@ -44,7 +44,7 @@ impl Pool {
 
 impl Drop for Portion {
     fn drop(&mut self) {
-        let mut taken = lock(&self.pool.0);
+        let mut taken = self.pool.0.lock();
         taken.free += self.amount;
         let Some(caller) = &self.caller else { return };
         match taken.by_caller.get_mut(caller) {
@@ -66,6 +66,6 @@ mod tests {
         assert_eq!([ada.len(), bob.len(), others.len()], [8, 4, 4]);
         drop((ada, bob, others));
         assert_eq!(all(Some("ada")).len(), 8);
-        assert!(lock(&pool.0).by_caller.is_empty());
+        assert!(pool.0.lock().by_caller.is_empty());
     }
 }

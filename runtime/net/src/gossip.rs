@@ -3,7 +3,8 @@
 use super::directory::{self, Directory, ReceivedRecord, Record, SpaceRecord};
 use super::{AGENT_TOPICS, Net, Place, peer_address};
 use bytes::Bytes;
-use std::sync::{Arc, MutexGuard, PoisonError, Weak};
+use parking_lot::MutexGuard;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_bridge::{Bridge, Multiaddr, PeerId};
@@ -58,7 +59,7 @@ impl Net {
     }
 
     pub(super) fn directory(&self) -> MutexGuard<'_, Directory> {
-        self.directory.lock().unwrap_or_else(PoisonError::into_inner)
+        self.directory.lock()
     }
 
     /// This node's record.

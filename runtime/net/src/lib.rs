@@ -43,6 +43,7 @@ use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
 pub use listeners::{check_address, has_kept_listeners};
 use observing::ObservedSpaces;
+use parking_lot::Mutex;
 pub use reach::Place;
 pub use rejoin::{Lost, rejoin};
 pub use rights::Rights;
@@ -53,7 +54,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_bridge::{
@@ -322,12 +323,12 @@ impl Net {
 
     /// Returns the number of peers that are two nodes with one identity.
     pub(crate) fn duplicates(&self) -> u64 {
-        self.duplicate_ids.lock().unwrap_or_else(PoisonError::into_inner).len() as u64
+        self.duplicate_ids.lock().len() as u64
     }
 
     /// The warnings that `synod status` shows.
     pub fn warnings(&self) -> Vec<String> {
-        let peers = self.duplicate_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.duplicate_ids.lock();
         peers
             .iter()
             .map(|peer| duplicate_id_warning(*peer))
@@ -415,7 +416,7 @@ impl Net {
             Event::DuplicateIdentity { peer, address } => {
                 let address = address.map(|address| format!(" (at {address})")).unwrap_or_default();
                 tracing::error!("{}{address}", duplicate_id_warning(peer));
-                let mut peers = self.duplicate_ids.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut peers = self.duplicate_ids.lock();
                 if peers.len() < MAX_DUPLICATE_IDS {
                     peers.insert(peer);
                 }

@@ -3,9 +3,10 @@
 use super::Net;
 use super::peers::stopping;
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, ListenerInfo, ListenerOrigin, error};
 use synod_bridge::book::split_peer_id;
 use synod_bridge::{Bridge, Listener, Multiaddr, Origin, parse_listen_address};
@@ -72,7 +73,7 @@ impl Listeners {
     }
 
     fn kept(&self) -> MutexGuard<'_, Vec<Kept>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock()
     }
 
     /// Opens the listeners that were kept. The node starts without those that cannot be opened.

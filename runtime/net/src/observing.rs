@@ -7,10 +7,10 @@ use super::framing::{read_message, write_message};
 use super::{Net, snapshot};
 use crate::framing::{read_large, with_timeout, write_large};
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError, RwLock};
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_bridge::{Bridge, PeerId, Stream};
@@ -44,7 +44,7 @@ pub(super) struct ObservedSpaces {
 impl ObservedSpaces {
     /// All spaces, each with its observers' key.
     pub(super) fn all(&self) -> Vec<(Space, [u8; 32])> {
-        let spaces = self.spaces.read().unwrap_or_else(PoisonError::into_inner);
+        let spaces = self.spaces.read();
         spaces.iter().map(|(space, key, _)| (space.clone(), *key)).collect()
     }
 
@@ -57,7 +57,7 @@ impl ObservedSpaces {
         if !topic.starts_with(TOPIC_PREFIX) {
             return None;
         }
-        let spaces = self.spaces.read().unwrap_or_else(PoisonError::into_inner);
+        let spaces = self.spaces.read();
         spaces.iter().find(|(_, _, known)| known == topic).map(|(space, ..)| space.clone())
     }
 
@@ -70,7 +70,7 @@ impl ObservedSpaces {
 
     /// Admits a request of a peer until the permit is dropped; none if too many are being served.
     fn permit(&self, peer: PeerId) -> Option<Permit<'_>> {
-        let mut serving = self.serving.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut serving = self.serving.lock();
         let count = serving.get(&peer).copied().unwrap_or(0);
         if serving.values().sum::<u32>() >= MAX_REQUESTS || count >= MAX_REQUESTS_PER_PEER {
             self.busy.fetch_add(1, Ordering::Relaxed);
@@ -94,7 +94,7 @@ struct Permit<'a> {
 
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
-        let mut serving = self.observed.serving.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut serving = self.observed.serving.lock();
         match serving.get_mut(&self.peer) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(serving.remove(&self.peer)),
@@ -113,7 +113,7 @@ impl Net {
     pub async fn add_observed(&self, space: Space, key: [u8; 32]) {
         let topic = topic(&key);
         {
-            let mut all = self.observed.spaces.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.observed.spaces.write();
             all.push((space.clone(), key, topic.clone()));
         }
         if let Some(bridge) = self.bridge()
@@ -126,7 +126,7 @@ impl Net {
     /// Removes a space that this node observed.
     pub async fn remove_observed(&self, id: [u8; 32]) {
         let removed = {
-            let mut all = self.observed.spaces.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.observed.spaces.write();
             let position = all.iter().position(|(space, ..)| space.id() == id);
             position.map(|position| all.remove(position))
         };
@@ -137,7 +137,7 @@ impl Net {
 
     /// The spaces that this node observes.
     pub fn observed_spaces(&self) -> Vec<Space> {
-        let all = self.observed.spaces.read().unwrap_or_else(PoisonError::into_inner);
+        let all = self.observed.spaces.read();
         all.iter().map(|(space, ..)| space.clone()).collect()
     }
 

@@ -3,7 +3,6 @@
 use super::Net;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use synod_bridge::{PeerId, Stream};
 use synod_space::Space;
 
@@ -44,12 +43,12 @@ impl Net {
 
     /// Counts a rejected request or message of a peer.
     pub fn count_refusal(&self, what: &'static str) {
-        let mut refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut refusals = self.refusals.lock();
         *refusals.entry(what).or_default() += 1;
     }
 
     /// The number of rejected requests and messages of peers, by kind.
     pub(super) fn refusals_here(&self) -> BTreeMap<&'static str, u64> {
-        self.refusals.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.refusals.lock().clone()
     }
 }

@@ -1,9 +1,10 @@
 //! Routes frames to spaces by the tokens at their beginnings.
 
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_core::group::{self, Frame};
@@ -44,14 +45,14 @@ impl Routes {
     }
 
     pub(super) fn add(&self, space: Space, key: [u8; 32]) {
-        self.spaces.write().unwrap_or_else(PoisonError::into_inner).push((space, key));
-        self.tokens.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.spaces.write().push((space, key));
+        self.tokens.write().clear();
     }
 
     pub(super) fn remove(&self, id: [u8; 32]) {
-        let mut spaces = self.spaces.write().unwrap_or_else(PoisonError::into_inner);
+        let mut spaces = self.spaces.write();
         spaces.retain(|(space, _)| space.id() != id);
-        self.tokens.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.tokens.write().clear();
     }
 
     /// The space for which a peer has computed this token. The token proves that the peer knows the space's key, not
@@ -63,18 +64,18 @@ impl Routes {
 
     /// Discards all tokens, since a space has another generation.
     pub(super) fn renew(&self) {
-        self.tokens.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.tokens.write().clear();
     }
 
     /// A space and its key, by the space's id.
     pub(super) fn find(&self, id: &[u8; 32]) -> Option<(Space, [u8; 32])> {
-        let spaces = self.spaces.read().unwrap_or_else(PoisonError::into_inner);
+        let spaces = self.spaces.read();
         spaces.iter().find(|(space, _)| space.id() == *id).cloned()
     }
 
     /// All spaces, each with its key.
     pub(super) fn all(&self) -> Vec<(Space, [u8; 32])> {
-        self.spaces.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.spaces.read().clone()
     }
 
     /// Whether a peer is a member of one of the spaces.
@@ -132,7 +133,7 @@ impl Routes {
         let (space, key, theirs) = self.of_any_generation(peer, &token)?;
         let ours = space.generation();
         self.report_generation(&space, &key, peer, theirs);
-        let mut last = tokens.last_notice.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = tokens.last_notice.lock();
         if theirs >= ours || last.is_some_and(|at| at.elapsed() < NOTICE_INTERVAL) {
             return None;
         }
@@ -180,26 +181,26 @@ impl Routes {
     /// Notifies all spaces whether a peer is connected.
     pub(super) fn connected(&self, peer: PeerId, is_connected: bool) {
         if !is_connected {
-            self.tokens.write().unwrap_or_else(PoisonError::into_inner).remove(&peer);
+            self.tokens.write().remove(&peer);
         }
-        let spaces = self.spaces.read().unwrap_or_else(PoisonError::into_inner);
+        let spaces = self.spaces.read();
         for (space, _) in spaces.iter() {
             space.connected(peer.to_bytes().into(), is_connected);
         }
     }
 
     fn tokens_of(&self, peer: PeerId) -> Arc<Tokens> {
-        let known = self.tokens.read().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned();
+        let known = self.tokens.read().get(&peer).cloned();
         known.unwrap_or_else(|| {
             let (from, to) = (peer.to_bytes(), self.me.to_bytes());
-            let spaces = self.spaces.read().unwrap_or_else(PoisonError::into_inner);
+            let spaces = self.spaces.read();
             let token = |(space, key): &(Space, _)| {
                 (group::token(key, space.generation(), &from, &to), space.clone())
             };
             let tokens = spaces.iter().map(token).collect();
             let tokens = Arc::new(Tokens { spaces: tokens, last_notice: Mutex::default() });
             // The lock on the spaces is still held, so none is added meanwhile.
-            let mut all = self.tokens.write().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.tokens.write();
             all.insert(peer, Arc::clone(&tokens));
             tokens
         })

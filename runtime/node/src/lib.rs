@@ -31,6 +31,7 @@ use log::indexing::index_facts;
 pub use members::Roster;
 use network::Network;
 pub use outcome::stopping_error;
+use parking_lot::Mutex;
 use requests::facts::FactReaders;
 use running::failover;
 pub use running::run_agent;
@@ -45,11 +46,11 @@ use spaces::opening::check_spaces_differ;
 pub use start::{Copied, NodeConfig, StartError};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 pub use stop::Stop;
 use synod_bridge::IDENTITY_FILE;
-use synod_capability::{Part, lock};
+use synod_capability::Part;
 use synod_context::{Accept, check_node_grants};
 use synod_space::{Space, rates};
 use synod_store::cgroup::memory_limit;
@@ -135,7 +136,7 @@ impl Node {
             close_gone_spaces(spaces, agents);
             if let Some((cluster, net)) = node.cluster.clone().zip(network.joined().cloned()) {
                 cluster.become_default(spaces, agents).map_err(StartError::Setting)?;
-                lock(&node.tasks).spawn(cluster.run(net, Arc::clone(&node.memberships)));
+                node.tasks.lock().spawn(cluster.run(net, Arc::clone(&node.memberships)));
             }
             let (open, weak) = (spaces.all(), || Arc::downgrade(spaces));
             tokio::spawn(sample(weak(), agents.clone()));
@@ -157,7 +158,7 @@ impl Node {
             for space in node.spaces_for_deployments() {
                 placement::queue_deployed(agents, &space).await;
             }
-            lock(&node.tasks).spawn(follow_deployments(Arc::downgrade(&node.0)));
+            node.tasks.lock().spawn(follow_deployments(Arc::downgrade(&node.0)));
             Ok(node)
         })
     }
@@ -250,7 +251,7 @@ impl Node {
         Box::pin(async move {
             self.stop.begin();
             let _drained = self.agents.drain().await;
-            let mut tasks = std::mem::take(&mut *lock(&self.tasks));
+            let mut tasks = std::mem::take(&mut *self.tasks.lock());
             tasks.shutdown().await;
             placement::end(&self.agents).await;
             for part in &self.parts {

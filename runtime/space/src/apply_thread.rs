@@ -65,9 +65,12 @@ impl From<ApplierInput> for ApplyInput {
     }
 }
 
+/// The lock of `std`, since a panic while a command is applied leaves a state that nobody may use.
+pub(crate) type LockedReplica = Mutex<Replica>;
+
 pub(super) struct ApplyThread {
     /// Locked only while there is something to do, so that the order thread can apply commands, too.
-    pub(super) replica: Arc<Mutex<Replica>>,
+    pub(super) replica: Arc<LockedReplica>,
     pub(super) inputs: Receiver<ApplyInput>,
     /// Those of the packer, until it is started.
     pub(super) orders: Option<Receiver<PackOrder>>,

@@ -5,8 +5,7 @@
 
 use super::apply_thread::{ApplyInput, peek};
 use super::{Leader, READ_TIMEOUT, Reading, Space, Unavailable};
-use std::sync::Mutex;
-use synod_api::lock;
+use parking_lot::Mutex;
 use synod_core::member::Input;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -22,7 +21,7 @@ impl Round {
         tokio::task::yield_now().await;
         let Some(space) = self.0.take() else { return };
         // Taken before the request is sent, because its answer says nothing about later reads.
-        let reads = std::mem::take(&mut *lock(&space.inner.unasked));
+        let reads = std::mem::take(&mut *space.inner.unasked.lock());
         if let Some(index) = space.confirmed_index().await {
             reads.into_iter().for_each(|read| _ = read.send(index));
         }
@@ -33,7 +32,7 @@ impl Drop for Round {
     /// If its runtime ends first, the reads fail, and the next one begins another round.
     fn drop(&mut self) {
         if let Some(space) = &self.0 {
-            lock(&space.inner.unasked).clear();
+            space.inner.unasked.lock().clear();
         }
     }
 }
@@ -63,7 +62,7 @@ impl Space {
         }
         let (read, index) = oneshot::channel();
         let is_first = {
-            let mut unasked = lock(&self.inner.unasked);
+            let mut unasked = self.inner.unasked.lock();
             unasked.push(read);
             unasked.len() == 1
         };

@@ -6,8 +6,9 @@ mod saved;
 
 use super::watched::Watched;
 use events::EarlierEvents;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::collections::VecDeque;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 use synod_core::apply::{Applied, Change, Effect};
 use synod_store::images::Image;
 use tokio::sync::watch;
@@ -227,11 +228,11 @@ impl Feed {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Buffer> {
-        self.buffer.read().unwrap_or_else(PoisonError::into_inner)
+        self.buffer.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Buffer> {
-        self.buffer.write().unwrap_or_else(PoisonError::into_inner)
+        self.buffer.write()
     }
 }
 

@@ -2,9 +2,8 @@
 //! that was paused does not know it yet. So a read has the leader confirm the state if it has not done that lately.
 
 use super::Space;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::{Duration, Instant};
-use synod_api::lock;
 
 /// How long a confirmation counts, and how long one is waited for.
 const FRESH_FOR: Duration = Duration::from_secs(2);
@@ -50,7 +49,7 @@ impl Space {
 
     async fn confirm_state(&self) {
         let is_due = {
-            let Confirmed { at, missed, is_new } = *lock(&self.inner.freshness.0);
+            let Confirmed { at, missed, is_new } = *self.inner.freshness.0.lock();
             missed.map_or(is_new || at.elapsed() >= FRESH_FOR, |at| at.elapsed() >= FRESH_FOR)
         };
         if !is_due || self.is_alone() || self.leaderless_for().is_some() {
@@ -59,7 +58,7 @@ impl Space {
         let asked = Instant::now();
         let is_confirmed =
             matches!(tokio::time::timeout(FRESH_FOR, self.read_index()).await, Ok(Some(_)));
-        let mut confirmed = lock(&self.inner.freshness.0);
+        let mut confirmed = self.inner.freshness.0.lock();
         match is_confirmed {
             true => {
                 *confirmed = Confirmed { at: asked.max(confirmed.at), missed: None, is_new: false }
@@ -69,7 +68,7 @@ impl Space {
     }
 
     fn stale_for(&self) -> Option<Duration> {
-        let Confirmed { at, missed, .. } = *lock(&self.inner.freshness.0);
+        let Confirmed { at, missed, .. } = *self.inner.freshness.0.lock();
         self.leaderless_for().max(missed.map(|_| at.elapsed()))
     }
 }

@@ -4,9 +4,8 @@
 //! in the order.
 
 use super::Space;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
-use synod_api::lock;
 
 /// The ids of such members.
 #[derive(Default)]
@@ -14,7 +13,7 @@ pub(super) struct Hearsay(Mutex<BTreeSet<u64>>);
 
 impl Hearsay {
     pub(super) fn has_removed(&self, id: u64) -> bool {
-        lock(&self.0).contains(&id)
+        self.0.lock().contains(&id)
     }
 }
 
@@ -22,15 +21,18 @@ impl Space {
     /// Notes that another member knows these to be removed.
     pub fn hear_of_removals(&self, ids: impl IntoIterator<Item = u64>) {
         let membership = self.membership();
-        lock(&self.inner.hearsay.0)
+        self.inner
+            .hearsay
+            .0
+            .lock()
             .extend(ids.into_iter().filter(|id| membership.members().contains_key(id)));
     }
 
     /// Forgets what was heard, once the log says who is a member.
     pub async fn settle_removals(&self) {
-        let heard = lock(&self.inner.hearsay.0).clone();
+        let heard = self.inner.hearsay.0.lock().clone();
         if !heard.is_empty() && self.read_index().await.is_some() {
-            lock(&self.inner.hearsay.0).retain(|id| !heard.contains(id));
+            self.inner.hearsay.0.lock().retain(|id| !heard.contains(id));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! How long writes take, as a histogram.
 
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use synod_api::WriteTimes;
 use synod_core::time::SLOW_COMMIT;
@@ -34,7 +34,7 @@ impl Latency {
         }
         self.micros.fetch_add(micros, Ordering::Relaxed);
         self.all.fetch_add(1, Ordering::Relaxed);
-        let mut least = self.least.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut least = self.least.lock();
         // It rises slowly, since a few large writes or a busy moment say nothing of the distance.
         let before = least.map_or(Duration::ZERO, |(least, _)| least).max(SLOW_COMMIT / 10);
         *least = Some((time.min(before + before / 8), Instant::now()));
@@ -42,7 +42,7 @@ impl Latency {
 
     /// How long a commit takes, if that is slow and one has just succeeded.
     pub(super) fn slow(&self) -> Option<Duration> {
-        let (least, at) = (*self.least.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let (least, at) = (*self.least.lock())?;
         (least >= SLOW_COMMIT && at.elapsed() < RECENT).then_some(least)
     }
 

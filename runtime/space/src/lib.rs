@@ -81,6 +81,7 @@ pub use observing::ServedEntries;
 pub use open::{ELECTION_TIMEOUT, FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
+use parking_lot::Mutex;
 pub use past::Base;
 pub use polling::BUSY_POLL;
 pub use progress::MemberProgress;
@@ -96,7 +97,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 pub use subjects::SpaceSubjects;
@@ -139,7 +140,7 @@ struct Inner {
     order: Sender<OrderInput>,
     apply: Sender<ApplyInput>,
     /// The threads own it.
-    replica: Weak<Mutex<Replica>>,
+    replica: Weak<apply_thread::LockedReplica>,
     feed: Arc<Feed>,
     subjects: Arc<SpaceSubjects>,
     shared: Arc<Shared>,
@@ -513,7 +514,7 @@ impl Space {
     /// ended.
     pub fn close(&self) {
         let threads = {
-            let mut threads = self.inner.threads.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut threads = self.inner.threads.lock();
             std::mem::take(&mut *threads)
         };
         self.inner.shared.close();

@@ -5,9 +5,10 @@
 //! that a message costs two more context switches. Here, the sender releases its lock before it wakes the receiver, and
 //! wakes it only if it sleeps.
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::mpsc::{RecvError, RecvTimeoutError, SendError, TryRecvError};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Creates a channel. It is unbounded: the senders have to limit what they send.
@@ -34,8 +35,7 @@ struct Inner<T> {
 
 impl<T> Shared<T> {
     fn lock(&self) -> MutexGuard<'_, Inner<T>> {
-        // The critical sections cannot panic halfway.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// Releases the lock, then wakes the receiver if it sleeps.
@@ -154,13 +154,10 @@ impl<T> Receiver<T> {
                 return Err(RecvTimeoutError::Timeout);
             }
             inner.is_asleep = true;
-            inner = match left {
-                Some(left) => {
-                    let woken = self.shared.wake.wait_timeout(inner, left);
-                    woken.unwrap_or_else(PoisonError::into_inner).0
-                }
-                None => self.shared.wake.wait(inner).unwrap_or_else(PoisonError::into_inner),
-            };
+            match left {
+                Some(left) => _ = self.shared.wake.wait_for(&mut inner, left),
+                None => self.shared.wake.wait(&mut inner),
+            }
             inner.is_asleep = false;
         }
     }

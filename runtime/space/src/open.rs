@@ -23,7 +23,7 @@ use bytes::Bytes;
 pub use error::OpenSpaceError;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 use stored::Stored;
@@ -371,7 +371,7 @@ impl OpenSpace {
         snapshots.images().set_alarm(Box::new(move || drop(to_apply.send(ApplyInput::Wake))));
         let replica = Replica { applier, driver, to_self: apply.clone(), waiting: Vec::new() };
         let apply_thread = ApplyThread {
-            replica: Arc::new(Mutex::new(replica)),
+            replica: Arc::new(crate::apply_thread::LockedReplica::new(replica)),
             inputs: apply_inputs,
             orders: Some(orders),
         };
@@ -422,7 +422,7 @@ impl Inner {
         let name = format!("{role} {}", self.name);
         let thread = thread::Builder::new().name(name.clone());
         let thread = thread.spawn(move || exit_on_panic(&name, run))?;
-        self.threads.get_mut().unwrap_or_else(PoisonError::into_inner).push(thread);
+        self.threads.get_mut().push(thread);
         Ok(())
     }
 }

@@ -1,10 +1,9 @@
 //! The queue of reservations as this node has applied it, and when each was last heard of. That is measured by this
 //! node's monotonic clock, so no clock of another node matters.
 
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use synod_api::lock;
 use synod_core::apply::{Queued, State};
 use synod_core::command::Wanted;
 use tokio::sync::Notify;
@@ -17,7 +16,7 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn follow(&self, state: &State) {
-        let (mut entries, new) = (lock(&self.entries), state.reservations());
+        let (mut entries, new) = (self.entries.lock(), state.reservations());
         if entries.iter().map(|(it, _)| it.renewed).eq(new.iter().map(|it| it.renewed)) {
             return;
         }
@@ -31,20 +30,21 @@ impl Queue {
 
     /// Returns the reservations before `own`, or all, that exclude what is wanted.
     pub(super) fn ahead(&self, own: Option<u64>, wanted: &Wanted) -> Vec<(Queued, Instant)> {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         let older = entries.iter().take_while(|(it, _)| Some(it.reservation.id) != own);
         older.filter(|(it, _)| it.reservation.wanted.excludes(wanted)).cloned().collect()
     }
 
     /// Whether a reservation before `own`, or any, is for reading keys.
     pub(super) fn has_reader_before(&self, own: Option<u64>) -> bool {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         let mut older = entries.iter().take_while(|(it, _)| Some(it.reservation.id) != own);
         older.any(|(it, _)| !it.reservation.wanted.reads.is_empty())
     }
 
     pub(super) fn reads(&self) -> BTreeSet<u64> {
-        lock(&self.entries)
+        self.entries
+            .lock()
             .iter()
             .flat_map(|(it, _)| &it.reservation.wanted.reads)
             .copied()
@@ -52,19 +52,19 @@ impl Queue {
     }
 
     pub(super) fn has(&self, id: u64) -> bool {
-        lock(&self.entries).iter().any(|(it, _)| it.reservation.id == id)
+        self.entries.lock().iter().any(|(it, _)| it.reservation.id == id)
     }
 
     /// Lets the silence of all locks begin anew.
     pub(super) fn excuse_locks(&self) {
-        let mut entries = lock(&self.entries);
+        let mut entries = self.entries.lock();
         let locks = entries.iter_mut().filter(|(it, _)| it.reservation.wanted.lock.is_some());
         locks.for_each(|(_, heard)| *heard = Instant::now());
     }
 
     /// Returns those that were silent for so long, and lets their silence begin anew.
     pub(super) fn take_silent(&self, silence: Duration) -> Vec<Queued> {
-        let mut entries = lock(&self.entries);
+        let mut entries = self.entries.lock();
         let silent = entries.iter_mut().filter(|(_, heard)| heard.elapsed() >= silence);
         let take = |(queued, heard): &mut (Queued, Instant)| {
             *heard = Instant::now();

@@ -1,7 +1,7 @@
 //! Rates per second, as `status` shows them.
 
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The minimum time over which a rate is computed, once so much is known.
@@ -18,7 +18,7 @@ pub struct Meter(Mutex<VecDeque<(Instant, u64)>>);
 impl Meter {
     /// Adds a sample.
     pub fn sample(&self, now: Instant, count: u64) {
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         samples.push_back((now, count));
         // Keep one sample that is as old as the window.
         while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= WINDOW) {
@@ -28,7 +28,7 @@ impl Meter {
 
     /// Returns the rate per second, rounded to a tenth; 0 as long as too little is known.
     pub fn rate(&self, now: Instant, count: u64) -> f64 {
-        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.0.lock();
         let Some(&(since, before)) = samples.front() else { return 0.0 };
         let time = now.duration_since(since);
         if time < MIN_TIME {
@@ -53,7 +53,7 @@ mod tests {
             meter.sample(at(second), 10 * second.min(10));
         }
         assert_eq!(meter.rate(at(19), 100), 0.0);
-        assert_eq!(meter.0.lock().unwrap().len(), 6, "no more is kept than is used");
+        assert_eq!(meter.0.lock().len(), 6, "no more is kept than is used");
         let meter = Meter::default();
         meter.sample(start, 0);
         meter.sample(at(1), 10);

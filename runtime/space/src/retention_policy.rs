@@ -1,8 +1,7 @@
 //! The retention that is in force for a space on this node, for the threads that act on it.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use synod_api::lock;
 use synod_core::apply::State;
 use synod_core::retention::{self, Settings};
 use synod_store::snapshots::SNAPSHOT_BYTES;
@@ -18,11 +17,11 @@ pub(super) struct Policy {
 
 impl Policy {
     pub(super) fn settings(&self) -> Settings {
-        *lock(&self.settings)
+        *self.settings.lock()
     }
 
     pub(super) fn change(&self, change: impl FnOnce(&mut Settings)) {
-        let mut settings = lock(&self.settings);
+        let mut settings = self.settings.lock();
         let before = settings.in_force();
         change(&mut settings);
         if settings.in_force() != before {

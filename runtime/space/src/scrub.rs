@@ -6,8 +6,9 @@
 use super::Space;
 use super::apply_thread::ApplyInput;
 use super::mailbox::Sender;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use synod_store::snapshots::Snapshots;
 
@@ -40,7 +41,7 @@ impl Scrubber {
 
     /// Begins a verification on another thread if one is due.
     pub(super) fn tick(self: &Arc<Self>, now: Instant) {
-        let Ok((ended, _)) = self.verified.try_lock().map(|verified| *verified) else { return };
+        let Some((ended, _)) = self.verified.try_lock().map(|verified| *verified) else { return };
         if self.is_suspect.swap(false, Ordering::Relaxed) || now >= ended + INTERVAL {
             let scrubber = Arc::clone(self);
             tokio::task::spawn_blocking(move || scrubber.is_intact());
@@ -49,7 +50,7 @@ impl Scrubber {
 
     /// Verifies the snapshot, and requests another if it is damaged. Blocks.
     fn is_intact(&self) -> bool {
-        let mut verified = self.verified.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut verified = self.verified.lock();
         let ((ended, took), began) = (*verified, Instant::now());
         if took > NEGLIGIBLE && began < ended + took * PAUSE_FACTOR {
             return true;

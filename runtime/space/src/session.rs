@@ -2,8 +2,8 @@
 
 use super::low_disk::Room;
 use super::{Ended, Space};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::Once;
 use synod_core::apply::{MAX_IN_FLIGHT, Outcome, State};
 use synod_core::command::Command;
@@ -125,7 +125,7 @@ impl NodeSession {
     }
 
     fn numbers(&self) -> MutexGuard<'_, Numbers> {
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.numbers.lock()
     }
 }
 

@@ -4,11 +4,11 @@ use super::availability::{Restrictions, Unavailable};
 use super::progress::{MemberProgress, Tracker};
 use super::proposal::{Ended, Pending, PendingCounts};
 use super::wall_clock::WallClock;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
-use synod_api::lock;
 use synod_core::apply::{MemberRole, Membership};
 use synod_core::group::VoterTarget;
 use synod_core::group::{Findings, Listed, Proposals};
@@ -165,11 +165,11 @@ impl Shared {
         if !self.is_full() {
             return None;
         }
-        let checked = lock(&self.full).1;
+        let checked = self.full.lock().1;
         if checked.elapsed() >= DISK_CHECK_INTERVAL {
             self.recheck_disk();
         }
-        lock(&self.full).0.clone()
+        self.full.lock().0.clone()
     }
 
     /// Checks the disk, which others fill and empty as well, unless a write waits for it.
@@ -185,24 +185,24 @@ impl Shared {
 
     fn set_full(&self, why: Option<String>) {
         self.is_full.store(why.is_some(), Ordering::Relaxed);
-        *lock(&self.full) = (why, Instant::now());
+        *self.full.lock() = (why, Instant::now());
     }
 
     /// Called before a write.
     pub(super) fn begin_write(&self, now: Instant) {
-        *lock(&self.writing_since) = Some(now);
+        *self.writing_since.lock() = Some(now);
     }
 
     /// Called when a write has found the disk full and waits for free space.
     pub(super) fn block(&self, why: String) {
-        lock(&self.writing_since).get_or_insert_with(Instant::now);
+        self.writing_since.lock().get_or_insert_with(Instant::now);
         self.is_blocked.store(true, Ordering::Relaxed);
         self.set_full(Some(why));
     }
 
     /// Called after a write.
     pub(super) fn unblock(&self) {
-        lock(&self.writing_since).take().into_iter().for_each(|since| self.syncs.add(since));
+        self.writing_since.lock().take().into_iter().for_each(|since| self.syncs.add(since));
         if self.is_blocked.swap(false, Ordering::Relaxed) {
             self.check_disk();
         }
@@ -244,7 +244,7 @@ impl Shared {
     }
 
     pub(super) fn set_leader(&self, leader: Leader) {
-        let mut known = lock(&self.leader);
+        let mut known = self.leader.lock();
         // The time without a leader continues in a new term.
         if known.0.leader.is_some() || leader.leader.is_some() {
             known.1 = Instant::now();
@@ -254,7 +254,7 @@ impl Shared {
 
     /// How long the write has taken that is under way, if one is.
     pub(super) fn writing_for(&self) -> Option<Duration> {
-        lock(&self.writing_since).map(|since| since.elapsed())
+        self.writing_since.lock().map(|since| since.elapsed())
     }
 
     /// For how long the order thread has waited for a full or hung disk, if other voters can write meanwhile. It then
@@ -271,7 +271,7 @@ impl Shared {
     /// Called when a frame of a peer has arrived.
     pub(super) fn note_frame(&self, peer: &[u8]) {
         let membership = self.membership();
-        let (known, heard) = &mut *lock(&self.leader);
+        let (known, heard) = &mut *self.leader.lock();
         // A node that catches up may not know its leader as a member yet.
         let is_sender =
             |id| membership.members().get(&id).is_none_or(|member| *member.peer == *peer);
@@ -287,7 +287,7 @@ impl Shared {
     }
 
     pub(super) fn leaderless_for(&self) -> Option<Duration> {
-        let (known, since) = *lock(&self.leader);
+        let (known, since) = *self.leader.lock();
         let is_lost = known.leader.is_none() || self.is_silent(known, since);
         is_lost.then(|| since.elapsed()).max(self.deaf_for()).max(self.stuck_for())
     }
@@ -295,17 +295,17 @@ impl Shared {
     pub(super) fn note_missed_snapshot(&self) {
         let now = Instant::now();
         let since = self.stuck_for().and_then(|time| now.checked_sub(time)).unwrap_or(now);
-        *lock(&self.missed_snapshots) = Some((since, now, self.applied_entry()));
+        *self.missed_snapshots.lock() = Some((since, now, self.applied_entry()));
     }
 
     /// For how long this node has heard a leader without following it, since it cannot store the snapshot that it needs.
     fn stuck_for(&self) -> Option<Duration> {
-        let (since, last, entry) = (*lock(&self.missed_snapshots))?;
+        let (since, last, entry) = (*self.missed_snapshots.lock())?;
         (entry == self.applied_entry() && last.elapsed() < SNAPSHOT_RETRY).then(|| since.elapsed())
     }
 
     pub(super) fn leader(&self) -> Leader {
-        let (known, since) = *lock(&self.leader);
+        let (known, since) = *self.leader.lock();
         if known.role == "leader" && self.deaf_for().is_some() || self.is_silent(known, since) {
             return Leader { role: "follower", leader: None, ..known };
         }
@@ -313,20 +313,20 @@ impl Shared {
     }
 
     pub(super) fn proposals(&self) -> MutexGuard<'_, Proposals<Pending>> {
-        lock(&self.proposals)
+        self.proposals.lock()
     }
 
     pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
-        lock(&self.findings)
+        self.findings.lock()
     }
 
     pub(super) fn membership(&self) -> Arc<Membership> {
-        Arc::clone(&self.membership.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.membership.read())
     }
 
     pub(super) fn set_membership(&self, membership: Membership) {
         let membership = Arc::new(membership);
-        *self.membership.write().unwrap_or_else(PoisonError::into_inner) = membership;
+        *self.membership.write() = membership;
     }
 
     /// See [`Tracker::update`].
@@ -336,32 +336,32 @@ impl Shared {
         last: u64,
         silent: impl Fn(u64) -> Duration,
     ) {
-        lock(&self.progress).update(Instant::now(), progress, last, silent);
+        self.progress.lock().update(Instant::now(), progress, last, silent);
     }
 
     /// Stores Raft's members, before the membership that has the same change.
     pub(super) fn set_members(&self, members: &Members) {
         let is_new = |id: &u64| members.is_joint() && !members.outgoing.contains(id);
-        *lock(&self.incoming) = members.voters.iter().copied().filter(is_new).collect();
+        *self.incoming.lock() = members.voters.iter().copied().filter(is_new).collect();
     }
 
     pub(super) fn is_incoming(&self, member: u64) -> bool {
-        lock(&self.incoming).contains(&member)
+        self.incoming.lock().contains(&member)
     }
 
     pub(super) fn progress(&self) -> BTreeMap<u64, MemberProgress> {
-        lock(&self.progress).members()
+        self.progress.lock().members()
     }
 
     /// Called when this node was removed from the space.
     pub(super) fn set_removed(&self, at: u64) {
-        lock(&self.restrictions).removed = Some(at);
+        self.restrictions.lock().removed = Some(at);
         self.end_proposals(&Unavailable::Removed(at));
     }
 
     /// The index at which this node was removed, or a later one.
     pub(super) fn removed_at(&self) -> Option<u64> {
-        lock(&self.restrictions).removed
+        self.restrictions.lock().removed
     }
 
     /// Overrides the restrictions, for tests.
@@ -371,17 +371,17 @@ impl Shared {
             Some(why) => self.block(why),
             None => self.unblock(),
         }
-        *lock(&self.restrictions) = restrictions;
+        *self.restrictions.lock() = restrictions;
     }
 
     pub(super) fn set_observed(&self) {
-        lock(&self.restrictions).observed = true;
+        self.restrictions.lock().observed = true;
     }
 
     /// Everything that restricts the use of the space.
     pub(super) fn restrictions(&self) -> Restrictions {
         let (superseded_by, full) = (self.superseded_by(), self.why_full());
-        Restrictions { superseded_by, full, ..lock(&self.restrictions).clone() }
+        Restrictions { superseded_by, full, ..self.restrictions.lock().clone() }
     }
 
     /// Stores the last entry that was applied, and the index of the space after it.
@@ -433,32 +433,32 @@ impl Shared {
     }
 
     pub(super) fn set_rebuilding(&self, why: Option<String>) {
-        lock(&self.restrictions).rebuilding = why;
+        self.restrictions.lock().rebuilding = why;
     }
 
     pub(super) fn unconfirmed(&self) -> Option<String> {
-        lock(&self.restrictions).unconfirmed.clone()
+        self.restrictions.lock().unconfirmed.clone()
     }
 
     pub(super) fn set_unconfirmed(&self, why: Option<String>) {
-        lock(&self.restrictions).unconfirmed = why;
+        self.restrictions.lock().unconfirmed = why;
     }
 
     pub(super) fn set_restored(&self, why: String) {
-        lock(&self.restrictions).restored = Some(why);
+        self.restrictions.lock().restored = Some(why);
     }
 
     pub(super) fn set_witness(&self, member: u64, peer: bytes::Bytes) {
-        *lock(&self.witness) = Some((member, peer));
+        *self.witness.lock() = Some((member, peer));
     }
 
     pub(super) fn witness(&self) -> Option<(u64, bytes::Bytes)> {
-        lock(&self.witness).clone()
+        self.witness.lock().clone()
     }
 
     /// Called when the log was found to have lost entries that this node had acknowledged.
     pub(super) fn set_shortened(&self, why: String) {
-        lock(&self.restrictions).shortened = Some(why.clone());
+        self.restrictions.lock().shortened = Some(why.clone());
         self.end_proposals(&Unavailable::Shortened(why));
         self.is_log_lost.send_replace(true);
     }
@@ -474,16 +474,16 @@ impl Shared {
 
     /// Called when the entries from `first` on could not be read. Returns whether that is news.
     pub(super) fn set_unreadable(&self, first: u64, why: String) -> bool {
-        lock(&self.unreadable).replace((first, why)).is_none()
+        self.unreadable.lock().replace((first, why)).is_none()
     }
 
     /// Called when the entries from `first` on were read, since a disk's error may pass.
     pub(super) fn set_readable(&self, first: u64) {
-        lock(&self.unreadable).take_if(|(failed, _)| *failed == first);
+        self.unreadable.lock().take_if(|(failed, _)| *failed == first);
     }
 
     pub(super) fn unreadable(&self) -> Option<String> {
-        lock(&self.unreadable).as_ref().map(|(_, why)| why.clone())
+        self.unreadable.lock().as_ref().map(|(_, why)| why.clone())
     }
 
     /// Follows whether the log has lost entries.
@@ -512,13 +512,13 @@ impl Shared {
 
     /// Called when the state was rebuilt, with the reason.
     pub(super) fn set_rebuilt(&self, why: String) {
-        *lock(&self.rebuild_reason) = Some(why);
+        *self.rebuild_reason.lock() = Some(why);
         self.set_rebuilding(None);
         self.rebuilds.send_modify(|count| *count += 1);
     }
 
     pub(super) fn rebuild_reason(&self) -> Option<String> {
-        lock(&self.rebuild_reason).clone()
+        self.rebuild_reason.lock().clone()
     }
 
     pub(super) fn rebuilds(&self) -> watch::Receiver<u64> {
@@ -550,11 +550,11 @@ impl Shared {
     }
 
     pub(super) fn target_voters(&self) -> VoterTarget {
-        *lock(&self.target_voters)
+        *self.target_voters.lock()
     }
 
     pub(super) fn set_target_voters(&self, voters: VoterTarget) {
-        *lock(&self.target_voters) = voters;
+        *self.target_voters.lock() = voters;
     }
 
     pub(super) fn retention(&self) -> Retention {

@@ -1,8 +1,9 @@
 //! What others know of the thread that packs facts into tables.
 
 use crate::mailbox::{Receiver, Sender, mailbox};
+use parking_lot::Mutex;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use synod_core::apply::TableStore;
 use synod_core::kb::{Packing, Table};
 use synod_store::images::{Image, Images};
@@ -38,12 +39,12 @@ impl Sharing {
     }
 
     pub(crate) fn failure(&self) -> Option<String> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.failure.lock().clone()
     }
 
     pub(crate) fn set_failure(&self, why: Option<String>) {
         let why = why.map(|why| format!("new facts stay in the memory of the node and of each engine, since no table was written: {why}"));
-        let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failure = self.failure.lock();
         if let (None, Some(why)) = (&*failure, &why) {
             tracing::warn!("{why}");
         }

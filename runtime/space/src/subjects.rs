@@ -5,12 +5,13 @@
 
 use super::availability::Unavailable;
 use super::feed::{Changes, Feed, Published};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::Command;
@@ -105,7 +106,7 @@ impl SpaceSubjects {
 
     /// Follows a state that has taken the place of another one.
     pub(super) fn restart(&self, kb: &Kb) {
-        let mut inner = self.inner.write().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.write();
         let declared = Declared::of(kb);
         let mut is_changed = declared != inner.subjects.declared;
         if is_changed {
@@ -210,7 +211,7 @@ impl SpaceSubjects {
     }
 
     fn follow(&self, effects: &[Effect]) {
-        let mut inner = self.inner.write().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.write();
         let mut is_changed = false;
         for effect in effects {
             if Arc::make_mut(&mut inner.subjects).declared.follow(effect) {
@@ -241,7 +242,7 @@ impl SpaceSubjects {
 
     /// Writes the file anew if a key was destroyed since. Blocks.
     pub fn flush(&self) -> io::Result<()> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         if !self.is_stale.swap(false, Ordering::AcqRel) {
             return Ok(());
         }
@@ -389,7 +390,7 @@ impl SpaceSubjects {
         for (_, fact) in forgotten.into_iter().flat_map(|facts| facts.facts_after(None)) {
             number_in(&fact.bytes).map(|id| keys.destroy(KeyId(id)));
         }
-        let mut inner = self.inner.write().unwrap_or_else(PoisonError::into_inner);
+        let mut inner = self.inner.write();
         if inner.expected.is_some_and(|expected| expected != keys.fingerprint()) {
             return Ok(false);
         }
@@ -402,7 +403,7 @@ impl SpaceSubjects {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Inner> {
-        self.inner.read().unwrap_or_else(PoisonError::into_inner)
+        self.inner.read()
     }
 }
 

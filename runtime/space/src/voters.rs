@@ -3,7 +3,6 @@
 
 use super::{OpenSpaceError, Space, Unavailable, setting};
 use std::sync::Arc;
-use synod_api::lock;
 use synod_core::command::Command;
 use synod_core::group::{Listed, VoterTarget};
 use synod_core::log::disk::DiskError;
@@ -33,12 +32,12 @@ pub(super) fn read(disk: &FsDisk) -> Result<VoterTarget, OpenSpaceError> {
 impl Space {
     /// Marks the space as that of the node's cluster, and says which replicas should have the votes.
     pub fn set_listed(&self, listed: Listed) {
-        *lock(&self.inner.shared.listed) = Some(Arc::new(listed));
+        *self.inner.shared.listed.lock() = Some(Arc::new(listed));
     }
 
     /// Whether this is the space of the node's cluster.
     pub fn is_of_cluster(&self) -> bool {
-        lock(&self.inner.shared.listed).is_some()
+        self.inner.shared.listed.lock().is_some()
     }
 
     /// With a reason, refuses all but changes of the members, because the cluster may have another space.

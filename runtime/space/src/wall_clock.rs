@@ -1,8 +1,8 @@
 //! The wall clock by which a space stamps commands, judges tickets and removes what is old.
 
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_core::member::Clock;
@@ -28,7 +28,7 @@ impl WallClock {
     }
 
     fn with<T>(&self, read: impl FnOnce(&mut Clock, Time, u64, u64) -> T) -> T {
-        let mut clock = self.clock.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clock = self.clock.lock();
         read(&mut clock, since_boot(), unix_micros(), self.log_time.load(Ordering::Relaxed))
     }
 

@@ -1,9 +1,9 @@
 //! The predicates that are watched on this node. Each change of them has to be reported, so an agent does not combine
 //! handlers into one command if one of them would hide a change of another.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
-use synod_api::lock;
+use std::sync::Arc;
 use synod_core::kb::Indicator;
 
 /// The number of watches for each filter.
@@ -30,13 +30,13 @@ impl Watched {
     /// Watches a predicate, or all, except for the changes of one agent.
     pub fn watch(self: &Arc<Self>, predicate: Option<Indicator>, except: Option<&str>) -> Watch {
         let filter = Filter { predicate, except: except.map(str::to_owned) };
-        *lock(&self.0).entry(filter.clone()).or_default() += 1;
+        *self.0.lock().entry(filter.clone()).or_default() += 1;
         Watch { all: Arc::clone(self), filter }
     }
 
     /// Returns those of an agent's declared predicates for which changes by this agent are reported.
     pub fn among(&self, declared: &BTreeSet<Indicator>, by: &str) -> Vec<Indicator> {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         let mut watched = BTreeSet::new();
         for filter in all.keys().filter(|filter| filter.except.as_deref() != Some(by)) {
             match &filter.predicate {
@@ -50,7 +50,7 @@ impl Watched {
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        let mut all = lock(&self.all.0);
+        let mut all = self.all.0.lock();
         if let Some(watchers) = all.get_mut(&self.filter) {
             *watchers -= 1;
             if *watchers == 0 {
@@ -79,6 +79,6 @@ mod tests {
         let everything = all.watch(None, None);
         assert_eq!(all.among(&declared, "x"), [of("a"), of("b")]);
         drop(everything);
-        assert!(lock(&all.0).is_empty());
+        assert!(all.0.lock().is_empty());
     }
 }

@@ -10,13 +10,13 @@ use crate::FsDisk;
 use bytes::Bytes;
 use files::Files;
 pub use files::TableDamage;
+use parking_lot::Mutex;
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_api::lock;
 use synod_core::apply::{Chain, Restore, State, Tables};
 use synod_core::kb::{Alarm, Packing, Table, catch_damage};
 use synod_core::log::disk::Disk;
@@ -83,12 +83,12 @@ impl Images {
         });
         let mut found: Vec<_> = found.collect();
         found.sort_by_key(|image| std::cmp::Reverse(image.meta.at.index));
-        *lock(&self.kept) = found;
+        *self.kept.lock() = found;
     }
 
     /// Returns the newest image of a whole state whose place matches.
     pub fn newest(&self, is_wanted: impl Fn(&Chain) -> bool) -> Option<Arc<Image>> {
-        lock(&self.kept).iter().find(|it| is_wanted(&it.place) && self.is_complete(it)).cloned()
+        self.kept.lock().iter().find(|it| is_wanted(&it.place) && self.is_complete(it)).cloned()
     }
 
     /// Reads the state of an image, and the changes that were saved with it. Verifies the tables that are not open.
@@ -123,7 +123,7 @@ impl Images {
 
     /// Keeps a base of the past for a while, and returns its file.
     pub(crate) fn keep_past(&self, base: Arc<Image>) -> PathBuf {
-        let (mut past, path) = (lock(&self.past), base.path.clone());
+        let (mut past, path) = (self.past.lock(), base.path.clone());
         past.retain(|(other, _)| other.path != path);
         past.insert(0, (base, Instant::now()));
         past.truncate(MAX_PAST);
@@ -133,11 +133,11 @@ impl Images {
     /// Returns the base of an index, if one is kept.
     pub(crate) fn past(&self, index: u64) -> Option<Arc<Image>> {
         let is_wanted = |base: &&Arc<Image>| base.meta.index == index && self.is_complete(base);
-        lock(&self.past).iter().map(|(base, _)| base).find(is_wanted).cloned()
+        self.past.lock().iter().map(|(base, _)| base).find(is_wanted).cloned()
     }
 
     pub(crate) fn forget_past_before(&self, index: u64) {
-        lock(&self.past).retain(|(base, _)| base.meta.index >= index);
+        self.past.lock().retain(|(base, _)| base.meta.index >= index);
     }
 
     /// Writes an image for engines.
@@ -148,7 +148,7 @@ impl Images {
     /// Writes an image of a whole state, which takes the place of the oldest.
     pub fn write_whole(&self, meta: Meta, items: &[Bytes], changes: &[Bytes]) -> io::Result<()> {
         let image = self.write("image", meta, items, changes)?;
-        let mut kept = lock(&self.kept);
+        let mut kept = self.kept.lock();
         let same = kept.extract_if(.., |old| old.meta.at == image.meta.at);
         same.for_each(|old| self.files.remove(&old.path));
         kept.insert(0, image);
@@ -158,7 +158,7 @@ impl Images {
 
     /// Removes the images of whole states, so that no process starts from them.
     pub fn forget(&self) {
-        for image in std::mem::take(&mut *lock(&self.kept)) {
+        for image in std::mem::take(&mut *self.kept.lock()) {
             self.files.remove(&image.path);
             drop(File::open(&self.files.folder).and_then(|folder| folder.sync_all()));
         }
@@ -166,7 +166,7 @@ impl Images {
 
     /// Removes the files that nothing refers to. Returns whether any are left.
     pub fn sweep(&self) -> bool {
-        lock(&self.past).retain(|(_, asked)| asked.elapsed() < PAST_TIME);
+        self.past.lock().retain(|(_, asked)| asked.elapsed() < PAST_TIME);
         self.files.sweep()
     }
 

@@ -5,13 +5,13 @@
 
 use bytes::Bytes;
 use memmap2::Mmap;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ffi::{c_int, c_void};
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::{Mutex, OnceLock};
-use synod_api::lock;
+use std::sync::OnceLock;
 
 /// The first address of each mapping, and the one after its last. The handler may lock this, since no thread reads a
 /// mapping while it has the lock.
@@ -26,7 +26,7 @@ pub(crate) fn map(path: &Path) -> io::Result<Bytes> {
     // SAFETY: Synod never changes these files. If something else does, readers have bounds checks and checksums.
     let mapping = unsafe { Mmap::map(&file) }?;
     let addresses = mapping.as_ptr_range();
-    lock(&MAPPINGS).insert(addresses.start.addr(), addresses.end.addr());
+    MAPPINGS.lock().insert(addresses.start.addr(), addresses.end.addr());
     Ok(Bytes::from_owner(Mapping(mapping)))
 }
 
@@ -40,7 +40,7 @@ impl AsRef<[u8]> for Mapping {
 
 impl Drop for Mapping {
     fn drop(&mut self) {
-        lock(&MAPPINGS).remove(&self.0.as_ptr().addr());
+        MAPPINGS.lock().remove(&self.0.as_ptr().addr());
     }
 }
 
@@ -70,7 +70,7 @@ extern "C" fn on_bus_error(signal: c_int, info: *mut libc::siginfo_t, _: *mut c_
 
 /// Maps zeros over the page of an address. Returns false if the address is in none of the mappings.
 fn replace_page(fault: *mut c_void) -> bool {
-    let end = lock(&MAPPINGS).range(..=fault.addr()).next_back().map(|(_, end)| *end);
+    let end = MAPPINGS.lock().range(..=fault.addr()).next_back().map(|(_, end)| *end);
     let is_mapped = end.is_some_and(|end| fault.addr() < end);
     let Some(&bytes) = PAGE_BYTES.get().filter(|_| is_mapped) else { return false };
     let page = fault.map_addr(|address| address / bytes * bytes);

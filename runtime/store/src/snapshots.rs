@@ -14,10 +14,11 @@ use crate::images::{self, Images};
 use bytes::Bytes;
 use damage::Damage;
 pub use newest::Loaded;
+use parking_lot::Mutex;
 use pause::Pause;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{self, SyncSender, TrySendError};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use superfluous::remove_superfluous;
@@ -308,7 +309,7 @@ impl Snapshots {
 
     /// Waits until the thread that writes has ended. The caller must have finished or abandoned the snapshot.
     pub fn settle(&self) {
-        let writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let writer = self.writer.lock().take();
         if writer.is_some_and(|writer| writer.join().is_err()) {
             tracing::error!("a thread that was writing a snapshot panicked");
         }
@@ -403,13 +404,13 @@ impl Snapshots {
                 }
             })
             .map_err(SnapshotError::Thread)?;
-        *self.writer.lock().unwrap_or_else(PoisonError::into_inner) = Some(writer);
+        *self.writer.lock() = Some(writer);
         Ok(Writing { index, items, queued: None })
     }
 
     /// Writes a state of the past to its own file, and returns the absolute path.
     pub fn write_past(&self, mut state: State) -> Result<PathBuf, SnapshotError> {
-        let _alone = self.past.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.past.lock();
         let path = self.write_to(past(), &mut state, Position::default(), None)?;
         requested::remove_old(&self.disk, &path)?;
         Ok(self.disk.root().join(path))

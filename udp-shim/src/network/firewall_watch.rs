@@ -4,9 +4,9 @@
 use super::kernel_config::KernelConfig;
 use super::monitor::RemoteProbe;
 use super::probe::MAX_SOURCES;
-use crate::lock;
+use parking_lot::Mutex;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Knows what a firewall blocks of what a tunnel delivers on a network interface.
 #[derive(Debug)]
@@ -34,17 +34,17 @@ impl FirewallWatch {
     pub fn update(&self, sources: &[Ipv4Addr]) -> Vec<String> {
         let sources = &sources[..sources.len().min(MAX_SOURCES)];
         let (reports, blocked) = match &self.prober {
-            Prober::Here(config) => match &*lock(config) {
+            Prober::Here(config) => match &*config.lock() {
                 Some(config) => (config.set_sources(sources), config.blocked()),
                 None => (Vec::new(), None),
             },
             Prober::Monitor(probe) => (Vec::new(), probe.blocked(sources)),
         };
-        *lock(&self.blocked) = blocked;
+        *self.blocked.lock() = blocked;
         reports
     }
 
     pub(super) fn blocked(&self) -> Option<String> {
-        lock(&self.blocked).clone()
+        self.blocked.lock().clone()
     }
 }

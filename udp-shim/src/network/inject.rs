@@ -12,14 +12,14 @@ use super::local_segment::LocalSegment;
 use super::monitor::PortBinder;
 use super::sockets::send_all;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
-use crate::lock;
 use crate::sys::{self, GsoBatch, Outgoing};
 use crate::tunnel::is_broadcast;
+use parking_lot::Mutex;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsFd;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Bytes of the IPv4 header and of the UDP header.
 const IP_HEADER_BYTES: usize = 20;
@@ -108,7 +108,7 @@ impl Injector {
 
     /// Ends the memberships. From then on only members on `lo` receive what is sent.
     pub(super) fn leave(&self) {
-        lock(&self.members).clear();
+        self.members.lock().clear();
         self.segment.leave();
     }
 

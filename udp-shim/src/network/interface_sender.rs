@@ -17,14 +17,13 @@ use super::sockets::{is_source_specific, join_groups, send_all};
 use super::{NetworkError, kernel, members, set_transparent};
 use crate::interface::Interfaces;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
-use crate::lock;
 use crate::sys::{self, Outgoing};
 use crate::tunnel::{Family, Groups, SUBNET_BROADCAST, is_broadcast};
+use parking_lot::Mutex;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::AsFd;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Sockets for each family.
@@ -126,7 +125,7 @@ impl InterfaceSender {
 
     /// Sends datagrams. Returns how many the kernel did not accept, or claim to be from this host.
     pub(super) fn send<'a>(&self, datagrams: impl ExactSizeIterator<Item = Foreign<'a>>) -> u64 {
-        let (target, count) = (lock(&self.target), datagrams.len());
+        let (target, count) = (self.target.lock(), datagrams.len());
         let disguise = |one: Foreign<'a>| Foreign {
             source: SocketAddr::new(disguised(one.source.ip()), one.source.port()),
             ..one
@@ -198,7 +197,7 @@ impl InterfaceSender {
         let header = [source.port(), self.port, length, checksum].map(u16::to_be_bytes);
         let (parts, to) =
             ([IoSlice::new(header.as_flattened())], SocketAddr::new(group, self.port));
-        let from = Some((lock(&self.target).interface.index, source.ip()));
+        let from = Some((self.target.lock().interface.index, source.ip()));
         sys::send_many(sender.raw.as_fd(), &[Outgoing { parts: &parts, to, from, ttl: 0 }])
     }
 
@@ -208,7 +207,7 @@ impl InterfaceSender {
 
     /// Sends datagrams in order. Those that form no batch are collected until the next batch.
     fn send_of_one_family(&self, sender: &Sender, datagrams: &[Foreign<'_>]) -> u64 {
-        let interface = lock(&self.target).interface.index;
+        let interface = self.target.lock().interface.index;
         let (mut failed, mut waits, mut at) = (0, 0, 0);
         while at < datagrams.len() {
             let run = sender.batches.run(&datagrams[at..]).max(1);
@@ -234,7 +233,7 @@ impl InterfaceSender {
         let slices =
             parts.iter().map(|(header, bytes)| [IoSlice::new(header), IoSlice::new(bytes)]);
         let slices: Vec<_> = slices.collect();
-        let target = lock(&self.target);
+        let target = self.target.lock();
         let all = slices.iter().zip(datagrams).map(|(parts, one)| Outgoing {
             parts,
             to: target.actual(one.to),
@@ -248,7 +247,7 @@ impl InterfaceSender {
 
     /// Starts or stops capturing what applications here send to this source.
     pub(super) fn capture_replies(&self, source: SocketAddr, is_captured: bool) {
-        if is_captured && lock(&self.target).is_own(source.ip()) {
+        if is_captured && self.target.lock().is_own(source.ip()) {
             return;
         }
         let Some(sender) = self.sender(source) else { return };
@@ -262,7 +261,7 @@ impl InterfaceSender {
     /// Names members of the groups that may not receive what is sent, since they have joined on another interface.
     /// The socket for beacons is a member of `beacons`.
     pub(super) fn unserved(&self, beacons: Option<Ipv4Addr>) -> Option<String> {
-        let (interface, mut all) = (lock(&self.target).interface.name.clone(), members::list());
+        let (interface, mut all) = (self.target.lock().interface.name.clone(), members::list());
         beacons.into_iter().for_each(|group| members::discount(&mut all, group.into(), &interface));
         members::unserved(&all, &self.groups, &interface)
     }
@@ -274,7 +273,7 @@ impl InterfaceSender {
                 "sources with stand-ins are heard on lo, because the group's route leads there or \
                  a firewall drops 127.64.0.0/10 on {}: listeners that are bound to that \
                  interface, as Java's do, miss them",
-                lock(&self.target).interface.name
+                self.target.lock().interface.name
             )
         })
     }
@@ -282,14 +281,14 @@ impl InterfaceSender {
     /// Moves to the interface where the route to the groups leads now. Returns its name if it has changed.
     pub(super) fn follow_route(&self) -> Result<Option<String>, NetworkError> {
         let interface = MulticastInterface::of(&self.groups)?;
-        if lock(&self.target).interface == interface {
+        if self.target.lock().interface == interface {
             let addresses = addresses(interface.index)?;
-            let target = &mut *lock(&self.target);
+            let target = &mut *self.target.lock();
             (target.own, target.broadcast) = addresses;
             return Ok(None);
         }
         let (name, target) = (interface.name.clone(), Target::new(interface, &self.groups)?);
-        *lock(&self.target) = target;
+        *self.target.lock() = target;
         Ok(Some(name))
     }
 }

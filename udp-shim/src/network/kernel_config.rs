@@ -10,13 +10,12 @@ use super::rule_watch::RuleWatch;
 use super::rules::{Redirected, Tool, are_chains_complete, nft};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
-use crate::lock;
 use crate::tunnel::Family;
+use parking_lot::Mutex;
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::Instant;
 
 /// The beginning of what is said if the probe fails.
@@ -42,7 +41,7 @@ impl Rules {
             Self::Mirror(mirror, interfaces) => {
                 let current = interfaces_for(mirror)?;
                 execute(&nft(mirror.script(&state.table, &current)))?;
-                *lock(interfaces) = current;
+                *interfaces.lock() = current;
                 Ok(())
             }
         }
@@ -52,7 +51,7 @@ impl Rules {
     fn update_interfaces(&self, table: &str) -> Result<bool, NetworkError> {
         let Self::Mirror(mirror, interfaces) = self else { return Ok(false) };
         let current = interfaces_for(mirror)?;
-        let old = lock(interfaces).clone();
+        let old = interfaces.lock().clone();
         let are_others = old.all != current.all;
         if are_others {
             execute(&nft(mirror::egress_table(table, &current.all)))?;
@@ -64,7 +63,7 @@ impl Rules {
         if old.on_lo != current.on_lo {
             execute(&nft(mirror.on_lo_script(table, &current.on_lo)))?;
         }
-        *lock(interfaces) = current;
+        *interfaces.lock() = current;
         Ok(are_others)
     }
 }
@@ -152,7 +151,7 @@ impl KernelConfig {
         let remarks = config.write_and_install()?;
         if let (Rules::Mirror(..), Some(group)) = (&config.rules, config.state.routes.first()) {
             let name = MulticastInterface::of(&[(*group).into()])?.name;
-            *lock(&config.home) = Some(Home { name, was_down: false });
+            *config.home.lock() = Some(Home { name, was_down: false });
         }
         Ok((config, remarks))
     }
@@ -202,7 +201,7 @@ impl KernelConfig {
     /// Sets the addresses of other hosts from which the tunnel delivers. Other ones than before are probed at once,
     /// which takes intact rules: returns the reports of that [repair](Self::repair).
     pub(super) fn set_sources(&self, sources: &[Ipv4Addr]) -> Vec<String> {
-        let mut probed = lock(&self.probed);
+        let mut probed = self.probed.lock();
         if probed.sources == sources {
             return Vec::new();
         }
@@ -213,7 +212,7 @@ impl KernelConfig {
 
     /// The result of the last probe, or why a part of it has to wait.
     pub(super) fn blocked(&self) -> Option<String> {
-        let probed = lock(&self.probed);
+        let probed = self.probed.lock();
         probed.blocked.clone().or_else(|| {
             let name = &probed.without_carrier.as_ref()?.name;
             Some(format!(
@@ -229,7 +228,7 @@ impl KernelConfig {
         let Rules::Mirror(mirror, _) = &self.rules else { return Ok(None) };
         let interface = MulticastInterface::of(mirror.to.groups()).ok();
         let without_carrier = MulticastInterface::without_carrier_for_ipv6(mirror.to.groups());
-        let mut probed = lock(&self.probed);
+        let mut probed = self.probed.lock();
         let is_same = probed.interface == interface && probed.without_carrier == without_carrier;
         if !self.other_rules.have_changed()? && is_same {
             return Ok(None);
@@ -280,7 +279,7 @@ impl KernelConfig {
 
     /// Leads the routes back to their first interface when that is up again. Returns its name if they have moved.
     fn return_routes(&self) -> Result<Option<String>, NetworkError> {
-        let Some(home) = &mut *lock(&self.home) else { return Ok(None) };
+        let Some(home) = &mut *self.home.lock() else { return Ok(None) };
         let Some(index) = MulticastInterface::index_if_usable(&home.name)? else {
             home.was_down = true;
             return Ok(None);
@@ -341,7 +340,7 @@ impl KernelConfig {
             tool.remove(table).iter().try_for_each(execute)?;
             self.install_rules()?;
             // What the probe has found was in the rules, too.
-            lock(&self.probed).interface = None;
+            self.probed.lock().interface = None;
         }
         Ok(damage)
     }

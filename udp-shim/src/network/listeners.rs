@@ -6,11 +6,10 @@
 
 use super::netlink;
 use super::netlink::LO;
-use crate::lock;
+use parking_lot::Mutex;
 use rustix::fd::OwnedFd;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long a found listener, and the list of raw sockets, are cached.
@@ -52,7 +51,7 @@ impl Listeners {
         to: SocketAddrV4,
         sources: impl Iterator<Item = SocketAddrV4>,
     ) -> bool {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         let now = Instant::now();
         if state.cached.get(&to).is_some_and(|expires| now < *expires) {
             return true;
@@ -156,7 +155,7 @@ mod tests {
         let to = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let listeners = Listeners::open().unwrap();
         let found = |source| {
-            let state = listeners.0.lock().unwrap();
+            let state = listeners.0.lock();
             netlink::has_listener(&state.socket, source, to, LO).unwrap()
         };
         assert!(found(mine) && !found(other));

@@ -9,15 +9,14 @@ use super::netlink::{self, LO};
 use super::sockets::{join_groups, send_all};
 use super::{Mode, NetworkError, kernel};
 use crate::interface::{InterfaceInfo, Interfaces};
-use crate::lock;
 use crate::sys::Outgoing;
 use crate::tunnel::{Carried, is_virtual};
+use parking_lot::Mutex;
 use socket2::Socket;
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
-use std::sync::Mutex;
 
 /// The segment of a tunnel on this host.
 #[derive(Debug)]
@@ -101,13 +100,13 @@ impl LocalSegment {
     }
 
     fn with_interface<T>(&self, get: impl FnOnce(&InterfaceInfo) -> T) -> Option<T> {
-        lock(&self.found).as_ref()?.interface.as_ref().map(get)
+        self.found.lock().as_ref()?.interface.as_ref().map(get)
     }
 
     /// Sends diverted datagrams where they would have gone. What the kernel refuses, it would have refused their senders.
     pub fn send_on<'a>(&self, datagrams: impl Iterator<Item = Carried<'a>>) {
         let Some(raw) = &self.raw else { return };
-        let found = lock(&self.found);
+        let found = self.found.lock();
         let leaving = datagrams.filter_map(|one| {
             let (SocketAddr::V4(source), SocketAddr::V4(to)) = (one.source, one.to) else {
                 return None;
@@ -144,7 +143,7 @@ impl LocalSegment {
                 (MulticastInterface::of(&self.groups).ok().map(|it| it.index), BTreeMap::new())
             }
         };
-        let Some(found) = &mut *lock(&self.found) else { return Ok(()) };
+        let Some(found) = &mut *self.found.lock() else { return Ok(()) };
         if self.is_heard && found.routes != routes {
             let routes: Vec<_> = routes.iter().collect();
             let joined = routes.chunk_by(|one, other| one.1 == other.1).map(|same| {
@@ -163,7 +162,7 @@ impl LocalSegment {
 
     /// Ends the memberships.
     pub(super) fn leave(&self) {
-        *lock(&self.found) = None;
+        *self.found.lock() = None;
     }
 }
 

@@ -90,7 +90,6 @@ pub use upkeep::{UPKEEP_INTERVAL, Upkeep};
 
 use crate::interface::Interfaces;
 use crate::join::JoinError;
-use crate::lock;
 use crate::spec::Interface;
 use crate::tunnel::{Family, Groups, SUBNET_BROADCAST};
 use claim::Claim;
@@ -101,12 +100,13 @@ use membership::Membership;
 use monitor::{Lease, PortBinder};
 use multicast_interface::{MulticastInterface, NO_INTERFACE};
 use open::Opened;
+use parking_lot::Mutex;
 use socket2::Socket;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The configuration of a tunnel on this host.
@@ -363,7 +363,7 @@ impl Drop for Installed {
     fn drop(&mut self) {
         if let Self::Here { config, .. } = self {
             // An `Upkeep` may share it.
-            drop(lock(config).take());
+            drop(config.lock().take());
         }
     }
 }

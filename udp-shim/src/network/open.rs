@@ -17,9 +17,9 @@ use crate::join::{Join, JoinError};
 use crate::privileges;
 use crate::spec::{Interface, JoinSpec};
 use crate::tunnel::{GroupsError, MAX_DESTINATIONS, SUBNET_BROADCAST};
+use parking_lot::Mutex;
 use socket2::Socket;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::sync::Mutex;
 use std::time::Instant;
 
 /// What those should know who get `redirect` without having asked for it.

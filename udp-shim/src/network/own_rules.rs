@@ -4,9 +4,8 @@
 use super::programs::run;
 use super::rules::Step;
 use super::{NetworkError, kernel, netlink};
-use crate::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 /// The tables of a tunnel as they were installed.
 #[derive(Debug, Default)]
@@ -31,7 +30,7 @@ impl OwnRules {
     /// Notes a table that was just installed.
     pub(super) fn note(&self, family: &'static str, table: &str) -> Result<(), NetworkError> {
         let rules = list(family, table)?;
-        lock(&self.0).tables.insert(family, rules);
+        self.0.lock().tables.insert(family, rules);
         Ok(())
     }
 
@@ -39,7 +38,7 @@ impl OwnRules {
     pub(super) fn damage(&self, table: &str) -> Result<Option<Damage>, NetworkError> {
         let generation = netlink::rules_generation();
         let generation = Some(generation.map_err(kernel("asking for changes of rules"))?);
-        let mut installed = lock(&self.0);
+        let mut installed = self.0.lock();
         if installed.generation == generation {
             return Ok(None);
         }

@@ -5,9 +5,8 @@ use super::programs::run;
 use super::rules::Step;
 use super::state::is_synod_table;
 use super::{NetworkError, kernel, netlink};
-use crate::lock;
+use parking_lot::Mutex;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Mutex;
 
 /// The state of other programs' rules at the last check.
 #[derive(Debug, Default)]
@@ -27,7 +26,7 @@ impl RuleWatch {
     pub(super) fn have_changed(&self) -> Result<bool, NetworkError> {
         let generation = netlink::rules_generation();
         let generation = Some(generation.map_err(kernel("asking for changes of rules"))?);
-        let mut seen = lock(&self.0);
+        let mut seen = self.0.lock();
         if seen.generation == generation {
             return Ok(false);
         }

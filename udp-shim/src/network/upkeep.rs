@@ -4,8 +4,8 @@ use super::interface_sender::InterfaceSender;
 use super::kernel_config::KernelConfig;
 use super::local_segment::LocalSegment;
 use super::membership::Membership;
-use crate::lock;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often to call [`Upkeep::uphold`].
@@ -58,7 +58,7 @@ impl Upkeep {
             Ok(None) => {}
             Err(e) => reports.push(e.to_string()),
         }
-        if let Some(config) = &*lock(&self.config) {
+        if let Some(config) = &*self.config.lock() {
             reports.extend(config.repair(self.rounds.next_checks_rules()));
         }
         reports.extend(self.segment.follow_routes().err().map(|e| e.to_string()));

@@ -1,7 +1,8 @@
 //! Single sequences that the simulator has no check for.
 
 use crate::*;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::ops::DerefMut;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::AgentOptions;
 use synod_core::apply::{Change, DeadLetter, Effect as Logged, Outcome, Refusal};
@@ -20,7 +21,7 @@ const EVENT: u64 = 3;
 const END: u64 = 9;
 
 impl View for Space {
-    fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
+    fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
         self.0.try_lock().unwrap()
     }
     fn applied(&self) -> u64 {

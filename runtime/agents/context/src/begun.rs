@@ -1,9 +1,10 @@
 //! When the start of an agent began. A new agent handles the events from then on, although it is claimed only after its
 //! program has loaded.
 
-use std::sync::{Arc, Mutex, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use synod_api::{RunRequest, lock};
+use synod_api::RunRequest;
 use synod_space::Space;
 
 /// The beginning of a `run` or `deploy`, as a place in a log.
@@ -59,7 +60,7 @@ impl ExpectedAgents {
     pub fn add(&self, name: &str, space: Option<&Space>, after: u64) -> Arc<Expected> {
         let expected =
             Arc::new(Expected { name: name.to_owned(), space: space.map(Space::id), after });
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.retain(|it| it.strong_count() > 0);
         all.push(Arc::downgrade(&expected));
         expected
@@ -67,7 +68,7 @@ impl ExpectedAgents {
 
     /// Returns the name of each agent of a space, and the index after which it begins.
     pub fn of(&self, space: &Space) -> Vec<(String, u64)> {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         let live = all.iter().filter_map(Weak::upgrade);
         let here = live.filter(|it| it.space.is_none_or(|id| id == space.id()));
         here.map(|it| (it.name.clone(), it.after)).collect()

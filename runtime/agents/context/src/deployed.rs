@@ -1,13 +1,13 @@
 //! The files of deployed programs on this node, from which spaces it takes them, and what it grants them.
 
 use super::folders::Folders;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::{fs, io};
 use synod_agent_core::placement::Trust;
 use synod_api::hex::fixed;
-use synod_api::{AgentOptions, Version, lock};
+use synod_api::{AgentOptions, Version};
 use synod_core::module_text;
 use synod_programs::choice::{engine_in, identity};
 use synod_programs::deployment::text_name;
@@ -69,14 +69,14 @@ impl Deployed {
         let path = folders.deployed(agent).join(&version.hash).join(&version.main);
         let text = tokio::fs::read_to_string(&path).await.ok()?;
         (identity(&text, Some(engine_in(&hash))) == hash).then(|| {
-            lock(&self.paths).insert((agent.to_owned(), hash), path);
+            self.paths.lock().insert((agent.to_owned(), hash), path);
             hash
         })
     }
 
     /// Returns the main file of a deployed version, if this node has written it.
     pub fn path(&self, agent: &str, program: [u8; 32]) -> Option<PathBuf> {
-        lock(&self.paths).get(&(agent.to_owned(), program)).cloned()
+        self.paths.lock().get(&(agent.to_owned(), program)).cloned()
     }
 
     /// Writes the files of a version, and returns its hash and its main file.
@@ -92,7 +92,7 @@ impl Deployed {
             return Ok((hash, path));
         }
         let path = write(folders, agent, version, text_of(space, agent, version).await?).await?;
-        lock(&self.paths).insert((agent.to_owned(), hash), path.clone());
+        self.paths.lock().insert((agent.to_owned(), hash), path.clone());
         Ok((hash, path))
     }
 }
@@ -137,7 +137,7 @@ pub async fn write_into(
     let folder = parent.join(&version.hash);
     let path = folder.join(&version.main);
     let written = spawn_blocking(move || {
-        let _writing = lock(&WRITING);
+        let _writing = WRITING.lock();
         let others = module_text::split(&text)
             .1
             .iter()

@@ -2,8 +2,9 @@
 
 use super::{AgentHandle, Context};
 use crate::agent::meter::Call;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::available_parallelism;
 use synod_agent_core::goals::{self, AgentId, EngineId, GoalId, Interruption, RunId, Settings};
 use synod_api::ErrorBody;
@@ -82,6 +83,6 @@ impl SharedGoals {
 
     /// Locks the state machine.
     pub fn lock(&self) -> MutexGuard<'_, GoalState> {
-        synod_api::lock(&self.state)
+        self.state.lock()
     }
 }

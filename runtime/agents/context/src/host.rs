@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_agent_core::placement::{Host, Origin};
 use synod_api::hex::fixed;
-use synod_api::{AgentOptions, Version, lock};
+use synod_api::{AgentOptions, Version};
 use synod_programs::definition::Definition;
 use synod_programs::deployment::Seen;
 use synod_space::Space;
@@ -30,7 +30,7 @@ impl Context {
 
     /// Whether an agent is started again after a failure, and the node is not ready without it.
     pub fn is_kept(&self, agent: &str) -> bool {
-        lock(&self.replica_agents).contains_key(agent) || self.folders.has_autostart(agent)
+        self.replica_agents.lock().contains_key(agent) || self.folders.has_autostart(agent)
     }
 
     /// Whether an agent is here only because it is deployed.

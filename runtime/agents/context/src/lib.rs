@@ -38,14 +38,15 @@ pub use folders::{DEPLOYED_FOLDER, detached_since};
 use goals::SharedGoals;
 pub use http::check_node_grants;
 use listeners::Listeners;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_agent_core::partitions::Seats;
 use synod_api::stopping;
-use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error, lock};
+use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
 use synod_engine_client::engine::outside_lock::OutsideLocks;
 use synod_engine_client::engine::side_engines::SideEngines;
 use synod_engine_client::goal::{Goal, SideEvent};
@@ -174,12 +175,12 @@ impl Context {
 
     /// Lets no more agents start in this opening of a space.
     pub fn begin_closing(&self, space: &Space) {
-        lock(&self.closing).push(space.clone());
+        self.closing.lock().push(space.clone());
     }
 
     /// Whether a space is closed, or about to be.
     pub fn is_closing(&self, space: &Space) -> bool {
-        let mut closing = lock(&self.closing);
+        let mut closing = self.closing.lock();
         closing.retain(|it| !it.is_closed());
         closing.iter().any(|it| it.is(space)) || space.is_closed()
     }
@@ -312,7 +313,7 @@ impl Context {
 
     /// Locks the list of agents.
     pub fn lock(&self) -> MutexGuard<'_, BTreeMap<String, AgentHandle>> {
-        self.agents.lock().unwrap_or_else(PoisonError::into_inner)
+        self.agents.lock()
     }
 }
 
@@ -375,7 +376,7 @@ impl AgentHandle {
         let mut warm = self.side_engines.warm();
         self.side_engines.replacements.fetch_add(1, Ordering::SeqCst);
         warm.clear();
-        lock(&self.side_engines.past).clear();
+        self.side_engines.past.lock().clear();
     }
 
     /// Returns the status that has the counters of all of the agent's engines.
@@ -408,7 +409,7 @@ impl AgentHandle {
 
     /// Whether it may get datagrams.
     pub fn hears_datagrams(&self) -> bool {
-        !self.definition.options.multicast.is_empty() || !lock(&self.conversations).forms.is_empty()
+        !self.definition.options.multicast.is_empty() || !self.conversations.lock().forms.is_empty()
     }
 
     /// Subscribes to a topic. Beyond the limit, it logs an error.
@@ -446,7 +447,7 @@ impl AgentHandle {
 
     /// Locks the topics that it has subscribed to.
     pub fn topics(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+        self.topics.lock()
     }
 
     /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.

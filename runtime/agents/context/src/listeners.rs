@@ -1,8 +1,8 @@
 //! Clients that listen to topics.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::{Code, ErrorBody, TopicMessage, error, json};
 use tokio::sync::mpsc::{self, error::TrySendError};
 
@@ -39,7 +39,7 @@ impl Listeners {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Listener>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub fn deliver(&self, topic: &str, from: &str, node: &str, term: &[u8]) {

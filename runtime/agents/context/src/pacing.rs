@@ -1,10 +1,10 @@
 //! Makes requests and attempts wait for their turns, as [`Pace`] decides. All agents of the node share the pace of a host.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::agenda::Pace;
-use synod_api::lock;
 use synod_http::Request;
 use tokio::time::{Instant, sleep};
 
@@ -40,11 +40,11 @@ impl Paces {
 
     /// Returns the lane of what has this name, and states this interval.
     pub fn lane(&self, name: String, interval: u64) -> Arc<Lane> {
-        let mut lanes = lock(&self.0);
+        let mut lanes = self.0.lock();
         if lanes.all.len() >= MIN_PRUNED.max(2 * lanes.kept) {
             lanes
                 .all
-                .retain(|_, it| Arc::strong_count(it) > 1 || !lock(&it.pace).is_idle(it.now()));
+                .retain(|_, it| Arc::strong_count(it) > 1 || !it.pace.lock().is_idle(it.now()));
             lanes.kept = lanes.all.len();
         }
         let new = || {
@@ -63,7 +63,7 @@ impl Lane {
             sleep(wait.min(MAX_SLEEP)).await;
         }
         let output = also.await;
-        lock(&self.pace).start(self.now());
+        self.pace.lock().start(self.now());
         output
     }
 
@@ -72,7 +72,7 @@ impl Lane {
         if let Some(wait) = self.wait() {
             sleep(wait.min(limit)).await;
         }
-        lock(&self.pace).start(self.now());
+        self.pace.lock().start(self.now());
     }
 
     /// Notes the response to a request, with the pause that it asks for if it is a refusal for too many requests.
@@ -80,20 +80,20 @@ impl Lane {
         let began = began.duration_since(self.origin).as_micros() as u64;
         match throttling {
             Some(pause) => {
-                lock(&self.pace).refused(
+                self.pace.lock().refused(
                     request.fingerprint(),
                     began,
                     self.now(),
                     pause.as_micros() as u64,
                 );
             }
-            None => lock(&self.pace).accepted(began),
+            None => self.pace.lock().accepted(began),
         }
     }
 
     fn wait(&self) -> Option<Duration> {
         let now = self.now();
-        let next = lock(&self.pace).next_start(now);
+        let next = self.pace.lock().next_start(now);
         (next > now).then(|| Duration::from_micros(next - now))
     }
 

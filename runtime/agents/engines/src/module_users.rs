@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::stopping;
-use synod_api::{EngineKind, ErrorBody, lock};
+use synod_api::{EngineKind, ErrorBody};
 use synod_context::agent::modules::LoadedModules;
 use synod_context::{AgentHandle, Context};
 use synod_core::apply::Agent;
@@ -52,7 +52,7 @@ pub async fn failures(context: &Arc<Context>) -> Vec<String> {
 
 async fn failure(context: &Arc<Context>, agent: &AgentHandle) -> Option<String> {
     let modules =
-        Some(Arc::clone(&lock(&agent.status.modules))).filter(|it| !it.known.is_empty())?;
+        Some(Arc::clone(&agent.status.modules.lock())).filter(|it| !it.known.is_empty())?;
     let loaded = Arc::clone(&modules);
     let look = agent.space.read_state(move |state| {
         let is_newer = |name: &String, index| loaded.known.get(name).is_some_and(|it| index > *it);
@@ -63,7 +63,7 @@ async fn failure(context: &Arc<Context>, agent: &AgentHandle) -> Option<String> 
     });
     let (newer, last) = look.await.filter(|(newer, _)| !newer.is_empty())?;
     drop(timeout(TRIAL_TIMEOUT, try_loading(context, agent, &modules, last)).await);
-    let why = lock(&modules.failure).clone()?;
+    let why = modules.failure.lock().clone()?;
     Some(format!(
         "the agent {} does not load with the new version of the module {}: {why}; publish a \
          version that loads, or run `synod module revert`",
@@ -98,6 +98,6 @@ fn try_loading(
             Err(_) => return,
         };
         *tried = publication;
-        *lock(&modules.failure) = failure;
+        *modules.failure.lock() = failure;
     })
 }

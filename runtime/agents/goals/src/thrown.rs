@@ -9,7 +9,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 use synod_api::clock::unix_micros;
-use synod_api::{Code, ErrorBody, error, lock};
+use synod_api::{Code, ErrorBody, error};
 use synod_context::agent::meter::Sample;
 use synod_context::{AgentHandle, Context};
 use synod_core::subject::user_subject;
@@ -205,7 +205,7 @@ async fn place_of(
         (Some(thrown), Ok(_turn)) => locate(context, agent, goal, thrown).await,
         _ => None,
     };
-    let mut places = lock(&exports.places);
+    let mut places = exports.places.lock();
     if let Some(place) = found {
         if places.len() >= MAX_PLACES {
             places.pop_first();

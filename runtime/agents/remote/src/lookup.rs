@@ -1,7 +1,7 @@
 //! Finds agents of other nodes.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_net::{Net, Place, Rights};
@@ -43,7 +43,7 @@ impl KnownLocations {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (Instant, Vec<Location>)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -12,8 +12,9 @@
 use super::lookup::Location;
 use super::stream::open_newest;
 use super::wire::MAX_TOKENS;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
 use synod_net::framing::write_message;
@@ -70,7 +71,7 @@ impl Outbox {
         let full = || format!("the send queue for node {} is full", location.place.node);
         let bytes = encode_message(to, from, term);
         let cost = u32::try_from(bytes.len() + OVERHEAD).unwrap_or(u32::MAX);
-        let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.0.lock();
         queues.retain(|_, queue| !queue.sender.is_closed());
         let queue = queues.entry((location.place.peer, space)).or_insert_with(|| {
             let (sender, waiting) = mpsc::channel(MAX_QUEUED);

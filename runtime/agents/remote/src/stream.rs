@@ -6,9 +6,10 @@
 
 use super::wire::MAX_BYTES;
 use bytes::{Buf, BytesMut};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_bridge::{PeerId, Stream};
 use synod_net::{Net, Place};
@@ -240,7 +241,7 @@ impl IdleStreams {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<PeerId, Vec<(CallStream, Instant)>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,10 +1,11 @@
 //! Which agents of this node are being swapped with their rebuilds. Whoever starts or stops an agent keeps out of the way.
 
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{REBUILD_SUFFIX, lock};
+use synod_api::REBUILD_SUFFIX;
 use synod_context::Context;
 use tokio::time::sleep;
 
@@ -17,7 +18,7 @@ pub struct Swapping(Arc<Mutex<BTreeSet<String>>>, String);
 
 impl Drop for Swapping {
     fn drop(&mut self) {
-        lock(&self.0).remove(&self.1);
+        self.0.lock().remove(&self.1);
     }
 }
 
@@ -32,13 +33,13 @@ pub struct Swaps {
 impl Swaps {
     /// Marks an agent as being swapped, unless it is already.
     pub fn mark(&self, agent: &str) -> Option<Swapping> {
-        let is_new = lock(&self.swapping).insert(agent.to_owned());
+        let is_new = self.swapping.lock().insert(agent.to_owned());
         is_new.then(|| Swapping(Arc::clone(&self.swapping), agent.to_owned()))
     }
 
     /// Whether a swap is about to stop and start an agent or a rebuild. Nobody else may do so meanwhile.
     pub fn is_swapping(&self, name: &str) -> bool {
-        let swapping = lock(&self.swapping);
+        let swapping = self.swapping.lock();
         swapping.contains(name)
             || name.strip_suffix(REBUILD_SUFFIX).is_some_and(|of| swapping.contains(of))
     }

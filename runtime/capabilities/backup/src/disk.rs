@@ -3,9 +3,9 @@
 use super::archive::{Archive, Stored};
 use super::error::ArchiveError;
 use super::index::keys_path;
+use parking_lot::Mutex;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use synod_api::hex::fixed;
 use synod_core::log::disk::{Disk, DiskError, File, Why};
 use synod_core::log::{self, OpenError};
@@ -180,7 +180,7 @@ impl Disk for ArchiveDisk {
 impl File for ArchiveFile {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize, DiskError> {
         let mut read = 0;
-        let mut piece = self.piece.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut piece = self.piece.lock();
         while read < buffer.len() {
             let at = offset + read as u64;
             let extents = &self.stored.extents;

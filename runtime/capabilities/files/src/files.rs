@@ -11,12 +11,13 @@ use crate::metrics::Counters;
 use crate::store::Store;
 use blobs::BlobFetches;
 use fetch::Jobs;
+use parking_lot::Mutex;
 use serve::Server;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 use synod_api::ErrorBody;
-use synod_capability::{blocking, lock};
+use synod_capability::blocking;
 use synod_net::Net;
 
 /// The files of a node.
@@ -58,6 +59,6 @@ impl Files {
 
     /// The network, if the node has joined it.
     pub(crate) fn joined(&self) -> Option<Arc<Net>> {
-        lock(&self.net).upgrade()
+        self.net.lock().upgrade()
     }
 }

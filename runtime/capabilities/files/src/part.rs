@@ -9,9 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 use synod_api::ErrorBody;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{
-    Call, Capability, Checks, Host, Metrics, Part, Routes, Settings, Tab, lock,
-};
+use synod_capability::{Call, Capability, Checks, Host, Metrics, Part, Routes, Settings, Tab};
 use synod_net::{Net, Record, Service, Serving};
 use synod_term::Term;
 
@@ -25,7 +23,7 @@ pub static CAPABILITY: Capability = Capability {
 
 impl Service for Files {
     fn start(&self, net: &Arc<Net>) {
-        *lock(&self.net) = Arc::downgrade(net);
+        *self.net.lock() = Arc::downgrade(net);
         self.joined_at.get_or_init(Instant::now);
     }
 

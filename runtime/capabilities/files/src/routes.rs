@@ -32,7 +32,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_api::{Code, error};
 use synod_capability::Role::{Admin, Read};
-use synod_capability::{ApiError, Host, JsonBody, Routes, lock};
+use synod_capability::{ApiError, Host, JsonBody, Routes};
 use synod_space::Space;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -194,7 +194,7 @@ async fn fetch(
         let offer = files.fetch(&*host, located, &job).await?;
         let (store, stored) = (files.store.folder(&offer.audience), Some(offer.total));
         let name = |peer| names.get(peer).cloned().unwrap_or_else(|| ToString::to_string(peer));
-        let mut nodes: Vec<String> = lock(&job.peers).iter().map(name).collect();
+        let mut nodes: Vec<String> = job.peers.lock().iter().map(name).collect();
         nodes.sort();
         let (fetched, peers) = (job.fetched.load(Relaxed), nodes.len());
         let file = FileInfo { nodes, ..describer(&*host)(offer.clone(), stored) };

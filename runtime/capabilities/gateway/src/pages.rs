@@ -1,9 +1,10 @@
 //! The hosts of all open pages: which identity and addresses each gets, and how they find each other.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::raw::{Host, Incoming, Key, Listen};
 use synod_bridge::{Multiaddr, PeerId, Protocol};
@@ -142,6 +143,6 @@ impl Pages {
     }
 
     fn hosts(&self) -> MutexGuard<'_, HashMap<PeerId, Option<Host>>> {
-        self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.hosts.lock()
     }
 }

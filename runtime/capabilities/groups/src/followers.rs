@@ -1,8 +1,7 @@
 //! The tasks that tell agents of the members of their groups.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-use synod_capability::lock;
 use tokio::task::AbortHandle;
 
 /// Tasks by group and agent, each with the run of the agent that it is for.
@@ -21,7 +20,7 @@ impl Followers {
         run: u64,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        let (mut all, key) = (lock(&self.0), (group, agent));
+        let (mut all, key) = (self.0.lock(), (group, agent));
         all.retain(|_, (_, task)| !task.is_finished());
         if all.get(&key).is_none_or(|(of, _)| *of != run)
             && let Some((_, earlier)) = all.insert(key, (run, tokio::spawn(task).abort_handle()))
@@ -31,7 +30,7 @@ impl Followers {
     }
 
     pub(crate) fn end(&self, group: &str) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.extract_if(.., |(of, _), _| of == group).for_each(|(_, (_, task))| task.abort());
     }
 }

@@ -4,9 +4,10 @@ use crate::followers::Followers;
 use crate::kept;
 use crate::record::{MAX_GROUPS, Memberships, Record, TOPIC, check};
 use crate::table::{Member, Table};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::{Code, ErrorBody, error};
@@ -217,7 +218,7 @@ impl Groups {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

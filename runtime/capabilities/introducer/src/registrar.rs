@@ -4,13 +4,13 @@ use crate::client;
 use crate::schedule::{Schedule, addresses_for, needs_relay};
 use crate::wire::PROTOCOL;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::book::MAX_ADDRESSES;
 use synod_bridge::peer_record::Record;
 use synod_bridge::{Bridge, Identified, Multiaddr, PeerId};
-use synod_capability::lock;
 use synod_net::Net;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep_until, timeout};
@@ -34,26 +34,26 @@ impl Registrar {
         let Some(bridge) = net.bridge().cloned() else { return };
         let standings = Arc::clone(&self.standings);
         let task = Task { net: Arc::downgrade(net), bridge: bridge.clone(), standings };
-        *lock(&self.running) = Some((tokio::spawn(task.run()), bridge));
+        *self.running.lock() = Some((tokio::spawn(task.run()), bridge));
     }
 
     /// Unregisters from the introducers that are connected.
     pub(crate) async fn stop(&self) {
-        let Some((task, bridge)) = lock(&self.running).take() else { return };
+        let Some((task, bridge)) = self.running.lock().take() else { return };
         task.abort();
         drop(task.await);
-        let introducers = std::mem::take(&mut *lock(&self.standings)).into_keys();
+        let introducers = std::mem::take(&mut *self.standings.lock()).into_keys();
         let leave = introducers.map(|peer| client::unregister(bridge.open_raw(peer, PROTOCOL)));
         drop(timeout(UNREGISTER_TIMEOUT, join_all(leave)).await);
     }
 
     /// Returns the number of connected introducers with which the node is registered.
     pub(crate) fn registered(&self) -> usize {
-        lock(&self.standings).values().filter(|standing| standing.is_ok()).count()
+        self.standings.lock().values().filter(|standing| standing.is_ok()).count()
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let standings = lock(&self.standings);
+        let standings = self.standings.lock();
         standings.iter().filter_map(|(peer, it)| Some(warning(*peer, it.as_ref().err()?))).collect()
     }
 }
@@ -81,7 +81,7 @@ impl Task {
             found.truncate(MAX_INTRODUCERS);
             let is_same = |a: &Identified, b: &Identified| (a.peer, a.since) == (b.peer, b.since);
             introducers.retain(|(known, _)| found.iter().any(|it| is_same(it, known)));
-            lock(&self.standings).retain(|peer, _| found.iter().any(|it| it.peer == *peer));
+            self.standings.lock().retain(|peer, _| found.iter().any(|it| it.peer == *peer));
             found.retain(|it| !introducers.iter().any(|(known, _)| is_same(it, known)));
             introducers.extend(found.into_iter().map(|it| (it, Schedule::new(Instant::now()))));
 
@@ -142,7 +142,7 @@ impl Task {
 
     /// Keeps how a registration went, and logs it if the last one went otherwise.
     fn note(&self, peer: PeerId, standing: Result<(), String>) {
-        let before = lock(&self.standings).insert(peer, standing.clone());
+        let before = self.standings.lock().insert(peer, standing.clone());
         match standing {
             _ if before.is_some_and(|before| before.is_ok() == standing.is_ok()) => {}
             Ok(()) => tracing::info!("registered with the introducer {peer}"),

@@ -3,14 +3,14 @@
 use crate::rules::{LIMITS, Refusal, Search};
 use crate::store::{Change, Row, Store};
 use crate::unix_time;
+use parking_lot::Mutex;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use tokio::sync::oneshot;
 
 /// The requests that may wait: more than there may be streams, each of which has one at a time.
@@ -62,7 +62,7 @@ impl Registry {
     }
 
     pub(crate) fn problem(&self) -> Option<String> {
-        lock(&self.state.problem).clone()
+        self.state.problem.lock().clone()
     }
 
     /// Returns once the change is on the disk.
@@ -124,7 +124,7 @@ impl State {
                  node, which checks the file",
                 self.path.display()
             );
-            if lock(&self.problem).replace(problem.clone()).is_none() {
+            if self.problem.lock().replace(problem.clone()).is_none() {
                 tracing::error!("{problem}");
             }
         };
@@ -157,7 +157,7 @@ fn run(mut store: Store, jobs: &Receiver<Job>, state: &State) {
         let results = (!changes.is_empty()).then(|| state.note(store.apply(&changes, now)));
         let results = results.flatten().unwrap_or_default();
         if results.iter().any(Result::is_ok) {
-            *lock(&state.problem) = None;
+            *state.problem.lock() = None;
         }
         state.count.store(store.count(), Ordering::Relaxed);
         for (reply, result) in replies.into_iter().zip(results) {

@@ -9,13 +9,14 @@ use crate::wire::{
     self, Discover, DiscoverResponse, Message, Register, RegisterResponse, Status, Type,
 };
 use futures_util::AsyncWriteExt;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_bridge::PeerId;
 use synod_bridge::raw::{Incoming, Stream};
-use synod_capability::{Kind, Metrics, lock};
+use synod_capability::{Kind, Metrics};
 use tokio::time::timeout;
 
 /// The bytes of a request: room to tell a peer that its record or its namespace is somewhat too long.
@@ -34,7 +35,7 @@ pub(crate) struct Server {
 }
 
 fn count(counts: &Counts, name: &'static str) {
-    *lock(counts).entry(name).or_default() += 1;
+    *counts.lock().entry(name).or_default() += 1;
 }
 
 impl Server {
@@ -46,7 +47,7 @@ impl Server {
     /// Serves a stream on a task of its own, or resets it if its peer or network has too many.
     pub(crate) fn accept(self: Arc<Self>, Incoming { peer, origin, stream, .. }: Incoming) {
         let network = rules::network_of(&origin);
-        if !lock(&self.slots).take(peer, &network) {
+        if !self.slots.lock().take(peer, &network) {
             return count(&self.refusals, "streams");
         }
         tokio::spawn(async move {
@@ -58,7 +59,7 @@ impl Server {
                 }
                 tracing::debug!("a request of {peer} to the introducer: {error}");
             }
-            lock(&self.slots).release(peer, network);
+            self.slots.lock().release(peer, network);
         });
     }
 
@@ -176,7 +177,7 @@ impl Server {
             ),
         ] {
             metrics.head(name, Kind::Counter, help);
-            for (value, count) in lock(counts).iter() {
+            for (value, count) in counts.lock().iter() {
                 metrics.value(name, &[(label, value)], *count as f64);
             }
         }

@@ -13,7 +13,7 @@ use data_encoding::BASE64;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_net::Net;
 use synod_space::Space;
 use synod_store::folder::random_key;
@@ -61,7 +61,7 @@ impl Networks {
                 error(Code::NotFound, text)
             })?;
             let gone = config.guests.remove(at);
-            lock(&running.guests).clone_from(&config.guests);
+            running.guests.lock().clone_from(&config.guests);
             // The task that follows the space does not do it while that is closed, or keeps it waiting.
             if let Some(key) = gone.public_key() {
                 running.worker.change(|plane| plane.remove_peer(key));
@@ -104,7 +104,7 @@ impl Networks {
         let space = config.space_on(host)?;
         let guest = Guest { name: request.guest.clone(), key, address: Ipv4Addr::UNSPECIFIED };
         let address = admit(net, &space, &running, config, guest).await?;
-        lock(&running.guests).clone_from(&config.guests);
+        running.guests.lock().clone_from(&config.guests);
         self.file.write(&networks)?;
         let settings = settings(&running, &BASE64.encode(&secret), address, &endpoint);
         Ok(GuestSettings { address: address.to_string(), settings })

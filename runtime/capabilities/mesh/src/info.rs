@@ -7,7 +7,6 @@ use super::running::{Running, shared};
 use super::types::{NetworkGuest, NetworkInfo, NetworkPeer};
 use std::net::SocketAddr;
 use std::time::Duration;
-use synod_capability::lock;
 use synod_udp_shim::network::dropped_by;
 
 /// Describes a network that is open.
@@ -30,7 +29,7 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
             relay,
             path_seconds: found.map(|(_, since)| since.elapsed().as_secs()),
             silent: of.silent.iter().map(SocketAddr::to_string).collect(),
-            relay_only: lock(&running.relay_only).contains(&claim.peer),
+            relay_only: running.relay_only.lock().contains(&claim.peer),
             narrow: of.is_narrow,
             other_key: of.has_other_key,
             latency_us: latency.map(micros),
@@ -40,7 +39,7 @@ pub(crate) fn info(running: &Running) -> NetworkInfo {
         }
     };
     let with_stats = |it: &Guest| guest(it, it.public_key().and_then(|key| stats.get(&key)));
-    let guests = lock(&running.guests).iter().map(with_stats).collect();
+    let guests = running.guests.lock().iter().map(with_stats).collect();
     let drops = running.worker.drops();
     drops.raise_to(Reason::DeviceFull, dropped_by(&running.config.device()).unwrap_or(0));
     NetworkInfo {

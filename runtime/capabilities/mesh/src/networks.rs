@@ -11,13 +11,14 @@ use super::running::Running;
 use super::socket::free_port;
 use super::types::{KeyInfo, KeyRequest, NetworkChange, NetworkInfo, NetworkRequest};
 use super::worker::Siblings;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error, rfc3339};
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_net::Net;
 use synod_space::Space;
 use synod_udp_shim::network::monitor::Monitor;
@@ -83,7 +84,7 @@ impl Networks {
                 tracing::error!("network {name}: {}", why.message);
                 (config, why.message)
             });
-            lock(&self.all).insert(name, entry);
+            self.all.lock().insert(name, entry);
         }
         self.retry_closed(net, host);
     }
@@ -118,11 +119,11 @@ impl Networks {
         if opened.is_ok() {
             tracing::info!("network {name} is open now");
         }
-        lock(&self.all).insert(name, opened.map_err(|why| (config, why.message)));
+        self.all.lock().insert(name, opened.map_err(|why| (config, why.message)));
     }
 
     fn closed_ones(&self) -> Vec<Config> {
-        let all = lock(&self.all);
+        let all = self.all.lock();
         all.values().filter_map(|entry| Some(entry.as_ref().err()?.0.clone())).collect()
     }
 
@@ -167,7 +168,7 @@ impl Networks {
         };
         networks.push(running.config.clone());
         let written = self.file.write(&networks);
-        lock(&self.all).insert(request.name, Ok(Arc::clone(&running)));
+        self.all.lock().insert(request.name, Ok(Arc::clone(&running)));
         written?;
         let theirs = networks_of_others(net, &space).await;
         let mut added = info(&running);
@@ -205,7 +206,7 @@ impl Networks {
         check_among(&other, &networks)?;
         let config = &mut networks[at];
         let space = config.space_on(&**host)?;
-        let before = lock(&self.all).remove(name);
+        let before = self.all.lock().remove(name);
         let was_open = matches!(before, Some(Ok(_)));
         close(before.and_then(Result::ok)).await;
         let changed = self.claim_and_open(other, net, &space, host, wanted).await;
@@ -219,7 +220,7 @@ impl Networks {
         if let (Ok(running), None) = (&entry, &refused) {
             *config = running.config.clone();
         }
-        lock(&self.all).insert(name.to_owned(), entry);
+        self.all.lock().insert(name.to_owned(), entry);
         if was_open && described.is_none() {
             self.retry_closed(net, host);
         }
@@ -244,7 +245,7 @@ impl Networks {
         let at = networks.iter().position(|known| known.name == name);
         let config = networks.remove(at.ok_or_else(|| unknown(name))?);
         self.file.write(&networks)?;
-        let removed = lock(&self.all).remove(name);
+        let removed = self.all.lock().remove(name);
         close(removed.and_then(Result::ok)).await;
         if let Err(e) = std::fs::remove_file(self.keys_file(name)) {
             tracing::debug!("the keys of the network {name} are not there: {e}");
@@ -263,13 +264,13 @@ impl Networks {
     }
 
     pub(crate) fn list(&self) -> Vec<NetworkInfo> {
-        let all = lock(&self.all);
+        let all = self.all.lock();
         all.values().map(|entry| entry.as_ref().map_or_else(closed_info, |it| info(it))).collect()
     }
 
     /// Those that are open, or the one with this name.
     pub(crate) fn open_ones(&self, name: Option<&str>) -> Vec<Arc<Running>> {
-        let all = lock(&self.all);
+        let all = self.all.lock();
         let chosen = all.iter().filter(|(known, _)| name.is_none_or(|name| name == *known));
         chosen.filter_map(|(_, entry)| entry.as_ref().ok().cloned()).collect()
     }
@@ -295,7 +296,7 @@ impl Networks {
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let all = lock(&self.all);
+        let all = self.all.lock();
         let trouble = |entry: &Entry| match entry {
             Ok(running) => running.trouble(),
             Err((_, why)) => Some(why.clone()),
@@ -307,7 +308,7 @@ impl Networks {
     /// Closes all networks. They are opened again at the next start.
     pub(crate) async fn shut_down(&self) {
         let _changing = self.changing.lock().await;
-        let all = std::mem::take(&mut *lock(&self.all));
+        let all = std::mem::take(&mut *self.all.lock());
         for running in all.into_values().filter_map(Result::ok) {
             close(Some(running)).await;
         }

@@ -5,14 +5,15 @@ use super::candidates::{Known, candidates, is_other_host, outside};
 use super::plane::{Key, PeerConfig, Plane};
 use super::socket::{Batch, bind_any};
 use super::worker::{Siblings, Worker};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::{PeerId, Stream};
-use synod_capability::{Courier, Message, Recipient, lock};
+use synod_capability::{Courier, Message, Recipient};
 use synod_net::{Net, Place, receive_json, send_json};
 use synod_store::folder::random_key;
 use synod_udp_shim::network::Prefix;
@@ -67,7 +68,7 @@ impl Courier for Pairs {
     }
 
     fn keep_path(self: Arc<Self>, net: &Arc<Net>, to: &Place) -> Arc<()> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let state = state.get_or_insert_with(|| {
             tokio::spawn(Arc::clone(&self).run(Arc::downgrade(net)));
             State::default()
@@ -118,7 +119,7 @@ impl Pairs {
     fn accept(&self, peer: PeerId, mut offer: Offer) -> io::Result<()> {
         offer.outside.retain(|at| is_other_host(at.ip()));
         offer.outside.truncate(MAX_OFFERED);
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let wanted = &mut state.as_mut().ok_or_else(unwanted)?.wanted;
         let has_key = |pair: &Pair| pair.offer.as_ref().is_some_and(|it| it.key == offer.key);
         if wanted.iter().any(|(other, pair)| *other != peer && has_key(pair)) {
@@ -136,7 +137,7 @@ impl Pairs {
     }
 
     fn worker(&self, net: &Net) -> io::Result<Arc<Worker>> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let state = state.as_mut().ok_or_else(unwanted)?;
         if let Some(worker) = &state.worker {
             return Ok(Arc::clone(worker));
@@ -151,7 +152,7 @@ impl Pairs {
 
     /// The nodes that have made an offer.
     fn paired(&self) -> Vec<(Place, Offer)> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let all = state.iter().flat_map(|state| state.wanted.values());
         all.filter_map(|pair| Some((pair.place.clone(), pair.offer.clone()?))).collect()
     }
@@ -167,12 +168,12 @@ impl Pairs {
     async fn run(self: Arc<Self>, net: Weak<Net>) {
         loop {
             let net = net.upgrade();
-            let ended = lock(&self.state).take_if(|state| {
+            let ended = self.state.lock().take_if(|state| {
                 state.wanted.retain(|_, pair| Arc::strong_count(&pair.lease) > 1);
                 state.wanted.is_empty() || net.is_none()
             });
             let (None, Some(net)) = (ended, net) else { return };
-            let worker = lock(&self.state).as_ref().and_then(|state| state.worker.clone());
+            let worker = self.state.lock().as_ref().and_then(|state| state.worker.clone());
             let mut outside = Vec::new();
             if let Some(worker) = worker {
                 self.configure(&net, &worker).await;
@@ -193,7 +194,7 @@ impl Pairs {
 
     /// Returns the nodes that get an offer now.
     fn take_due(&self, net: &Net, outside: Vec<SocketAddr>) -> Vec<Place> {
-        let (mut state, now) = (lock(&self.state), Instant::now());
+        let (mut state, now) = (self.state.lock(), Instant::now());
         let Some(state) = state.as_mut() else { return Vec::new() };
         let has_moved = std::mem::replace(&mut state.outside, outside) != state.outside;
         let mut due = Vec::new();

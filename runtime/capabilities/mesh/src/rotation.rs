@@ -9,17 +9,17 @@ use super::epochs::{
 };
 use super::join::commit;
 use super::plane::Key;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex};
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_core::command::Op;
 use synod_core::kb::End;
 use synod_core::transaction::Draft;
@@ -128,23 +128,23 @@ impl Rotation {
 
     /// Has another key made.
     pub(crate) fn want(&self, valid: Option<Duration>) {
-        lock(&self.state).wanted = Some(valid);
+        self.state.lock().wanted = Some(valid);
     }
 
     /// The key that counts.
     pub(crate) fn current(&self) -> Option<Epoch> {
-        lock(&self.state).epochs.iter().find(|epoch| epoch.from > 0).copied()
+        self.state.lock().epochs.iter().find(|epoch| epoch.from > 0).copied()
     }
 
     /// The number of the newest key that the space has told of. `None` until the space was read.
     pub(crate) fn newest(&self) -> Option<u64> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         (state.version > 0).then(|| state.newest())
     }
 
     /// Notes the keys that a member has after that one. Returns whether they are news.
     pub(crate) fn hear(&self, peer: PeerId, keys: Secrets) -> bool {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let before = state.later_keys();
         state.heard.insert(peer, keys);
         state.later_keys() != before
@@ -152,7 +152,7 @@ impl Rotation {
 
     /// The keys that members have, and of which the space has not told yet.
     pub(crate) fn later_keys(&self) -> Vec<Key> {
-        lock(&self.state).later_keys()
+        self.state.lock().later_keys()
     }
 
     /// Follows the space, and exchanges keys with the others. Returns those that may be used, the one that counts first.
@@ -165,7 +165,7 @@ impl Rotation {
             }
             self.share(group, &epochs).await;
         }
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.heard.retain(|peer, _| group.space.admits(&peer.to_bytes()));
         let keys = usable(&state.epochs, &state.secrets);
         // Those that the space has told of may be so old that nobody has them.
@@ -174,7 +174,7 @@ impl Rotation {
 
     /// Notes the epochs. Returns the keys that this node has.
     fn note(&self, version: u64, epochs: &[Epoch]) -> Secrets {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.version = version;
         state.epochs = epochs.to_vec();
         let newest = epochs.first().filter(|epoch| epoch.from == 0).map(|epoch| epoch.number);
@@ -195,7 +195,7 @@ impl Rotation {
         if !confirmed.is_empty() {
             self.keep(confirmed);
         }
-        lock(&self.state).secrets.clone()
+        self.state.lock().secrets.clone()
     }
 
     /// Asks the others for keys.
@@ -221,7 +221,7 @@ impl Rotation {
     /// Gives the newest key to those who are there, before it counts.
     async fn share(&self, group: Group<'_>, epochs: &[Epoch]) {
         let (secret, given) = {
-            let state = lock(&self.state);
+            let state = self.state.lock();
             let newest = epochs.first().filter(|epoch| epoch.from == 0 && state.is_maker);
             let secret =
                 newest.and_then(|epoch| Some((epoch.number, *state.secrets.get(&epoch.number)?)));
@@ -231,7 +231,7 @@ impl Rotation {
         for peer in group.connected.iter().filter(|peer| !given.contains(*peer)) {
             let keys = BTreeMap::from([(number, hex(&secret))]);
             if exchange(group, *peer, Keys { keys, ..Keys::default() }).await.is_ok() {
-                lock(&self.state).given.insert(*peer);
+                self.state.lock().given.insert(*peer);
             }
         }
     }
@@ -239,7 +239,7 @@ impl Rotation {
     /// Makes the next key, or has it used, if it is time for that and this node's task. To be called after [`Self::follow`].
     pub(crate) async fn advance(&self, group: Group<'_>) -> Result<(), ErrorBody> {
         let (version, epochs) = {
-            let state = lock(&self.state);
+            let state = self.state.lock();
             (state.version, state.epochs.clone())
         };
         let now = unix_micros() / 1000;
@@ -249,7 +249,7 @@ impl Rotation {
             Step::Make(number) => {
                 let secret = random_key().map_err(|e| error(Code::Internal, e.to_string()))?;
                 let valid = {
-                    let mut state = lock(&self.state);
+                    let mut state = self.state.lock();
                     let before = epochs.first().map(|epoch| Duration::from_millis(epoch.valid));
                     state.wanted.take().flatten().or(before).unwrap_or(VALID)
                 };
@@ -282,7 +282,7 @@ impl Rotation {
         let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
         ops.push(Op::Assert { end: End::Last, fact });
         if commit(group.space, Draft { version, reads: vec![read_key()], ops }).await? {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             state.is_maker = matches!(step, Step::Make(_));
             // The key is older than its new fact, which hides a removal that came just before.
             if step == Step::Begin && group.space.membership().last_removal() > version {
@@ -293,7 +293,7 @@ impl Rotation {
     }
 
     fn choose(&self, group: Group<'_>, epochs: &[Epoch], now: u64) -> Step {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let waited = state.waiting.map_or(Duration::ZERO, |(_, since)| since.elapsed());
         let has_newest = missing(epochs, &state.secrets).first() != epochs.first();
         let is_ready = match state.is_maker {
@@ -316,7 +316,7 @@ impl Rotation {
 
     /// Keeps keys, also for the next start.
     fn keep(&self, keys: Secrets) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.secrets.extend(keys);
         while state.secrets.len() > MAX_SECRETS {
             state.secrets.pop_first();
@@ -333,11 +333,11 @@ impl Rotation {
     fn answer(&self, request: &Keys) -> Keys {
         let mut given = read_keys(&request.keys);
         // One that this node has already is not replaced by what somebody says.
-        given.retain(|number, _| !lock(&self.state).secrets.contains_key(number));
+        given.retain(|number, _| !self.state.lock().secrets.contains_key(number));
         if !given.is_empty() {
             self.keep(given);
         }
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let wanted = request
             .wanted
             .iter()

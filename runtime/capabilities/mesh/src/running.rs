@@ -16,15 +16,16 @@ use super::socket::{Batch, bind};
 use super::worker::{Interface, Outgoing, Siblings, Worker};
 use catching_up::catch_up;
 use following::follow;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use streams::{carry, queue};
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{Carried, PeerId};
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_net::Net;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::network::{
@@ -171,12 +172,12 @@ impl Running {
     /// Follows the space and the network of nodes until it is closed.
     pub(crate) fn follow(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>) {
         let task = follow(Arc::downgrade(self), Arc::clone(net), Arc::clone(host));
-        if let Some(streamed) = lock(&self.streamed).take() {
+        if let Some(streamed) = self.streamed.lock().take() {
             tokio::spawn(carry(Arc::downgrade(self), Arc::clone(net), streamed));
         }
         tokio::spawn(catch_up(Arc::downgrade(self), Arc::clone(net)));
         tokio::spawn(rescue::rescue(Arc::downgrade(self), Arc::clone(net)));
-        *lock(&self.task) = Some(tokio::spawn(task).abort_handle());
+        *self.task.lock() = Some(tokio::spawn(task).abort_handle());
     }
 
     /// Tells the bridge which addresses lead to which member, so that it connects with them outside of this network.
@@ -205,7 +206,7 @@ impl Running {
             true => Vec::new(),
             false => routed().map_err(|e| format!("cannot read this host's routes: {e}"))?,
         };
-        let led = lock(&self.connections).last.as_ref().map(|last| last.gateway.to.clone());
+        let led = self.connections.lock().last.as_ref().map(|last| last.gateway.to.clone());
         let others = without(routed.clone(), &led.unwrap_or_default());
         let rival = |range: &Prefix| others.iter().find(|other| other.overlaps(range));
         let free = to.iter().filter(|range| rival(range).is_none()).copied().collect();
@@ -229,7 +230,7 @@ impl Running {
     }
 
     fn set_gateway(&self, gateway: Gateway, routed: Vec<Prefix>) -> Result<(), String> {
-        let mut connections = lock(&self.connections);
+        let mut connections = self.connections.lock();
         match &connections.last {
             None if gateway.to.is_empty() && gateway.behind.is_empty() => return Ok(()),
             Some(last)
@@ -251,7 +252,7 @@ impl Running {
 
     /// Ends the task that follows the space. The device closes when this is dropped.
     pub(crate) fn stop(&self) {
-        if let Some(task) = lock(&self.task).take() {
+        if let Some(task) = self.task.lock().take() {
             task.abort();
         }
     }
@@ -263,11 +264,11 @@ impl Running {
 
     /// The configuration, with the guests of now.
     pub(crate) fn current_config(&self) -> Config {
-        self.config.with_guests(lock(&self.guests).clone())
+        self.config.with_guests(self.guests.lock().clone())
     }
 
     pub(crate) fn members(&self) -> Vec<Claim> {
-        lock(&self.members).clone()
+        self.members.lock().clone()
     }
 
     pub(crate) fn trouble(&self) -> Option<String> {
@@ -276,7 +277,7 @@ impl Running {
                 "the network device {} was removed by another program: restart the node",
                 self.config.device()
             )),
-            false => lock(&self.trouble).clone(),
+            false => self.trouble.lock().clone(),
         }
     }
 }

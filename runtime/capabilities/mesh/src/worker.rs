@@ -12,17 +12,17 @@ use super::sockets::Sockets;
 use carrier::Carrier;
 use output::Outlets;
 pub(crate) use output::{Interface, Outgoing};
+use parking_lot::{Mutex, MutexGuard};
 use rustix::event::{EventfdFlags, eventfd};
 use shared::{HandedOver, Shared};
 pub(crate) use siblings::Siblings;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 use synod_api::clock::unix_micros;
-use synod_capability::lock;
 use synod_net::Place;
 use synod_udp_shim::network::LocalAddresses;
 
@@ -62,7 +62,7 @@ impl Worker {
             Carrier::new(Arc::clone(&own), siblings.clone()).run();
             siblings.remove(&own);
             // A sender may hold the rest for another moment.
-            lock(&own.outlets).interface = None;
+            own.outlets.lock().interface = None;
         })?;
         Ok(Self { shared, thread: Some(thread) })
     }
@@ -98,7 +98,7 @@ impl Worker {
 
     /// Sets the peers that are nodes, and may exchange messages with this one.
     pub(crate) fn set_nodes(&self, nodes: Vec<(Key, Place)>) {
-        lock(&self.shared.post).set_nodes(nodes, unix_micros());
+        self.shared.post.lock().set_nodes(nodes, unix_micros());
     }
 
     /// Adds a [spare port](crate::sockets) to the addresses at which this node is seen, if it is behind NAT and has no
@@ -112,7 +112,7 @@ impl Worker {
             |at: &SocketAddr| LocalAddresses::now().is_ok_and(|own| !own.contains(at.ip()));
         let is_blocked = connected.iter().any(|key| self.plane().seeks_direct(key));
         let router = outside.first().copied().filter(|at| is_blocked && is_router(at));
-        let mut outlets = lock(&self.shared.outlets);
+        let mut outlets = self.shared.outlets.lock();
         let port = outlets.sockets.spare_port(router.is_some(), self.drops(), Instant::now());
         outside.extend(router.zip(port).map(|(at, port)| SocketAddr::new(at.ip(), port)));
         outside

@@ -2,12 +2,13 @@
 
 use crate::event::{Answer, Event};
 use crate::request::Asked;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, GoalRequest, Solved, Visitor, error};
-use synod_capability::{Host, SolvedGoal, lock};
+use synod_capability::{Host, SolvedGoal};
 use synod_store::folder::random;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
@@ -60,7 +61,7 @@ impl Pengines {
         let id = hex(&random().map_err(|e| error(Code::Internal, e.to_string()))?);
         let (state, used) = (tokio::sync::Mutex::default(), Mutex::new(Instant::now()));
         let pengine = Arc::new(Pengine { id: id.clone(), agent, source, ends, state, used });
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if all.len() >= MAX_PENGINES {
             let text = format!("the limit of {MAX_PENGINES} pengines is reached: try again later");
             return Err(error(Code::Busy, text));
@@ -73,14 +74,14 @@ impl Pengines {
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Pengine>> {
-        let pengine = lock(&self.0).get(id).cloned()?;
+        let pengine = self.0.lock().get(id).cloned()?;
         pengine.touch();
         Some(pengine)
     }
 
     /// Ends a pengine. Returns whether there was one.
     pub(crate) fn destroy(&self, id: &str) -> bool {
-        lock(&self.0).remove(id).is_some()
+        self.0.lock().remove(id).is_some()
     }
 }
 
@@ -89,7 +90,7 @@ async fn drop_idle(pengines: Weak<Pengines>) {
     loop {
         tokio::time::sleep(IDLE_TIMEOUT / 10).await;
         let Some(pengines) = pengines.upgrade() else { return };
-        let mut all = lock(&pengines.0);
+        let mut all = pengines.0.lock();
         all.retain(|_, pengine| pengine.idle_for() < IDLE_TIMEOUT);
         if all.is_empty() {
             return;
@@ -99,11 +100,11 @@ async fn drop_idle(pengines: Weak<Pengines>) {
 
 impl Pengine {
     fn touch(&self) {
-        *lock(&self.used) = Instant::now();
+        *self.used.lock() = Instant::now();
     }
 
     fn idle_for(&self) -> Duration {
-        lock(&self.used).elapsed()
+        self.used.lock().elapsed()
     }
 
     /// Begins a goal, and returns its first event.

@@ -5,7 +5,6 @@ use futures_util::future::join_all;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_capability::lock;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::sleep;
 
@@ -28,7 +27,7 @@ impl Tunnels {
             ))
         }));
         let lost = lost.await;
-        lock(&self.lost_at_stop).extend(lost.into_iter().flatten());
+        self.lost_at_stop.lock().extend(lost.into_iter().flatten());
     }
 
     pub(super) fn drain_time(&self) -> Duration {
@@ -43,7 +42,7 @@ impl Tunnels {
         }
         let kept = Arc::clone(&self.kept);
         let undone = spawn_blocking(move || {
-            let (mut kept, mut groups) = (lock(&kept), Vec::new());
+            let (mut kept, mut groups) = (kept.lock(), Vec::new());
             kept.prune();
             let undo = |Open { shared, network, lans, tasks, .. }: Open| {
                 groups.extend(network.into_iter().flat_map(|network| network.close(&mut kept)));

@@ -62,6 +62,7 @@ pub use device_types::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
 use file::File;
 use info::info;
 use ordering::Ordering;
+use parking_lot::{Mutex, MutexGuard};
 pub use part::CAPABILITY;
 use reachability::Reachability;
 use request::check;
@@ -69,7 +70,7 @@ use running::Shared;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
 use synod_net::Net;
@@ -274,7 +275,7 @@ impl Tunnels {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock()
     }
 }
 

@@ -9,14 +9,14 @@ use super::signal::MARKER;
 use super::udp::UdpPath;
 use super::way::Way;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use synod_net::{Net, Place};
 use synod_udp_shim::tunnel::{FrameWriter, Head, without_ttl};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -114,7 +114,7 @@ impl Link {
 
     /// Sends a frame, or queues it.
     pub(super) fn send(&self, frame: Queued) {
-        let mut waiting = lock(&self.queue.waiting);
+        let mut waiting = self.queue.waiting.lock();
         waiting.bytes += frame.bytes.len();
         waiting.frames.push_back(frame);
         while waiting.bytes > MAX_QUEUE_BYTES {
@@ -169,16 +169,16 @@ impl Drop for Link {
 
 impl Queue {
     fn closed(&self) -> MutexGuard<'_, Option<Instant>> {
-        lock(&self.closed)
+        self.closed.lock()
     }
 
     fn excluded(&self) -> MutexGuard<'_, Option<Instant>> {
-        lock(&self.excluded)
+        self.excluded.lock()
     }
 
     /// Returns the next frame for the stream.
     fn pop(&self) -> Option<Queued> {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         if waiting.way.take_marker() {
             return Some(Queued { bytes: self.marker.clone(), datagrams: 0, at: Instant::now() });
         }
@@ -328,7 +328,7 @@ mod tests {
             let queue = Queue { knows_ttl: knows_ttl.into(), ..Queue::default() };
             let at = Instant::now() + Duration::from_secs(3600);
             let frame = Queued { bytes: bytes.clone(), datagrams: 1, at };
-            *lock(&queue.waiting) =
+            *queue.waiting.lock() =
                 Waiting { frames: [frame].into(), bytes: bytes.len(), ..Waiting::default() };
             let ((stream, mut peer), latency) = (tokio::io::duplex(1024), Latency::default());
             // Two lengths, the head of an array, and the version.
@@ -348,7 +348,7 @@ mod tests {
         // These do not grow too old, however slowly the test runs.
         let at = Instant::now() + Duration::from_secs(3600);
         let frame = Queued { bytes: vec![0; WRITE_BYTES].into(), datagrams: 1, at };
-        *lock(&queue.waiting) =
+        *queue.waiting.lock() =
             Waiting { frames: vec![frame; 4].into(), bytes: 4 * WRITE_BYTES, ..Waiting::default() };
         let (stream, mut slow) = tokio::io::duplex(1024);
         let mut half = vec![0; 2 * WRITE_BYTES];
@@ -356,7 +356,7 @@ mod tests {
             ended = write_to(stream, &queue, &latency, b"first") => panic!("{ended:?}"),
             read = slow.read_exact(&mut half) => assert_eq!(read.unwrap(), 2 * WRITE_BYTES),
         }
-        assert!(!lock(&queue.waiting).frames.is_empty());
+        assert!(!queue.waiting.lock().frames.is_empty());
         assert!(latency.quantile(0.5).is_some());
     }
 }

@@ -4,13 +4,14 @@
 use crate::bound::BoundSpace;
 use crate::types::{TunnelOrder, TunnelRequest};
 use crate::unordered::Unordered;
+use parking_lot::{Mutex, MutexGuard};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
 use synod_core::datagrams::{
@@ -116,7 +117,7 @@ impl Ordering {
     /// Adds captured datagrams, in their order, each with its source and its destination. It does not block.
     pub(super) fn offer(&self, datagrams: Vec<(SocketAddr, SocketAddr, &[u8])>) {
         let at = self.now();
-        let (mut publisher, mut sources) = (self.publisher(), lock(&self.sources));
+        let (mut publisher, mut sources) = (self.publisher(), self.sources.lock());
         for (from, to, bytes) in datagrams {
             // The scope of an address means nothing on another host.
             let from = SocketAddr::new(from.ip(), from.port());
@@ -136,7 +137,7 @@ impl Ordering {
 
     /// Whether a datagram of this source was offered lately.
     pub(super) fn has_source(&self, source: SocketAddr) -> bool {
-        lock(&self.sources).get(&source).is_some()
+        self.sources.lock().get(&source).is_some()
     }
 
     pub(super) fn info(&self) -> TunnelOrder {
@@ -214,7 +215,7 @@ impl Ordering {
 
     /// Logs how many datagrams were lost since the last call. The counters end with the node.
     fn tell_losses(&self, lost: u64) {
-        let count = lost.saturating_sub(std::mem::replace(&mut *lock(&self.told), lost));
+        let count = lost.saturating_sub(std::mem::replace(&mut *self.told.lock(), lost));
         if count > 0 {
             let (tunnel, space) = (&self.by.tunnel, &self.space.name);
             tracing::warn!(
@@ -348,11 +349,11 @@ impl Ordering {
     }
 
     fn publisher(&self) -> MutexGuard<'_, Publisher> {
-        lock(&self.publisher)
+        self.publisher.lock()
     }
 
     fn trouble(&self) -> MutexGuard<'_, Option<(String, Instant)>> {
-        lock(&self.trouble)
+        self.trouble.lock()
     }
 }
 

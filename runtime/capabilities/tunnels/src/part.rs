@@ -76,7 +76,7 @@ impl Part for Tunnels {
     }
 
     fn lost_at_stop(&self) -> Vec<String> {
-        synod_capability::lock(&self.lost_at_stop).clone()
+        self.lost_at_stop.lock().clone()
     }
 
     fn warnings(&self) -> Vec<String> {

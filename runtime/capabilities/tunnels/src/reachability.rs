@@ -3,15 +3,15 @@
 
 use crate::detours::source_for;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_net::{Net, receive_json, send_json};
 use synod_store::folder::random;
 use tokio::net::UdpSocket;
@@ -61,7 +61,7 @@ impl Reachability {
         host: Ipv4Addr,
         listed: Vec<Ipv4Addr>,
     ) -> (bool, Vec<Ipv4Addr>) {
-        let mut probes = lock(&self.0);
+        let mut probes = self.0.lock();
         let last = probes.get(&peer);
         let is_reachable = last.and_then(|probe| probe.is_reachable);
         let mut proven = last.map(|probe| probe.proven.clone()).unwrap_or_default();
@@ -89,9 +89,9 @@ impl Reachability {
     ) {
         let Ok(is_reachable) = verdict(|| probe(&net, peer, host)).await else {
             // The next check starts another probe.
-            return drop(lock(&self.0).remove(&peer));
+            return drop(self.0.lock().remove(&peer));
         };
-        lock(&self.0).entry(peer).and_modify(|probe| probe.is_reachable = Some(is_reachable));
+        self.0.lock().entry(peer).and_modify(|probe| probe.is_reachable = Some(is_reachable));
         // A connection may use any address of a card, while applications send from its first. What has another route
         // here would not pass the check of its reverse path.
         let card = source_for(host);
@@ -105,17 +105,17 @@ impl Reachability {
             });
             proven.extend(join_all(probes).await.into_iter().flatten());
         }
-        lock(&self.0).entry(peer).and_modify(|probe| probe.proven = proven);
+        self.0.lock().entry(peer).and_modify(|probe| probe.proven = proven);
     }
 
     /// The result of the last probe of a peer's host, if there is one.
     pub(super) fn last(&self, peer: PeerId) -> Option<bool> {
-        lock(&self.0).get(&peer)?.is_reachable
+        self.0.lock().get(&peer)?.is_reachable
     }
 
     /// Whether the first probe of a peer's host has ended, or none was started.
     pub(super) fn is_known(&self, peer: PeerId) -> bool {
-        lock(&self.0).get(&peer).is_none_or(|probe| probe.is_reachable.is_some())
+        self.0.lock().get(&peer).is_none_or(|probe| probe.is_reachable.is_some())
     }
 }
 

@@ -18,12 +18,13 @@ use super::transport::Topic;
 use super::udp::{Udp, UdpPath};
 use crate::types::TunnelPeer;
 use near::{is_beacon, is_for_all};
+use parking_lot::{Mutex, MutexGuard};
 pub(super) use peers::update_peers;
 pub(super) use receive::capture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
@@ -563,15 +564,15 @@ impl Shared {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn spare(&self) -> MutexGuard<'_, Vec<Captured>> {
-        self.spare.lock().unwrap_or_else(PoisonError::into_inner)
+        self.spare.lock()
     }
 
     fn segment(&self) -> MutexGuard<'_, Segment> {
-        self.segment.lock().unwrap_or_else(PoisonError::into_inner)
+        self.segment.lock()
     }
 
     pub(super) fn now(&self) -> Duration {

@@ -6,9 +6,10 @@ use axum::http::HeaderValue;
 use axum::http::header::CONNECTION;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_api::{Code, lock};
+use synod_api::Code;
 use synod_capability::ApiError;
 use synod_capability::site::max_connections;
 
@@ -26,7 +27,7 @@ pub(crate) struct Crowd(Mutex<Option<Instant>>);
 impl Crowd {
     /// Notes a connection beyond the limit.
     fn note(&self) {
-        let mut warned = lock(&self.0);
+        let mut warned = self.0.lock();
         if warned.is_none_or(|at| at.elapsed() >= MEMORY / 2) {
             *warned = Some(Instant::now());
             tracing::warn!("{}", warning());
@@ -34,7 +35,7 @@ impl Crowd {
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
-        lock(&self.0).filter(|at| at.elapsed() < MEMORY).map(|_| warning())
+        self.0.lock().filter(|at| at.elapsed() < MEMORY).map(|_| warning())
     }
 }
 

@@ -15,7 +15,8 @@ use axum::http::header::{
 use axum::http::{HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_api::error;
 use synod_capability::ApiError;
@@ -40,7 +41,7 @@ const REFUSAL_INTERVAL: Duration = Duration::from_secs(60);
 impl Gate {
     /// A browser does not show a page the answer that refuses it, so only the log can tell the reason.
     fn log_refusal(&self, why: &str) {
-        let mut last = self.last_refusal.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_refusal.lock();
         if last.is_none_or(|last| last.elapsed() >= REFUSAL_INTERVAL) {
             *last = Some(Instant::now());
             tracing::warn!("web: {why:.300}");

@@ -3,10 +3,11 @@
 use super::jwt_public_keys::{no_keys, public_keys};
 use super::jwt_signature::Key;
 use jsonwebtoken::DecodingKey;
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{Code, ErrorBody, error, lock};
+use synod_api::{Code, ErrorBody, error};
 use synod_core::plain_text;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -58,7 +59,7 @@ impl Keys {
     }
 
     pub(crate) fn trouble(&self) -> Option<String> {
-        let Known { keys, read_at, trouble } = lock(&self.known).clone();
+        let Known { keys, read_at, trouble } = self.known.lock().clone();
         trouble.or_else(|| (read_at.is_some() && keys.is_empty()).then(|| self.source.lack()))
     }
 
@@ -66,14 +67,14 @@ impl Keys {
     pub(crate) async fn fetch_first(&self) {
         loop {
             let turn = self.reading.lock().await;
-            if !lock(&self.known).keys.is_empty() {
+            if !self.known.lock().keys.is_empty() {
                 return;
             }
             if self.read_again().await {
                 return;
             }
             // The next token has the keys read at once: the issuer may have started after this node.
-            lock(&self.known).read_at = None;
+            self.known.lock().read_at = None;
             drop(turn);
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
@@ -82,7 +83,7 @@ impl Keys {
     /// Returns whether the keys could be read. The caller holds `reading`.
     async fn read_again(&self) -> bool {
         let read = self.source.clone().fetch().await;
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         known.read_at = Some(Instant::now());
         known.trouble = read.map(|keys| known.keys = keys.into()).err();
         known.trouble.is_none()
@@ -91,7 +92,8 @@ impl Keys {
     /// Returns the keys. Those from before stay if they cannot be read.
     pub(crate) async fn get(&self, lacks_one: bool) -> Result<Arc<Vec<Key>>, ErrorBody> {
         let is_due = || {
-            lock(&self.known)
+            self.known
+                .lock()
                 .read_at
                 .is_none_or(|it| it.elapsed() >= if lacks_one { MIN_AGE } else { MAX_AGE })
         };
@@ -100,7 +102,7 @@ impl Keys {
         if turn.is_some() && is_due() {
             self.read_again().await;
         }
-        let Known { keys, trouble, .. } = lock(&self.known).clone();
+        let Known { keys, trouble, .. } = self.known.lock().clone();
         match trouble.filter(|_| lacks_one) {
             Some(_) => Err(error(
                 Code::Busy,

@@ -6,8 +6,9 @@ use super::settings::{FLAGS, Opened, open};
 use super::tokens::Tokens;
 use super::{listener, routes, verbs};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use synod_api::ErrorBody;
 use synod_capability::{Capability, Checks, Host, Part, Routes, Settings, Tab};
 use synod_net::Service;
@@ -50,12 +51,12 @@ impl Part for Web {
             drop(self.url.set(opened.url()));
             opened.issuer.iter().for_each(|it| drop(self.issuer.set(Arc::clone(it))));
         }
-        *self.opened.lock().unwrap_or_else(PoisonError::into_inner) = opened;
+        *self.opened.lock() = opened;
         Ok(())
     }
 
     fn serve_api(self: Arc<Self>, api: Routes, tabs: Vec<Tab>) -> BoxFuture<'static, ()> {
-        let opened = self.opened.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let opened = self.opened.lock().take();
         Box::pin(async move {
             let Some(opened) = opened else { return };
             let stopping = self.is_stopping.subscribe();

@@ -6,11 +6,12 @@
 use super::ending::invalid_token;
 use super::token::{MAX_TOKENS, PREFIX, Token, TokenRequest, hash_of, is_valid};
 use data_encoding::BASE64URL_NOPAD;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::hex::hex;
-use synod_api::{Code, ErrorBody, error, lock};
+use synod_api::{Code, ErrorBody, error};
 use synod_capability::{Host, Role};
 use synod_core::level::Level;
 use synod_core::registry::{Entry, Registry};
@@ -56,7 +57,7 @@ impl SharedTokens {
     /// Returns the tokens of a space, no older than `max_age` if its leader answers.
     async fn of(&self, space: &Space, max_age: Duration) -> Known {
         let (asked, known) =
-            (Instant::now(), Arc::clone(lock(&self.0).entry(space.id()).or_default()));
+            (Instant::now(), Arc::clone(self.0.lock().entry(space.id()).or_default()));
         let is_recent = |known: &Known| known.as_of.is_some_and(|it| it + max_age > asked);
         let before = known.lock().await.clone();
         if is_recent(&before) {

@@ -2,8 +2,9 @@
 
 use super::shared_tokens::SharedTokens;
 use super::token::{MAX_TOKENS, Token, TokenRequest, hash_of, is_valid};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
@@ -168,7 +169,7 @@ impl Tokens {
 
     /// Reads them first, if that was not done yet.
     fn lock(&self) -> Result<MutexGuard<'_, Option<Vec<Token>>>, ErrorBody> {
-        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.all.lock();
         if all.is_none() {
             let broken = |e: &dyn std::fmt::Display| {
                 let text = format!(

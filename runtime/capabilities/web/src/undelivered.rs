@@ -4,10 +4,10 @@
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_api::lock;
 
 /// Anybody can send such requests, so the log gets one line for each status in this time.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -25,7 +25,7 @@ pub(crate) async fn note(
     let response = next.run(request).await;
     let status = response.status();
     if let Some(uri) = uri.filter(|_| !status.is_success()) {
-        let mut all = lock(&all.0);
+        let mut all = all.0.lock();
         let (count, told) = all.entry(status.as_u16()).or_default();
         *count += 1;
         if told.is_none_or(|at| at.elapsed() >= INTERVAL) {

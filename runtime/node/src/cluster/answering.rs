@@ -9,7 +9,6 @@ use std::io;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, TicketRequest, error};
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_core::group::forming::Standing;
 use synod_net::{Net, Service, Serving, receive_json, send_json};
 
@@ -36,7 +35,7 @@ impl Service for Cluster {
             }
             let (spaces, name) =
                 (self.spaces.upgrade().ok_or(io::ErrorKind::NetworkDown)?, &self.config.space);
-            let (mut space, founder) = match *lock(&self.standing) {
+            let (mut space, founder) = match *self.standing.lock() {
                 Standing::Has(id) => (Some(id), None),
                 Standing::Lacks(founder) => (None, founder.map(|it| it.to_string())),
             };

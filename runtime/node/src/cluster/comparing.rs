@@ -7,7 +7,6 @@ use crate::spaces::Spaces;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_bridge::{Bridge, Multiaddr, PeerId};
-use synod_capability::lock;
 use synod_core::group::Listed;
 use synod_core::group::forming::Sighting;
 use synod_net::Net;
@@ -125,7 +124,7 @@ impl Cluster {
     pub(super) fn admits(&self, spaces: &Spaces, net: &Net) -> bool {
         // Without the space, the admission fails with a better reason.
         let Ok(space) = spaces.get(Some(&self.config.space)) else { return true };
-        let sightings = lock(&self.roll).compare(&space, net);
+        let sightings = self.roll.lock().compare(&space, net);
         self.confirmation.proof().admits(&sightings)
     }
 
@@ -133,7 +132,7 @@ impl Cluster {
     pub(super) async fn keep_asking(&self, spaces: &Spaces, net: &Net, bridge: &Bridge) {
         let (mut asked, mut kept_up) = (Instant::now(), Instant::now());
         loop {
-            let has_unasked = lock(&self.roll).has_unasked();
+            let has_unasked = self.roll.lock().has_unasked();
             let is_due = !self.confirmation.proof().serves() || asked.elapsed() >= ASK_INTERVAL;
             if (has_unasked || is_due) && spaces.is_open(&self.config.space) {
                 self.survey(net).await;
@@ -142,8 +141,8 @@ impl Cluster {
             if kept_up.elapsed() >= UPKEEP_INTERVAL {
                 kept_up = Instant::now();
                 // A name may have led to the replica that has got its former address.
-                if !lock(&self.roll).are_distinct() {
-                    lock(&self.roll).dial(bridge, &self.config.peers);
+                if !self.roll.lock().are_distinct() {
+                    self.roll.lock().dial(bridge, &self.config.peers);
                 }
                 if let Ok(space) = spaces.get(Some(&self.config.space)) {
                     contacts::forget_removed(bridge, &space.membership()).await;
@@ -160,7 +159,7 @@ impl Cluster {
         loop {
             if let Ok(space) = spaces.get(Some(name)) {
                 let (sightings, apart) = {
-                    let mut roll = lock(&self.roll);
+                    let mut roll = self.roll.lock();
                     let sightings = roll.compare(&space, net);
                     space.set_listed(roll.listed());
                     let apart = roll.apart(&sightings);

@@ -14,12 +14,12 @@ use super::spaces::opening::check_name;
 use comparing::Roll;
 use contacts::Contact;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::lacks_space;
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use synod_core::apply::MemberRole;
 use synod_core::group::forming::{self, Standing, Step};
 use synod_net::Net;
@@ -82,7 +82,7 @@ impl Cluster {
         let (spaces, ClusterConfig { space: name, voters: wanted, .. }) =
             (self.spaces.upgrade()?, &self.config);
         let Ok(space) = spaces.get(Some(name)) else {
-            let why = lacks_space(name, &lock(&self.waits_for));
+            let why = lacks_space(name, &self.waits_for.lock());
             // A closed one says why itself.
             return (!spaces.closed.has(name) || !spaces.folder.has_space(name)).then_some(why);
         };
@@ -113,14 +113,14 @@ impl Cluster {
     /// Gets the space, and keeps comparing it with that of the other replicas.
     pub(super) async fn run(self: Arc<Self>, net: Arc<Net>, memberships: Arc<Memberships>) {
         let (Some(bridge), Some(spaces)) = (net.bridge(), self.spaces.upgrade()) else { return };
-        lock(&self.roll).dial(bridge, &self.config.peers);
+        self.roll.lock().dial(bridge, &self.config.peers);
         let acquire = async {
             if !spaces.folder.has_space(&self.config.space)
                 || self.make_room_if_removed(&spaces, &net, &memberships).await
             {
                 self.acquire(&spaces, &net, &memberships).await;
             } else {
-                *lock(&self.waits_for) = LEFT.to_owned();
+                *self.waits_for.lock() = LEFT.to_owned();
             }
         };
         tokio::join!(
@@ -170,7 +170,7 @@ impl Cluster {
     /// and a learner without a leader may send none.
     async fn hears_of_removal(&self, net: &Net, space: &Space) -> bool {
         let own = space.membership().of_peer(&net.me().to_bytes()).map(|(id, _)| id);
-        let contacts = lock(&self.roll).contacts();
+        let contacts = self.roll.lock().contacts();
         let asked = contacts.into_iter().filter_map(|contact| match contact {
             Contact::Peer(peer) => Some(net.standing_of(space, peer)),
             _ => None,
@@ -192,23 +192,23 @@ impl Cluster {
             if is_final || spaces.folder.has_space(name) {
                 let why = format!("{why}; the node tries again only at its next start");
                 tracing::error!("{}", lacks_space(name, &why));
-                *lock(&self.waits_for) = why;
+                *self.waits_for.lock() = why;
                 return;
             }
             if reported.elapsed() >= REPORT_INTERVAL {
                 tracing::warn!("{}", lacks_space(name, &why));
                 reported = Instant::now();
             }
-            *lock(&self.waits_for) = why;
+            *self.waits_for.lock() = why;
             sleep(INTERVAL).await;
         }
-        *lock(&self.standing) = Standing::Lacks(None);
-        *lock(&self.waits_for) = LEFT.to_owned();
+        *self.standing.lock() = Standing::Lacks(None);
+        *self.waits_for.lock() = LEFT.to_owned();
     }
 
     fn next_step(&self, net: &Net, others: &Others) -> Step<PeerId> {
         // One that is not listed would otherwise take a list of one for complete.
-        let is_listed = lock(&self.roll).contacts().iter().any(|it| matches!(it, Contact::Own));
+        let is_listed = self.roll.lock().contacts().iter().any(|it| matches!(it, Contact::Own));
         let peers = self.config.peers.len();
         forming::next((net.me(), net.node()), peers + usize::from(peers == 1 && !is_listed), others)
     }
@@ -220,7 +220,7 @@ impl Cluster {
         memberships: &Arc<Memberships>,
         others: &Others,
     ) -> Result<(), String> {
-        *lock(&self.standing) = match step {
+        *self.standing.lock() = match step {
             Step::Join(id, _) => Standing::Has(id),
             Step::Wait(founder) => Standing::Lacks(founder),
             Step::Found | Step::Split | Step::NameTaken | Step::Namesakes(_) => {
@@ -237,7 +237,7 @@ impl Cluster {
                     let Err(why) = self.join(net, memberships, peer).await else { return Ok(()) };
                     troubles.push(format!("{} has not admitted this node: {why}", others[&peer].0));
                 }
-                *lock(&self.standing) = Standing::Lacks(None);
+                *self.standing.lock() = Standing::Lacks(None);
                 sleep(JOIN_PAUSE).await;
                 Err(troubles.join("; "))
             }
@@ -273,7 +273,7 @@ impl Cluster {
 
     /// Returns the answers of the other replicas, and why some are missing.
     async fn survey(&self, net: &Net) -> (Others, Vec<String>) {
-        let contacts = lock(&self.roll).contacts();
+        let contacts = self.roll.lock().contacts();
         let (mut asked, mut others, mut troubles) = (Vec::new(), BTreeMap::new(), Vec::new());
         for (address, contact) in self.config.peers.iter().zip(contacts) {
             match contact {
@@ -283,7 +283,7 @@ impl Cluster {
                 Contact::Peer(peer) => asked.push(async move {
                     let answer = self.key.ask(net, peer, false).await;
                     // At once, since another replica may be slow to answer.
-                    lock(&self.roll).note(peer, answer.as_ref().ok());
+                    self.roll.lock().note(peer, answer.as_ref().ok());
                     (address, peer, answer)
                 }),
             }
@@ -301,7 +301,7 @@ impl Cluster {
             }
         }
         troubles.extend(
-            (!lock(&self.roll).are_distinct())
+            (!self.roll.lock().are_distinct())
                 .then(|| "two --cluster-peer addresses lead to one replica".to_owned()),
         );
         (others, troubles)

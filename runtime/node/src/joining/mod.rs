@@ -30,7 +30,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use synod_api::hex::{fixed, hex};
 use synod_api::{Code, ErrorBody, Members, error};
-use synod_capability::{PrepareSpace, SoleMember, lock};
+use synod_capability::{PrepareSpace, SoleMember};
 use synod_core::apply::Outcome;
 use synod_core::command::{Admit, Command};
 use synod_core::group::LeaderRequest;
@@ -384,7 +384,7 @@ async fn put_aside(spaces: &Spaces, name: &str, space: Space) -> Result<String, 
     drop(destroy_left_keys(spaces, &space).await);
     spaces.forget(name);
     drop(spawn_blocking(move || space.close()).await);
-    let _guard = lock(&spaces.member_files);
+    let _guard = spaces.member_files.lock();
     let aside = spaces.folder.archive_space(name)?;
     Ok(aside.display().to_string())
 }

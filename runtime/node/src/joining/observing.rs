@@ -8,7 +8,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 use synod_core::apply::MemberRole;
 use synod_net::Net;
 use synod_space::Space;
@@ -108,7 +107,7 @@ async fn save_place(
         return Ok(());
     }
     let now = ObserverFile { at: PlaceText::of(&place), voters, ..observer.clone() };
-    let _guard = lock(&spaces.member_files);
+    let _guard = spaces.member_files.lock();
     if spaces.has_opened(space) {
         spaces.folder.become_observer(space.name(), &now).map_err(|e| e.to_string())?;
         *observer = now;

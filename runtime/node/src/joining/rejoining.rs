@@ -18,7 +18,6 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_api::ErrorBody;
 use synod_api::hex::hex;
-use synod_capability::lock;
 use synod_net::{Joined, Lost, Net, rejoin};
 use synod_space::{OpenSpaceError, Space};
 use synod_store::folder::{FolderError, MemberFile, random};
@@ -199,7 +198,7 @@ fn replace_folder(
     (joined, nonce): (Joined, [u8; 16]),
 ) -> Result<(PathBuf, MemberFile), FolderError> {
     let member = member_file::of_joined(&joined, &nonce);
-    let _guard = lock(&spaces.member_files);
+    let _guard = spaces.member_files.lock();
     Ok((spaces.folder.begin_anew(name, id, &member)?, member))
 }
 
@@ -214,7 +213,7 @@ async fn rejoin_open(
     // A folder from before the others joined knows nobody else to ask.
     if let Some((witness, peer)) = space.witness_of_loss() {
         member.contacts.insert(witness, hex(&peer));
-        let _guard = lock(&spaces.member_files);
+        let _guard = spaces.member_files.lock();
         if spaces.has_opened(space)
             && let Err(e) = spaces.folder.become_member(&name, &member)
         {

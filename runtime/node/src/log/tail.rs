@@ -1,9 +1,9 @@
 //! The end of a space's log, read and described once for all who follow it.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use synod_api::{ErrorBody, LogEntry};
-use synod_capability::lock;
 use synod_core::subject::FORGOTTEN;
 use synod_space::Space;
 use synod_store::past::{Filter, Past, PastError, Span, Told};
@@ -57,10 +57,10 @@ pub(super) enum Found {
 impl Tails {
     /// Returns the tail of a space, which begins with the first client.
     pub(super) fn of(&self, space: &Space) -> Arc<Tail> {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.retain(|_, tail| tail.strong_count() > 0);
         let open = all.get(space.name()).and_then(Weak::upgrade);
-        if let Some(tail) = open.filter(|tail| lock(&tail.kept).end.is_none()) {
+        if let Some(tail) = open.filter(|tail| tail.kept.lock().end.is_none()) {
             return tail;
         }
         let (reader, ended) = oneshot::channel();
@@ -75,12 +75,12 @@ impl Tails {
 impl Tail {
     /// Returns what there is from an index on.
     pub(super) fn from(&self, index: u64) -> Found {
-        lock(&self.kept).from(index)
+        self.kept.lock().from(index)
     }
 
     /// Whether the log has been opened.
     pub(super) fn is_open(&self) -> bool {
-        lock(&self.kept).next.is_some()
+        self.kept.lock().next.is_some()
     }
 
     /// Reports changes of what there is.
@@ -89,7 +89,7 @@ impl Tail {
     }
 
     fn change(&self, change: impl FnOnce(&mut Kept)) {
-        change(&mut lock(&self.kept));
+        change(&mut self.kept.lock());
         self.changed.send_replace(());
     }
 }

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use synod_net::{Net, Standing};
 use synod_space::Space;
 use synod_store::files::TWO_HISTORIES;
@@ -99,7 +98,7 @@ async fn compare_histories(spaces: &Spaces, space: &Space, net: &Net) {
         let (ours, index) = (net.own_standing(space, peer).await, space.feed().applied());
         let split = theirs.and_then(|theirs| Split::between(&ours, index, &theirs));
         // If the space has been replaced, the file would belong to the new one.
-        let _guard = lock(&spaces.member_files);
+        let _guard = spaces.member_files.lock();
         if !spaces.has_opened(space) {
             return;
         }

@@ -15,12 +15,13 @@ use hyper::server::conn::http2 as server;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{Code, Credential, Scope, Visitor, lock};
+use synod_api::{Code, Credential, Scope, Visitor};
 use synod_bridge::{PeerId, Stream};
 use synod_capability::{Access, AccessTable, ApiError, Reach, Role, Routes};
 use synod_core::apply::MemberRole;
@@ -72,7 +73,7 @@ pub struct MemberApi {
 impl MemberApi {
     /// Sets what answers. That holds the node, so it is taken away at its end.
     pub fn set(&self, api: Option<Routes>) {
-        *lock(&self.api) = api.map(|it| Arc::new((it.access(), it.into_router())));
+        *self.api.lock() = api.map(|it| Arc::new((it.access(), it.into_router())));
     }
 
     /// Sends a request to a member. `None` if it has certainly not arrived, as at one with an earlier release.
@@ -106,7 +107,7 @@ impl MemberApi {
     }
 
     async fn link(&self, net: &Net, place: &Place) -> Option<SendRequest<Body>> {
-        let link = Arc::clone(lock(&self.links).entry(place.peer).or_default());
+        let link = Arc::clone(self.links.lock().entry(place.peer).or_default());
         let mut link = link.lock().await;
         if link.as_ref().is_none_or(SendRequest::is_closed) {
             let mut stream = net.open_to(place, STREAM).await.ok()?;
@@ -131,7 +132,7 @@ impl MemberApi {
         peer: PeerId,
         mut request: Request<Incoming>,
     ) -> Option<Response> {
-        let api = lock(&self.api).clone()?;
+        let api = self.api.lock().clone()?;
         let (Access::Signed
         | Access::Token(Role::Read | Role::Ask | Role::Write, Reach::Agent | Reach::Space)) =
             api.0.of(request.method(), request.uri().path())

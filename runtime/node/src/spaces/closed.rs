@@ -1,10 +1,9 @@
 //! Spaces that this node has and cannot open. The node serves the others, and requests for these fail with the reason.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, SpaceInfo, error};
-use synod_capability::lock;
 use synod_core::log::OpenError;
 use synod_space::OpenSpaceError;
 
@@ -40,7 +39,7 @@ pub(crate) struct ClosedSpaces(Mutex<BTreeMap<String, Closed>>);
 impl ClosedSpaces {
     /// Records that a space is closed, or a new reason.
     pub(crate) fn insert(&self, name: &str, closed: Closed) {
-        lock(&self.0).insert(name.to_owned(), closed);
+        self.0.lock().insert(name.to_owned(), closed);
     }
 
     /// Records that a space is closed until a person does something about it.
@@ -56,15 +55,15 @@ impl ClosedSpaces {
 
     /// Records that a space is no longer closed. Returns whether it was.
     pub(crate) fn remove(&self, name: &str) -> bool {
-        lock(&self.0).remove(name).is_some()
+        self.0.lock().remove(name).is_some()
     }
 
     pub(crate) fn all(&self) -> BTreeMap<String, Closed> {
-        lock(&self.0).clone()
+        self.0.lock().clone()
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
-        lock(&self.0).contains_key(name)
+        self.0.lock().contains_key(name)
     }
 
     /// Fails if a closed space has this id.

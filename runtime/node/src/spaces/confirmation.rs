@@ -1,12 +1,12 @@
 //! Keeps the [`Proof`] by which a replica serves its space, and closes the space to requests while it has none.
 
 use crate::cluster_config::ClusterConfig;
+use parking_lot::Mutex;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 use synod_core::apply::MemberRole;
 use synod_core::group::Listed;
 use synod_core::group::forming::{Proof, Sighting, is_outnumbered};
@@ -46,7 +46,7 @@ impl Confirmation {
     }
 
     pub(crate) fn proof(&self) -> Proof {
-        lock(&self.known).proof
+        self.known.lock().proof
     }
 
     /// Called for a space that was just opened, before any request or agent can find it.
@@ -55,7 +55,7 @@ impl Confirmation {
         let proofs = [Proof::Majority, Proof::Recovered, Proof::Disputed];
         let proof = proofs.into_iter().find(|it| self.text_of(space.id(), *it) == stored);
         let proof = proof.unwrap_or_default();
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         *known = Known { space: space.id(), proof, ..Known::default() };
         space.set_listed(Listed::default());
         let why = "this replica is comparing its space with that of the others: try again";
@@ -68,7 +68,7 @@ impl Confirmation {
         let voters =
             membership.members().values().filter(|it| it.part == MemberRole::Voter).count();
         let (before, proof) = {
-            let mut known = lock(&self.known);
+            let mut known = self.known.lock();
             if known.space != space.id() {
                 return;
             }
@@ -92,7 +92,7 @@ impl Confirmation {
 
     /// Fails if a recovery would make this node serve beside a majority.
     pub(crate) fn check_recovery(&self) -> Result<(), ErrorBody> {
-        let known = lock(&self.known);
+        let known = self.known.lock();
         match known.is_outnumbered {
             true => Err(error(Code::Quorum, self.why_outnumbered(&known))),
             false => Ok(()),
@@ -102,7 +102,7 @@ impl Confirmation {
     /// Serves the space from now on, because a person has chosen it.
     pub(crate) async fn recover(self: &Arc<Self>, space: &Space) -> Result<(), ErrorBody> {
         {
-            let mut known = lock(&self.known);
+            let mut known = self.known.lock();
             known.proof = Proof::Recovered;
             space.set_unconfirmed(None);
         }
@@ -115,7 +115,7 @@ impl Confirmation {
     }
 
     pub(crate) fn split_warning(&self) -> Option<String> {
-        let (known, name) = (lock(&self.known), &self.config.space);
+        let (known, name) = (self.known.lock(), &self.config.space);
         (known.proof.serves() && !known.apart.is_empty()).then(|| {
             format!(
                 "{name}: there is another space of that name on {}, as after a restore: start that \
@@ -173,8 +173,8 @@ impl Confirmation {
     async fn save(self: &Arc<Self>) -> io::Result<()> {
         let this = Arc::clone(self);
         let save = move || {
-            let _guard = lock(&this.saving);
-            let Known { space, proof, .. } = *lock(&this.known);
+            let _guard = this.saving.lock();
+            let Known { space, proof, .. } = *this.known.lock();
             replace_file(&this.file, this.text_of(space, proof).as_bytes())
         };
         spawn_blocking(save).await.map_err(io::Error::other)?

@@ -2,9 +2,8 @@
 //! their events committed where no agent handles them. Only a node's first shared space takes the place of a `local`
 //! without agents.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 use synod_store::folder::{Folder, LOCAL, stored_default};
 
 /// What decides the default space besides the node's spaces.
@@ -23,14 +22,14 @@ impl DefaultSpace {
     /// `implied` gives the name that follows from the node's spaces.
     pub(crate) fn name(&self, implied: impl FnOnce() -> String) -> Result<String, ErrorBody> {
         // Held throughout, so that no space is added between the two looks.
-        let stored = lock(&self.stored);
-        let name = stored.clone()?.or_else(|| lock(&self.coming).clone());
+        let stored = self.stored.lock();
+        let name = stored.clone()?.or_else(|| self.coming.lock().clone());
         Ok(name.unwrap_or_else(implied))
     }
 
     /// Says that the default space is about to be there, if it is.
     pub(crate) fn why_coming(&self) -> Option<String> {
-        let name = lock(&self.coming).clone()?;
+        let name = self.coming.lock().clone()?;
         Some(format!(
             "this node is joining the space {name}: try again in a moment, or use --space {LOCAL}"
         ))
@@ -42,7 +41,7 @@ impl DefaultSpace {
         folder: &Folder,
         implied: impl FnOnce() -> String,
     ) -> Result<(), ErrorBody> {
-        let mut stored = lock(&self.stored);
+        let mut stored = self.stored.lock();
         if matches!(*stored, Ok(None)) {
             let name = implied();
             folder.store_default(&name)?;
@@ -52,16 +51,16 @@ impl DefaultSpace {
     }
 
     pub(crate) fn store(&self, folder: &Folder, name: &str) -> Result<(), ErrorBody> {
-        let mut stored = lock(&self.stored);
+        let mut stored = self.stored.lock();
         folder.store_default(name)?;
         *stored = Ok(Some(name.to_owned()));
         Ok(())
     }
 
     pub(super) fn announce(&self, name: &str) -> Adding<'_> {
-        let stored = lock(&self.stored);
+        let stored = self.stored.lock();
         if stored.as_ref().is_ok_and(|stored| stored.as_ref().is_none_or(|it| it == name)) {
-            *lock(&self.coming) = Some(name.to_owned());
+            *self.coming.lock() = Some(name.to_owned());
         }
         Adding(self)
     }
@@ -72,6 +71,6 @@ pub(crate) struct Adding<'a>(&'a DefaultSpace);
 
 impl Drop for Adding<'_> {
     fn drop(&mut self) {
-        *lock(&self.0.coming) = None;
+        *self.0.coming.lock() = None;
     }
 }

@@ -1,9 +1,8 @@
 //! Measures the disk of the data folder, for the forecast of when it will be full.
 
 use super::Spaces;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::Instant;
-use synod_api::lock;
 use synod_core::disk_forecast::{Forecast, Growth, Sample};
 use synod_core::log::disk::Disk;
 use synod_core::time::Time;
@@ -28,11 +27,11 @@ impl Spaces {
         let Ok(free) = FsDisk::new(self.folder.root()).free_space() else { return };
         let logs = self.all().values().map(Space::log_bytes).sum();
         let at = Time::ZERO + self.disk.origin.elapsed();
-        lock(&self.disk.growth).add(Sample { at, free, logs });
+        self.disk.growth.lock().add(Sample { at, free, logs });
     }
 
     /// Says when writes will be refused for lack of room, if the disk fills steadily.
     pub(crate) fn disk_forecast(&self) -> Option<Forecast> {
-        lock(&self.disk.growth).forecast(self.opener.min_free)
+        self.disk.growth.lock().forecast(self.opener.min_free)
     }
 }

@@ -4,7 +4,6 @@ use super::Spaces;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::hex::{fixed, hex, unhex};
-use synod_capability::lock;
 use synod_core::apply::{Member, Membership};
 use synod_net::Joined;
 use synod_space::Space;
@@ -41,7 +40,7 @@ pub(crate) fn save_members(spaces: &Spaces, space: &Space, member: &mut MemberFi
     if members_to_save(space, member).is_none() {
         return;
     }
-    let _guard = lock(&spaces.member_files);
+    let _guard = spaces.member_files.lock();
     // Read again, so as not to replace what was saved meanwhile by something older.
     let Some(now) = members_to_save(space, member) else { return };
     // If the space has been replaced, the file belongs to the new one.

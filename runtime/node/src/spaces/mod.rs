@@ -16,9 +16,10 @@ use confirmation::Confirmation;
 use default::{Adding, DefaultSpace};
 use growth::DiskHistory;
 use opening::Opener;
+use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, SpaceInfo, error, implied_default, no_default};
 use synod_core::log::disk::Disk;
@@ -84,7 +85,7 @@ impl Spaces {
             Some(name) => name,
             None => &self.default_name()?,
         };
-        if let Some(space) = self.open.read().unwrap_or_else(PoisonError::into_inner).get(wanted) {
+        if let Some(space) = self.open.read().get(wanted) {
             return Ok(space.clone());
         }
         if let Some(closed) = self.closed.all().get(wanted) {
@@ -124,7 +125,7 @@ impl Spaces {
 
     /// Returns the open spaces by name.
     pub fn all(&self) -> BTreeMap<String, Space> {
-        self.open.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.open.read().clone()
     }
 
     /// Whether a space of this name is open.
@@ -190,7 +191,7 @@ impl Spaces {
             confirmation.begin(&space);
         }
         tokio::spawn(synod_agenda::fire_schedules(space.clone()));
-        let mut spaces = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let mut spaces = self.open.write();
         spaces.insert(space.name().to_owned(), space);
     }
 
@@ -210,7 +211,7 @@ impl Spaces {
     }
 
     pub(crate) fn forget(&self, name: &str) {
-        self.open.write().unwrap_or_else(PoisonError::into_inner).remove(name);
+        self.open.write().remove(name);
     }
 
     /// Ends the agents of a space, takes it off the network, and closes it. Its folder stays.

@@ -8,9 +8,10 @@ use super::clock;
 use super::links::Links;
 use super::{OrderInput, READ_TIMEOUT, Space};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 pub use serving::ServedEntries;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_core::group::observer::{
     Anchor, Answer, Counts, Fetched, Heads, Request, Status, Trouble,
@@ -43,7 +44,7 @@ impl ObserverShared {
     }
 
     fn info(&self) -> MutexGuard<'_, ObserverInfo> {
-        self.info.lock().unwrap_or_else(PoisonError::into_inner)
+        self.info.lock()
     }
 }
 

@@ -8,7 +8,6 @@ use crate::links::{Answered, FetchedSnapshot};
 use futures_util::future::BoxFuture;
 use std::io;
 use std::path::PathBuf;
-use std::sync::PoisonError;
 use synod_core::apply::{Chain, Membership};
 use synod_core::group::observer::{Found, Piece};
 use synod_core::group::{Head, Place};
@@ -96,7 +95,7 @@ impl Space {
         (before, chain): (u64, &[u8; 32]),
         last: &Place,
     ) -> Result<Found, String> {
-        let places = || self.inner.places.lock().unwrap_or_else(PoisonError::into_inner);
+        let places = || self.inner.places.lock();
         let mut known = places().clone();
         let mut others = Vec::new();
         if !known.contains(before) && before < last.at.index {

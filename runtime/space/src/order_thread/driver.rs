@@ -2,7 +2,7 @@
 
 use super::log_writer::LogWriter;
 use super::{OrderInput, ResultSender};
-use crate::apply_thread::{ApplyInput, Replica, try_apply};
+use crate::apply_thread::{ApplyInput, try_apply};
 use crate::availability::Unavailable;
 use crate::clock;
 use crate::fatal::fatal;
@@ -15,7 +15,7 @@ use crate::scrub::Scrubber;
 use crate::shared::{Leader, Shared};
 use bytes::Bytes;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::clock::unix_micros;
 use synod_core::apply::Membership;
@@ -41,7 +41,7 @@ pub(crate) struct OrderDriver {
     pub(crate) writer: LogWriter,
     pub(crate) disk: FsDisk,
     pub(crate) to_apply: Sender<ApplyInput>,
-    pub(crate) replica: Arc<Mutex<Replica>>,
+    pub(crate) replica: Arc<crate::apply_thread::LockedReplica>,
     pub(crate) snapshots: Arc<Snapshots>,
     pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) shared: Arc<Shared>,
@@ -186,7 +186,7 @@ impl SequencerDriver for OrderDriver {
     }
 
     fn listed(&self) -> Option<Arc<Listed>> {
-        synod_api::lock(&self.shared.listed).clone()
+        self.shared.listed.lock().clone()
     }
 
     fn retention(&self) -> Retention {

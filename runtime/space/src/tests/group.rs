@@ -7,8 +7,8 @@ mod tables;
 
 use super::*;
 use crate::{FOUNDER, Lane, Links, Offer};
+use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, RwLock};
 use std::time::Duration;
 use synod_core::command::{Admit, IssueTicket};
 use synod_core::group;
@@ -49,12 +49,12 @@ impl std::fmt::Debug for TestLinks {
 impl Links for TestLinks {
     fn send(&self, peer: &[u8], _lane: Lane, frame: Bytes) -> bool {
         let to = Bytes::copy_from_slice(peer);
-        if self.network.cut.lock().unwrap().contains(&(self.me.clone(), to.clone())) {
+        if self.network.cut.lock().contains(&(self.me.clone(), to.clone())) {
             return true;
         }
         let token = group::token(&KEY, 0, &self.me, peer);
         assert_eq!(group::Frame::token(&frame), Ok(token));
-        let spaces = self.network.spaces.read().unwrap();
+        let spaces = self.network.spaces.read();
         spaces.get(&to).map(|space| space.receive(self.me.clone(), frame)).is_some()
     }
 
@@ -68,7 +68,7 @@ impl Links for TestLinks {
 
     fn offer(&self, peer: &[u8], _space: [u8; 32], offer: Offer) {
         let to = Bytes::copy_from_slice(peer);
-        let Some(space) = self.network.spaces.read().unwrap().get(&to).cloned() else {
+        let Some(space) = self.network.spaces.read().get(&to).cloned() else {
             return (offer.done)(false);
         };
         let (network, me) = (Arc::clone(&self.network), self.me.clone());
@@ -78,7 +78,7 @@ impl Links for TestLinks {
             received.write(&file).unwrap();
             let Ok((file, meta)) = received.finish() else { return (offer.done)(false) };
             space.receive_snapshot(me.clone(), file, meta, offer.frame);
-            network.snapshots.lock().unwrap().push((me, to));
+            network.snapshots.lock().push((me, to));
             (offer.done)(true);
         });
     }
@@ -121,18 +121,18 @@ impl Cluster {
             links: Arc::new(TestLinks { network: Arc::clone(&self.network), me: peer(name) }),
         };
         let space = tokio::task::block_in_place(|| open.open()).unwrap();
-        self.network.spaces.write().unwrap().insert(peer(name), space.clone());
+        self.network.spaces.write().insert(peer(name), space.clone());
         space
     }
 
     fn stop(&self, name: &str) {
-        let space = self.network.spaces.write().unwrap().remove(&peer(name)).unwrap();
+        let space = self.network.spaces.write().remove(&peer(name)).unwrap();
         tokio::task::block_in_place(|| space.close());
     }
 
     /// Cuts a node off from all others, or connects it again.
     fn cut(&self, name: &str, is_cut: bool) {
-        let mut cut = self.network.cut.lock().unwrap();
+        let mut cut = self.network.cut.lock();
         cut.clear();
         if is_cut {
             for other in self.folders.keys() {
@@ -186,7 +186,7 @@ impl Cluster {
 impl Drop for Cluster {
     /// A space whose folder is removed under it may end the process.
     fn drop(&mut self) {
-        let spaces = std::mem::take(&mut *self.network.spaces.write().unwrap());
+        let spaces = std::mem::take(&mut *self.network.spaces.write());
         tokio::task::block_in_place(|| spaces.values().for_each(Space::close));
     }
 }

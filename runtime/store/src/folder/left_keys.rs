@@ -4,10 +4,10 @@ use super::left::LEFT;
 use super::{Folder, FolderError, genesis_id, replace_file};
 use crate::files::SUBJECT_KEYS;
 use crate::json::paths_in;
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use synod_core::subject::{KeyId, Subjects};
 
 /// Held while such a file is rewritten: of two at a time, one would bring back what the other has destroyed.
@@ -33,7 +33,7 @@ impl Folder {
 
     /// Destroys keys in these files. An error in one does not spare the others. Blocks.
     pub fn destroy_left_keys(&self, destroyed: &Destroyed) -> Result<(), FolderError> {
-        let _alone = REWRITING.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = REWRITING.lock();
         let mut result = Ok(());
         for file in self.left_keys() {
             result = result.and(destroy_in(&file, destroyed).map_err(|e| FolderError::Io(file, e)));

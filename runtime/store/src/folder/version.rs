@@ -1,9 +1,9 @@
 //! The version of a data folder. It rises with the feature levels of its spaces, so that older builds refuse it.
 
 use super::{FolderError, damaged, write_new};
+use parking_lot::Mutex;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 use synod_core::level::Level;
 
@@ -30,7 +30,7 @@ pub fn check_format_of(space: &Path) -> Result<(), FolderError> {
 pub fn require_level(space: &Path, level: Level) -> Result<(), FolderError> {
     // Each space has its own threads.
     static WRITING: Mutex<()> = Mutex::new(());
-    let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = WRITING.lock();
     let version = level.folder_version(FIRST_VERSION);
     match root_of(space) {
         Some(root) if check_version(root)? < version => {

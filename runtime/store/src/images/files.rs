@@ -3,14 +3,14 @@
 //! Damage to one file discards them all, since the state is then rebuilt from a snapshot and the log, and packed anew.
 
 use super::verify::{FileFlaw, UnusableFile, open_table, paths, verify_file};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::SystemTime;
-use synod_api::lock;
 use synod_core::kb::{Alarm, Table};
 
 /// Added to the name of a file while it is written, so that nobody takes it for a damaged one.
@@ -65,17 +65,17 @@ impl Files {
 
     /// Keeps a file from being swept.
     pub(super) fn pin(&self, path: &Path) -> Arc<()> {
-        Arc::clone(&lock(&self.known).files.entry(path.to_owned()).or_default().pin)
+        Arc::clone(&self.known.lock().files.entry(path.to_owned()).or_default().pin)
     }
 
     /// Notes that a pinned file should be there, and complete.
     pub(super) fn expect(&self, path: &Path) {
         let stamp = stamp(path);
-        lock(&self.known).files.entry(path.to_owned()).or_default().expected = Some(stamp);
+        self.known.lock().files.entry(path.to_owned()).or_default().expected = Some(stamp);
     }
 
     pub(super) fn is_expected(&self, path: &Path) -> bool {
-        lock(&self.known).files.get(path).is_some_and(|it| it.expected.is_some())
+        self.known.lock().files.get(path).is_some_and(|it| it.expected.is_some())
     }
 
     /// Writes a pinned file.
@@ -99,24 +99,24 @@ impl Files {
     /// Returns a pinned table. Verifies it unless it is open already.
     pub(super) fn table(self: &Arc<Self>, number: u64) -> Result<Arc<Table>, UnusableFile> {
         let path = self.folder.join(Table::file_name(number));
-        if let Some(open) = lock(&self.known).files.get(&path).and_then(|it| it.table.upgrade()) {
+        if let Some(open) = self.known.lock().files.get(&path).and_then(|it| it.table.upgrade()) {
             return Ok(open);
         }
         let (files, damaged) = (Arc::downgrade(self), UnusableFile::new(&path, FileFlaw::Damaged));
         let alarm = Box::new(move || files.upgrade().iter().for_each(|it| it.report(&damaged)));
         let table = Arc::new(open_table(&path, number, alarm)?);
-        lock(&self.known).files.entry(path).or_default().table = Arc::downgrade(&table);
+        self.known.lock().files.entry(path).or_default().table = Arc::downgrade(&table);
         Ok(table)
     }
 
     pub(super) fn remove(&self, path: &Path) {
-        lock(&self.known).files.get_mut(path).into_iter().for_each(|it| it.expected = None);
+        self.known.lock().files.get_mut(path).into_iter().for_each(|it| it.expected = None);
         remove_all(vec![path.to_owned()]);
     }
 
     /// Removes the files that nothing refers to. Returns whether any are left.
     pub(super) fn sweep(&self) -> bool {
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         known.files.retain(|_, it| it.is_needed());
         let is_used = |path: &PathBuf| match path.extension().is_some_and(|it| it == PARTIAL) {
             true => known.files.contains_key(&path.with_extension("")),
@@ -131,7 +131,7 @@ impl Files {
 
     /// Verifies the files that are in use: all of them, or those whose length or time has changed.
     pub(super) fn verify(&self, is_thorough: bool) {
-        let known = lock(&self.known);
+        let known = self.known.lock();
         let needed = known.files.iter().filter(|(_, it)| it.is_needed());
         let all: Vec<_> =
             needed.filter_map(|(path, it)| Some((path.clone(), it.expected?))).collect();
@@ -144,7 +144,7 @@ impl Files {
             match verify_file(&path) {
                 Err(unusable) => self.report(&unusable),
                 Ok(_) => {
-                    if let Some(it) = lock(&self.known).files.get_mut(&path) {
+                    if let Some(it) = self.known.lock().files.get_mut(&path) {
                         it.expected = it.expected.and(Some(found));
                     }
                 }
@@ -154,7 +154,7 @@ impl Files {
 
     /// Discards all files if this one is damaged, unless it was given up already.
     pub(super) fn report(&self, file: &UnusableFile) {
-        let mut known = lock(&self.known);
+        let mut known = self.known.lock();
         if !file.is_damage() || known.files.get(&file.path).is_none_or(|it| it.expected.is_none()) {
             return;
         }
@@ -170,15 +170,15 @@ impl Files {
     }
 
     pub(super) fn damage(&self) -> TableDamage {
-        lock(&self.known).damage.clone()
+        self.known.lock().damage.clone()
     }
 
     pub(super) fn needs_rebuild(&self) -> bool {
-        lock(&self.known).needs_rebuild
+        self.known.lock().needs_rebuild
     }
 
     pub(super) fn note_rebuild(&self) {
-        lock(&self.known).needs_rebuild = false;
+        self.known.lock().needs_rebuild = false;
     }
 }
 

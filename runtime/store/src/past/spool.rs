@@ -97,7 +97,7 @@ fn ended() -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
     use std::sync::mpsc::Sender;
 
     fn piece(n: usize) -> Vec<u8> {
@@ -154,7 +154,7 @@ mod tests {
         fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
             self.2.send(()).unwrap();
             self.0.recv().unwrap();
-            self.1.lock().unwrap().extend(piece);
+            self.1.lock().extend(piece);
             Ok(piece.len())
         }
 
@@ -179,6 +179,6 @@ mod tests {
         // The piece that is being written is completed; the next one would have to wait.
         go_on.send(()).unwrap();
         dropped.join().unwrap();
-        assert_eq!(*written.lock().unwrap(), b"0");
+        assert_eq!(*written.lock(), b"0");
     }
 }

@@ -1,8 +1,8 @@
 //! Snapshots that were damaged after they were written.
 
 use super::{Saved, Snapshots};
+use parking_lot::MutexGuard;
 use std::path::{Path, PathBuf};
-use std::sync::{MutexGuard, PoisonError};
 use synod_core::snapshot::{Reader, SnapshotError};
 
 /// What was found since the space was opened.
@@ -51,6 +51,6 @@ impl Snapshots {
     }
 
     fn lock_damage(&self) -> MutexGuard<'_, Damage> {
-        self.damage.lock().unwrap_or_else(PoisonError::into_inner)
+        self.damage.lock()
     }
 }

@@ -1,7 +1,7 @@
 //! The pause after a snapshot has found the disk full. Members and engines ask for one again and again, and each attempt
 //! would take the rest of the room from the log.
 
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long it lasts at most: the state may have shrunk, or a quota been raised.
@@ -22,12 +22,12 @@ struct Failure {
 
 impl Pause {
     pub(super) fn begin(&self, at: Instant, free: u64, why: String) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Failure { at, free, why });
+        *self.0.lock() = Some(Failure { at, free, why });
     }
 
     /// Fails with its reason while it lasts.
     pub(super) fn check(&self, now: Instant, free: u64) -> Result<(), String> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         last.take_if(|last| {
             now >= last.at + MAX_TIME || free.saturating_sub(last.free) >= MIN_GAIN
         });

@@ -1,11 +1,11 @@
 //! Readers that show their progress, and that convert legacy encodings.
 
 use encoding_rs::{Decoder, Encoding};
+use parking_lot::Mutex;
 use std::fs::File;
 use std::io::{self, Cursor, IsTerminal, Read};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
-use synod_api::lock;
 use synod_cli::{Progress, bar, say};
 
 const CHUNK: u64 = 64 << 10;
@@ -48,7 +48,7 @@ impl Read for Watched {
         let Some(progress) = self.progress.upgrade() else { return Ok(0) };
         let len = self.file.read(buffer)?;
         self.done += len as u64;
-        lock(&progress).show(|| self.line());
+        progress.lock().show(|| self.line());
         if self.logged.is_some_and(|at| at.elapsed() >= LOG_INTERVAL) {
             self.logged = Some(Instant::now());
             say(format_args!("synod: {}", self.line()));

@@ -1,12 +1,13 @@
 //! Completion of predicates in goals, and of commands.
 
 use super::command;
+use parking_lot::Mutex;
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::Highlighter;
 use rustyline::hint::Hinter;
 use rustyline::validate::Validator;
 use rustyline::{Context, Helper};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use synod_api::PredicateInfo;
 
 /// The predicates that the program can call, as last fetched from the node.
@@ -15,7 +16,7 @@ pub(super) struct Names(Arc<Mutex<Vec<PredicateInfo>>>);
 
 impl Names {
     pub(super) fn set(&self, names: Vec<PredicateInfo>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = names;
+        *self.0.lock() = names;
     }
 
     /// Returns the candidates for the word that ends at `end`, and where the word begins.
@@ -32,7 +33,7 @@ impl Names {
         if !word.starts_with(|c: char| c.is_lowercase()) {
             return (start, Vec::new());
         }
-        let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = self.0.lock();
         let is_command = command::is_command(before);
         let matches = |p: &&PredicateInfo| {
             p.name.starts_with(word) && p.name.chars().all(is_word) && (!is_command || p.replicated)

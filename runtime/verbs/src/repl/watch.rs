@@ -1,9 +1,10 @@
 //! The command `:watch`, which prints changes of facts as they are applied.
 
 use super::input::Printer;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use synod_api::{ChangeEvent, FactChange};
 use synod_cli::{Client, Failure, Out, encode, say};
 use tokio::task::JoinHandle;
@@ -31,7 +32,7 @@ impl ChangePrinter {
             return Out::new(true).json(event);
         }
         let text = describe(event);
-        match &mut *self.printer.lock().unwrap_or_else(PoisonError::into_inner) {
+        match &mut *self.printer.lock() {
             Some(printer) => {
                 let begin = if self.is_mid_line.load(Ordering::Relaxed) { "\n" } else { "" };
                 let printed = printer.print(format!("{begin}{text}\n"));

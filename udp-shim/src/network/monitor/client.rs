@@ -4,7 +4,6 @@ use super::PRIVILEGED_PORTS;
 use super::message::{Answer, MAX_MESSAGE_BYTES, Message, Open, Request, Restored};
 use super::transport::{receive, send};
 use crate::join::{Join, JoinError};
-use crate::lock;
 use crate::network::lan::TapSpec;
 use crate::network::open::destinations;
 use crate::network::{
@@ -14,6 +13,7 @@ use crate::network::{
 use crate::privileges::{self, NEEDED};
 use crate::site::{Translation, Usage};
 use crate::spec::JoinSpec;
+use parking_lot::Mutex;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
@@ -28,7 +28,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// How long a reply may take. The monitor runs commands, and may wait until a killed node's configuration is removed.
@@ -132,15 +132,15 @@ impl Monitor {
 
     /// Ends the monitor, and waits for that. It removes what is still open.
     pub fn stop(&self) {
-        *lock(&self.link) = None;
+        *self.link.lock() = None;
         self.set_ended("it is not needed any more".to_owned());
         self.wait();
     }
 
     /// The reason why it serves no more requests, if that is so.
     pub fn ended(&self) -> Option<String> {
-        let status = lock(&self.child).try_wait();
-        let mut ended = lock(&self.ended);
+        let status = self.child.lock().try_wait();
+        let mut ended = self.ended.lock();
         if let (Ok(Some(status)), None) = (status, &*ended) {
             *ended = Some(format!("it has ended ({status})"));
         }
@@ -233,7 +233,7 @@ impl Monitor {
 
     /// Sends a request, and waits for the reply.
     fn request(&self, request: Request) -> Result<(Answer, Vec<OwnedFd>), String> {
-        let link = lock(&self.link);
+        let link = self.link.lock();
         if let Some(why) = self.ended() {
             return Err(why);
         }
@@ -266,7 +266,7 @@ impl Monitor {
     }
 
     fn set_ended(&self, why: String) -> String {
-        lock(&self.ended).get_or_insert(why).clone()
+        self.ended.lock().get_or_insert(why).clone()
     }
 
     /// Waits until its process has ended, or for [`END_TIMEOUT_S`].
@@ -275,7 +275,7 @@ impl Monitor {
         if let Ok(end) = self.end() {
             let _ = retry_on_intr(|| poll(&mut [PollFd::new(&end, PollFlags::IN)], Some(&timeout)));
         }
-        let _ = lock(&self.child).try_wait();
+        let _ = self.child.lock().try_wait();
     }
 }
 

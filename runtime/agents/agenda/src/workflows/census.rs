@@ -5,11 +5,12 @@
 
 use super::stored::{agents, runs_of};
 use bytes::Bytes;
-use std::sync::{Arc, Mutex, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+use synod_api::ErrorBody;
 use synod_api::stopping;
 use synod_api::workflows::{Counts, WorkflowStatus};
-use synod_api::{ErrorBody, lock};
 use synod_core::kb::Indicator;
 use synod_core::subject::Subjects;
 use synod_space::Space;
@@ -68,7 +69,7 @@ pub async fn counts(space: &Space) -> Counts {
     for agent in space.read_state(agents).await.unwrap_or_default() {
         let Ok(Some((kept, stamp))) = kept_for(space, &agent).await else { continue };
         let new = timeout_at(end, renew(space, &agent, Arc::clone(&kept), stamp)).await;
-        if let Some(census) = new.ok().flatten().or_else(|| lock(&kept.last).clone()) {
+        if let Some(census) = new.ok().flatten().or_else(|| kept.last.lock().clone()) {
             all.insert(
                 agent,
                 WorkflowStatus::ALL.map(|it| (it, census.with(it).len() as u64)).into(),
@@ -91,7 +92,7 @@ async fn kept_for(space: &Space, agent: &str) -> Result<Option<(Arc<Kept>, Stamp
         state.kb().predicate(&of).map(|it| (it.lineage(), (it.ends(), it.len())))
     });
     let Some((lineage, stamp)) = look.await.ok_or_else(stopping)? else { return Ok(None) };
-    let mut all = lock(&KEPT);
+    let mut all = KEPT.lock();
     all.retain(|it| it.0.strong_count() > 0);
     let at = all.iter().position(|it| it.0.ptr_eq(&lineage)).unwrap_or_else(|| {
         all.push((lineage, Arc::default()));
@@ -102,7 +103,7 @@ async fn kept_for(space: &Space, agent: &str) -> Result<Option<(Arc<Kept>, Stamp
 
 async fn renew(space: &Space, agent: &str, kept: Arc<Kept>, stamp: Stamp) -> Option<Arc<Census>> {
     let turn = Arc::clone(&kept.turn).lock_owned().await;
-    let older = lock(&kept.last).clone().unwrap_or_default();
+    let older = kept.last.lock().clone().unwrap_or_default();
     if older.stamp == stamp {
         return Some(older);
     }
@@ -110,7 +111,7 @@ async fn renew(space: &Space, agent: &str, kept: Arc<Kept>, stamp: Stamp) -> Opt
     let counting = count(space.clone(), runs_of(agent), older, stamp);
     let task = tokio::spawn(async move {
         let (_turn, census) = (turn, Arc::new(counting.await?));
-        Some(Arc::clone(lock(&kept.last).insert(census)))
+        Some(Arc::clone(kept.last.lock().insert(census)))
     });
     task.await.ok()?
 }

@@ -1,9 +1,8 @@
 //! A node's notes of what agents answer. [`synod_agent_core::echoes`] decides what is an echo.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::Instant;
 use synod_agent_core::echoes::{Note, Notes, Said, Sender, Verdict};
-use synod_api::lock;
 use synod_core::time::Time;
 use synod_udp_shim::Recent;
 
@@ -33,19 +32,19 @@ impl Echoes {
         datagrams: (Said, Option<Said>),
         stores_nothing: bool,
     ) -> Verdict {
-        sender.judge(&mut lock(&self.notes), datagrams, stores_nothing, self.now())
+        sender.judge(&mut self.notes.lock(), datagrams, stores_nothing, self.now())
     }
 
     /// Notes a port from which this node multicasts notes.
     pub fn add_own_port(&self, port: u16) {
-        lock(&self.own_ports).insert(port, ());
+        self.own_ports.lock().insert(port, ());
     }
 
     /// Takes a note that was multicast from a port, or else gossiped. This node's own would come back too late.
     pub fn receive(&self, bytes: &[u8], port: Option<u16>) {
-        let is_own = port.is_some_and(|it| lock(&self.own_ports).get(&it).is_some());
+        let is_own = port.is_some_and(|it| self.own_ports.lock().get(&it).is_some());
         if let Some(note) = Note::decode(bytes).filter(|_| !is_own) {
-            lock(&self.notes).add(note, self.now());
+            self.notes.lock().add(note, self.now());
         }
     }
 

@@ -2,8 +2,9 @@
 
 use super::meter::Meter;
 use super::webhooks::senders;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_api::{Credential, ExportInfo, FieldInfo, Visitor};
 use synod_json::{Field, Signature};
 use synod_prolog::frame::Export;

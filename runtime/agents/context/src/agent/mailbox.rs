@@ -1,7 +1,7 @@
 //! An agent's mailbox, as its task shares it with those who send.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_agent_core::Mailbox as Queue;
 use synod_prolog::frame::Trigger;
 use tokio::sync::Notify;
@@ -78,11 +78,11 @@ impl Mailbox {
 
     /// Locks the queue of triggers.
     pub fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 
     fn lock_run(&self) -> MutexGuard<'_, Run> {
-        self.run.lock().unwrap_or_else(PoisonError::into_inner)
+        self.run.lock()
     }
 }
 

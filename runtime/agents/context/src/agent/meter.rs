@@ -1,11 +1,12 @@
 //! Counts and times the calls of one export on this node, and remembers how they have failed.
 
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
-use synod_api::{CallFailure, CallMinute, ExportCalls, lock};
+use synod_api::{CallFailure, CallMinute, ExportCalls};
 
 /// The upper bounds of the histogram's classes, in seconds.
 const BOUNDS: [f64; 15] =
@@ -115,7 +116,7 @@ impl Meter {
     }
 
     fn count(&self, outcome: Outcome, took: Duration, now: u64) {
-        let (figures, minute) = (&mut *lock(&self.figures), now / MINUTE_MICROS);
+        let (figures, minute) = (&mut *self.figures.lock(), now / MINUTE_MICROS);
         figures.outcomes[outcome as usize] += 1;
         // Threads that race at the turn of a minute count for the later one. A clock that was set back begins anew.
         if figures.minutes.back().is_none_or(|it| !(minute..=minute + 1).contains(&it.minute)) {
@@ -136,7 +137,7 @@ impl Meter {
 
     /// Lists a failure. Returns whether its kind is due for a new sample.
     pub fn add_failure(&self, outcome: Outcome, outline: &str, via: Via) -> bool {
-        let mut all = lock(&self.failures);
+        let mut all = self.failures.lock();
         let known = all.iter().position(|it| it.outcome == outcome && it.outline == outline);
         let (count, sample, sampled) = known
             .map(|at| all.remove(at))
@@ -162,25 +163,25 @@ impl Meter {
 
     /// Keeps a sample with the failures that have an outline.
     pub fn set_sample(&self, outline: &str, sample: Sample) {
-        if let Some(kind) = lock(&self.failures).iter_mut().rfind(|it| it.outline == outline) {
+        if let Some(kind) = self.failures.lock().iter_mut().rfind(|it| it.outline == outline) {
             kind.sample = sample;
         }
     }
 
     /// Has the next failure of each kind sampled, since the lines of the program have changed.
     pub(super) fn expire_samples(&self) {
-        lock(&self.failures).iter_mut().for_each(|it| it.sampled = None);
+        self.failures.lock().iter_mut().for_each(|it| it.sampled = None);
     }
 
     /// Returns the numbers of calls and of errors.
     pub(super) fn totals(&self) -> (u64, u64) {
-        let outcomes = lock(&self.figures).outcomes;
+        let outcomes = self.figures.lock().outcomes;
         (outcomes.iter().sum(), outcomes[Outcome::Error as usize])
     }
 
     /// Returns the figures as the API shows them. `now` is in microseconds since 1970.
     pub fn calls(&self, agent: &str, now: u64) -> ExportCalls {
-        let figures = lock(&self.figures);
+        let figures = self.figures.lock();
         let sums = figures.classes.iter().scan(0, |sum, count| {
             *sum += count;
             Some(*sum)
@@ -225,7 +226,7 @@ impl Meter {
                 id,
             }
         };
-        lock(&self.failures).iter_mut().map(told).collect()
+        self.failures.lock().iter_mut().map(told).collect()
     }
 }
 
@@ -288,7 +289,7 @@ mod tests {
             meter.count(Outcome::Rejected, Duration::ZERO, n * MINUTE_MICROS);
             meter.add_failure(Outcome::Rejected, &n.to_string(), Via::Route);
         }
-        assert_eq!(lock(&meter.figures).minutes.len(), 60);
+        assert_eq!(meter.figures.lock().minutes.len(), 60);
         let calls = meter.calls("a", 129 * MINUTE_MICROS);
         assert_eq!((calls.minutes.len(), calls.timed, calls.outcomes["rejected"]), (30, 100, 100));
         assert_eq!(calls.up_to[1..4], [(0.0005, 0), (0.001, 100), (0.0025, 100)]);

@@ -1,7 +1,7 @@
 //! The modules that an agent's program has loaded, and whether it loads their newer versions.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 /// Each engine that the agent adopts begins a new one of these.
 #[derive(Debug, Default)]

@@ -3,11 +3,11 @@
 use super::request::{TaskRequest, request};
 use super::status::Status;
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Instant;
 use synod_agent_core::Request;
-use synod_api::lock;
 use tokio::sync::{Notify, mpsc};
 
 /// The partitions of one agent.
@@ -63,14 +63,15 @@ pub enum Grouping {
 impl Partitions {
     /// Returns those that run on this node, by their numbers.
     pub fn here(&self) -> BTreeMap<u32, Partition> {
-        let mut here = lock(&self.here);
+        let mut here = self.here.lock();
         here.retain(|_, it| !it.requests.is_closed());
         here.clone()
     }
 
     /// Returns false if that partition is here already.
     pub fn add(&self, n: u32, new: &Partition) -> bool {
-        lock(&self.here)
+        self.here
+            .lock()
             .entry(n)
             .or_insert_with(|| new.clone())
             .requests
@@ -79,7 +80,7 @@ impl Partitions {
 
     /// Locks what is known of all of them.
     pub fn known(&self) -> MutexGuard<'_, Known> {
-        lock(&self.known)
+        self.known.lock()
     }
 
     /// Returns the numbers of those that are paused here.

@@ -2,11 +2,12 @@
 
 use super::exports::Exports;
 use super::modules::LoadedModules;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
-use synod_api::{CatchingUp, ExportInfo, Problem, lock};
+use synod_api::{CatchingUp, ExportInfo, Problem};
 use synod_engine_client::goal::rebuild_calls::Doubts;
 use synod_prolog::frame::Export;
 use synod_space::rates::Meter;
@@ -161,12 +162,12 @@ impl Status {
 
     /// Says which permissions keep this node from running the agent.
     pub fn lacks(&self) -> Option<String> {
-        lock(&self.lacks).clone().filter(|_| self.is_alive())
+        self.lacks.lock().clone().filter(|_| self.is_alive())
     }
 
     /// Returns whether that has changed.
     pub fn set_lacks(&self, why: Option<String>) -> bool {
-        let before = std::mem::replace(&mut *lock(&self.lacks), why.clone());
+        let before = std::mem::replace(&mut *self.lacks.lock(), why.clone());
         before != why
     }
 
@@ -178,7 +179,7 @@ impl Status {
     /// Notes the name and the epoch under which this node holds it.
     pub fn set_held(&self, agent: &str, epoch: u64) {
         let held = Some((agent.to_owned(), epoch));
-        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+        *self.held.lock() = held;
     }
 
     /// Returns the agent's name in the space and its epoch, while it runs.
@@ -188,7 +189,7 @@ impl Status {
 
     /// The same, also while it is paused.
     pub fn held_even_if_paused(&self) -> Option<(String, u64)> {
-        let held = || self.held.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let held = || self.held.lock().clone();
         (self.is_running() || self.is_paused()).then(held).flatten()
     }
 
@@ -256,7 +257,7 @@ impl Status {
     /// to catch up with.
     pub fn lag_seconds(&self, last: u64, now: Instant) -> f64 {
         let stands_by = self.state() == State::Standby;
-        let mut since = self.behind_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.behind_since.lock();
         if stands_by || self.handled_index() >= last {
             *since = None;
             return 0.0;
@@ -267,7 +268,7 @@ impl Status {
     /// Returns for how long the agent has come no nearer to `last`, as far as this was asked for.
     pub fn stalled_seconds(&self, last: u64, now: Instant) -> f64 {
         let (at, is_due) = (self.handled_index(), self.held_even_if_paused().is_some());
-        let mut stalled = lock(&self.stalled);
+        let mut stalled = self.stalled.lock();
         *stalled =
             (is_due && at < last).then(|| stalled.filter(|it| it.0 == at).unwrap_or((at, now)));
         stalled.map_or(0.0, |(_, since)| now.duration_since(since).as_secs_f64())
@@ -285,48 +286,48 @@ impl Status {
 
     /// Notes the events that the program has clauses for; `None` if a clause takes any.
     pub fn set_events(&self, events: Option<Vec<String>>) {
-        *self.events.lock().unwrap_or_else(PoisonError::into_inner) = events;
+        *self.events.lock() = events;
     }
 
     /// Returns those events as `name/arity`.
     pub fn events(&self) -> Option<Vec<String>> {
-        self.events.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.events.lock().clone()
     }
 
     /// Notes the modules that the program has loaded, each with an index at which its text was current.
     pub fn set_modules(&self, known: BTreeMap<String, u64>) {
-        *lock(&self.modules) = Arc::new(LoadedModules { known, ..LoadedModules::default() });
+        *self.modules.lock() = Arc::new(LoadedModules { known, ..LoadedModules::default() });
     }
 
     /// Notes the exports of a new program. Those that remain keep their figures.
     pub fn set_exports(&self, exports: Vec<Export>) {
-        let mut present = lock(&self.exports);
+        let mut present = self.exports.lock();
         *present = Arc::new(Exports::of(exports, &present));
     }
 
     /// Whether nodes that share no space with this one may call some predicates.
     pub fn is_open_to_anyone(&self) -> bool {
-        lock(&self.exports).infos.iter().any(|export| export.to.iter().any(|to| to == "anyone"))
+        self.exports.lock().infos.iter().any(|export| export.to.iter().any(|to| to == "anyone"))
     }
 
     /// Returns its exports as the API lists them.
     pub fn exports(&self) -> Vec<ExportInfo> {
-        lock(&self.exports).infos.clone()
+        self.exports.lock().infos.clone()
     }
 
     /// Returns its exports with their types and figures.
     pub fn routes(&self) -> Arc<Exports> {
-        Arc::clone(&lock(&self.exports))
+        Arc::clone(&self.exports.lock())
     }
 
     /// Keeps the warnings from loading the program.
     pub fn set_warnings(&self, warnings: Vec<Problem>) {
-        *self.warnings.lock().unwrap_or_else(PoisonError::into_inner) = warnings;
+        *self.warnings.lock() = warnings;
     }
 
     /// Returns the warnings from loading the program.
     pub fn warnings(&self) -> Vec<Problem> {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.warnings.lock().clone()
     }
 
     /// Counts a term that is held back, and returns how many there are.
@@ -341,12 +342,12 @@ impl Status {
 
     /// Locks the reasons why the facts of a rebuild may differ from its agent's.
     pub fn doubts(&self) -> MutexGuard<'_, Doubts> {
-        self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.doubts.lock()
     }
 
     /// Locks the predicates that it watches.
     pub fn watches(&self) -> MutexGuard<'_, synod_agent_core::Watches> {
-        lock(&self.watches)
+        self.watches.lock()
     }
 
     /// Notes whether a corrected program has to handle the dead letters first.
@@ -372,13 +373,13 @@ impl Status {
     /// Notes that the agent handles the past from an index on.
     pub fn begin_catch_up(&self, from: u64) {
         let begun = Some((from, Instant::now(), u64::MAX));
-        *self.catches_up.lock().unwrap_or_else(PoisonError::into_inner) = begun;
+        *self.catches_up.lock() = begun;
     }
 
     /// Returns how far the agent has come, unless it has caught up with `last`. Under steady load it never quite does, so it is
     /// enough to be near, and past the `last` of the call before.
     pub fn catching_up(&self, last: u64) -> Option<CatchingUp> {
-        let mut catches_up = self.catches_up.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut catches_up = self.catches_up.lock();
         let (from, since, before) = (*catches_up)?;
         let at = self.handled_index();
         if at >= last || at >= before && last - at <= CAUGHT_UP_LAG {
@@ -448,7 +449,7 @@ impl Status {
     }
 
     fn lock(&self) -> MutexGuard<'_, RunState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

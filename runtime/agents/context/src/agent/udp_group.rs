@@ -1,8 +1,9 @@
 //! An agent's multicast groups, each with a socket from which it sends terms and requests.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_engine_client::goal::SideEvent;
 use synod_prolog::frame::Answer;
@@ -140,11 +141,11 @@ impl Group {
 
     /// Locks the time at which the program was found to lack a clause for requests.
     pub fn no_clause_since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.no_clause_since.lock().unwrap_or_else(PoisonError::into_inner)
+        self.no_clause_since.lock()
     }
 
     fn requests(&self) -> MutexGuard<'_, BTreeMap<i64, mpsc::Sender<SideEvent>>> {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
+        self.requests.lock()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::{MAX_KEYS_READ, Reading};
@@ -121,7 +122,7 @@ impl Live {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], Weak<SpaceGoals>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
@@ -203,6 +204,6 @@ impl SpaceGoals {
     }
 
     fn lock(&self) -> MutexGuard<'_, Goals> {
-        self.goals.lock().unwrap_or_else(PoisonError::into_inner)
+        self.goals.lock()
     }
 }

@@ -12,11 +12,12 @@ use crate::outside_calls::{CallUnderWay, Caller, OutsideCalls};
 use bytes::Bytes;
 use contention::Contention;
 use outside_lock::OutsideLock;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_core::kb::Indicator;
 use synod_programs::file_names::as_original;
@@ -420,7 +421,7 @@ impl Engine {
 
     /// Kills the process, without waiting for its end.
     pub fn kill(&self) {
-        self.child.lock().unwrap_or_else(PoisonError::into_inner).kill();
+        self.child.lock().kill();
     }
 
     /// Waits until the process has ended. Kills it if only its socket was closed.
@@ -462,7 +463,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 fn wait(child: &Mutex<Process>) -> Death {
     let started = Instant::now();
     loop {
-        let mut locked = child.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locked = child.lock();
         match locked.try_wait() {
             Ok(Some(status)) => return status.into(),
             Ok(None) if started.elapsed() > EXIT_TIMEOUT => locked.kill(),

@@ -1,8 +1,9 @@
 //! Lets one engine at a time solve the goal of a key of `once_outside/2`: on this node by a mutex, and in the space by a
 //! reservation.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_core::command::Wanted;
 use synod_space::{Reserved, Space};
@@ -56,7 +57,7 @@ impl OutsideLocks {
     }
 
     fn mutex(&self, hash: u64) -> Arc<tokio::sync::Mutex<()>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|_, mutex| mutex.strong_count() > 0);
         let mutex = all.get(&hash).and_then(Weak::upgrade).unwrap_or_default();
         all.insert(hash, Arc::downgrade(&mutex));

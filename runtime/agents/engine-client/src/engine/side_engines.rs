@@ -1,9 +1,10 @@
 //! What an agent's engines for goals have in common, and those that wait for a goal.
 
 use super::Engine;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 use synod_agent_core::goals::{AgentId, EngineId};
 use synod_prolog::frame::SourceFile;
@@ -77,7 +78,7 @@ impl SideEngines {
 
     /// Returns those files with the program's hash.
     pub fn accepted_program(&self) -> Option<Accepted> {
-        self.accepted.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.accepted.lock().clone()
     }
 
     /// The hash of that program.
@@ -87,13 +88,12 @@ impl SideEngines {
 
     /// Makes a program the one that goals are solved with.
     pub fn set_accepted(&self, files: &Arc<[SourceFile]>, hash: [u8; 32]) {
-        *self.accepted.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some((Arc::clone(files), hash));
+        *self.accepted.lock() = Some((Arc::clone(files), hash));
         self.is_migrating.store(false, Ordering::Relaxed);
     }
 
     /// Locks the loaded engines that wait for a goal.
     pub fn warm(&self) -> MutexGuard<'_, BTreeMap<EngineId, Engine>> {
-        self.warm.lock().unwrap_or_else(PoisonError::into_inner)
+        self.warm.lock()
     }
 }

@@ -1,8 +1,8 @@
 //! What the answers of a live goal depend on: what the goal has read itself, and what the goals that it called have.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
-use synod_api::lock;
+use std::sync::Arc;
 use synod_core::kb::{Indicator, Range};
 use synod_core::transaction::Reading;
 
@@ -109,27 +109,27 @@ struct Collected {
 impl Reads {
     /// Takes a report in place of the one before.
     pub fn report(&self, sources: Sources) {
-        lock(&self.0).reported = sources;
+        self.0.lock().reported = sources;
     }
 
     /// Notes that the answers depend on something of whose changes nothing tells.
     pub fn poll(&self) {
-        lock(&self.0).settled.needs_polling = true;
+        self.0.lock().settled.needs_polling = true;
     }
 
     /// Whether a call of this agent on this node is noted already.
     pub fn has_callee(&self, agent: &str, node: &str) -> bool {
-        lock(&self.0).settled.callees.iter().any(|it| it.agent == agent && it.node == node)
+        self.0.lock().settled.callees.iter().any(|it| it.agent == agent && it.node == node)
     }
 
     /// Notes an agent that the goal has called.
     pub fn add_callee(&self, callee: Callee) {
-        lock(&self.0).settled.add_callee(callee);
+        self.0.lock().settled.add_callee(callee);
     }
 
     /// Returns the collector for a call that the goal makes.
     pub fn for_call(&self) -> Arc<Self> {
-        let Collected { settled, calls, .. } = &mut *lock(&self.0);
+        let Collected { settled, calls, .. } = &mut *self.0.lock();
         for ended in calls.extract_if(.., |it| Arc::strong_count(it) == 1) {
             settled.add(&ended.sources(MAX_KEYS), MAX_KEYS);
         }
@@ -140,7 +140,7 @@ impl Reads {
 
     /// Returns all sources so far. A predicate with more than `max_keys` counts as read whole.
     pub fn sources(&self, max_keys: usize) -> Sources {
-        let (collected, mut all) = (lock(&self.0), Sources::default());
+        let (collected, mut all) = (self.0.lock(), Sources::default());
         all.add(&collected.reported, max_keys);
         all.add(&collected.settled, max_keys);
         collected.calls.iter().for_each(|it| all.add(&it.sources(max_keys), max_keys));

@@ -1,8 +1,9 @@
 //! The calls of a rebuild may only read: the agent has made them before. A write is refused and not discarded, since the
 //! answers of later calls would lack it. The rebuild's status notes that, since a program may catch the error.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_api::REBUILD_SUFFIX;
 use synod_core::kb::Position;
 use synod_core::migration::Migration;
@@ -98,6 +99,6 @@ impl CallingRebuild {
     }
 
     fn doubts(&self) -> MutexGuard<'_, Doubts> {
-        self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.doubts.lock()
     }
 }

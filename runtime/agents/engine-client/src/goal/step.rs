@@ -1,8 +1,9 @@
 //! Goals whose answers a client requests one at a time, as at a toplevel. The client names the goal and requests
 //! each further answer by that name, so that no answer is computed in vain.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use tokio::sync::Notify;
 
@@ -30,7 +31,7 @@ impl Steps {
             return Err(error(Code::BadRequest, why));
         }
         let resumed = Arc::new(Notify::new());
-        let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.0.lock();
         if names.contains_key(&name) {
             return Err(error(
                 Code::Exists,
@@ -44,7 +45,7 @@ impl Steps {
 
     /// Requests the next answer of a goal. Requests for the same answer count once.
     pub fn next_answer(&self, name: &str) -> Result<(), ErrorBody> {
-        let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = self.0.lock();
         let missing = || {
             error(
                 Code::NotFound,
@@ -73,7 +74,7 @@ impl Step {
 
 impl Drop for Step {
     fn drop(&mut self) {
-        let mut names = self.steps.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.steps.0.lock();
         names.remove(&self.name);
     }
 }

@@ -7,11 +7,12 @@ mod lines;
 use fallbacks::Fallbacks;
 pub(crate) use lines::Reader;
 use lines::{KEPT_LINES, Lines};
+use parking_lot::{Mutex, MutexGuard};
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_api::LogLine;
 use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
@@ -117,7 +118,7 @@ impl AgentLog {
 
     /// Locks the counts of what has sent handlers and goals from the evaluator to Scryer.
     pub fn fallbacks(&self) -> MutexGuard<'_, Fallbacks> {
-        synod_api::lock(&self.trunk.as_deref().unwrap_or(self).fallbacks)
+        self.trunk.as_deref().unwrap_or(self).fallbacks.lock()
     }
 
     /// Notes whether the engine has warned of the order of the program's clauses.
@@ -192,7 +193,7 @@ impl AgentLog {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 }
 

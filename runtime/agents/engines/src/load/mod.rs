@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::agenda::in_flight::Head;
 use synod_api::hex::hex;
-use synod_api::{AgentOptions, Code, Letters, Problem, error, lock};
+use synod_api::{AgentOptions, Code, Letters, Problem, error};
 use synod_bulk::subjects;
 use synod_bulk::subjects::subjects_of;
 use synod_context::agent::webhooks::secrets_of;
@@ -183,7 +183,7 @@ pub async fn load_as(
         attempts += 1;
         let program = saved_hash(definition, known).await?;
         // A version with this text may have come and gone.
-        lock(&context.deployed.paths).remove(&(definition.name.clone(), program));
+        context.deployed.paths.lock().remove(&(definition.name.clone(), program));
         let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
         let loaded = load_once(context, handle, start, program, None).await;
         // The engine has read the file after this node did.

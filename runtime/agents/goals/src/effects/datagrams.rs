@@ -6,7 +6,6 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_agent_core::echoes::{Said, mark};
-use synod_api::lock;
 use synod_context::agent::conversations::{Event, Way};
 use synod_context::agent::echoes::TOPIC;
 use synod_context::agent::udp_group::Group;
@@ -36,7 +35,7 @@ pub fn note_heard(agent: &AgentHandle, triggers: &[Trigger]) {
         let in_log = trigger.position().map(|at| Way::InLog((at.index, at.n)));
         let way = in_log.or_else(|| heard.group.parse().ok().map(Way::InGroup));
         if let Some((from, way)) = heard.from.parse().ok().zip(way) {
-            lock(&agent.conversations).heard.insert(from, way);
+            agent.conversations.lock().heard.insert(from, way);
         }
     }
 }
@@ -66,7 +65,7 @@ impl Outgoing<'_> {
         let to: SocketAddr = self.to.parse().map_err(|_| UNHEARD)?;
         let ordered = self.cause.as_ref().and_then(|it| Some((it, it.position.as_ref()?)));
         if let Some((cause, _)) = ordered {
-            if lock(&agent.conversations).is_own(cause.mark) {
+            if agent.conversations.lock().is_own(cause.mark) {
                 return Ok(());
             }
             // All agents that send through tunnels have this port, so their circles could not be told from a timer's.
@@ -84,7 +83,7 @@ impl Outgoing<'_> {
         if let own @ Some(_) = agent.group(&to.to_string()) {
             return by_socket(own).await;
         }
-        let heard = lock(&agent.conversations).heard.get(&to);
+        let heard = agent.conversations.lock().heard.get(&to);
         let answered = match (cause.filter(|it| [it.from, it.to].contains(&to)), heard) {
             (Some(cause), _) => Some(cause),
             (None, Some(Way::InGroup(of))) => return by_socket(agent.group(&of.to_string())).await,
@@ -137,7 +136,7 @@ impl Outgoing<'_> {
         let port_of = |it: &Cause| if it.port == group.port() { 0 } else { it.port };
         let cause = self.cause.as_ref().map(|it| Said { port: port_of(it), mark: it.mark });
         let verdict = {
-            let mut own = lock(&self.agent.conversations);
+            let mut own = self.agent.conversations.lock();
             if is_unheard {
                 own.sent.insert(said.mark, ());
             }
@@ -162,7 +161,7 @@ impl Outgoing<'_> {
     }
 
     fn count_echo(&self) {
-        let mut own = lock(&self.agent.conversations);
+        let mut own = self.agent.conversations.lock();
         own.echoes += 1;
         if own.last_echo.replace(Instant::now()).is_none_or(|at| at.elapsed() >= ECHO_INTERVAL) {
             self.agent.log.line("warning", &format!("nothing was sent to {}: {ECHO}", self.to));

@@ -3,7 +3,6 @@
 use futures_util::future::select_all;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_api::lock;
 use synod_context::Context;
 use synod_context::callees::changed;
 use synod_context::subscriptions::readers::SpaceGoals;
@@ -22,7 +21,7 @@ impl Callees {
         goals: &Arc<SpaceGoals>,
         callees: BTreeSet<Callee>,
     ) {
-        let mut watched = lock(&goals.callees);
+        let mut watched = goals.callees.lock();
         let join = |callee: Callee| {
             if let Some(known) = watched.get(&callee) {
                 return known.subscribe();
@@ -35,7 +34,7 @@ impl Callees {
                     () = changed(&context, &goals.space, &callee) => {}
                     () = sender.closed() => {}
                 }
-                lock(&goals.callees).remove(&callee);
+                goals.callees.lock().remove(&callee);
             });
             receiver
         };

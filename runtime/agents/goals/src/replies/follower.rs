@@ -3,10 +3,11 @@
 
 use super::roster;
 use super::verdict::{Awaited, Handler, Verdict, reports};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::{EventReply, lock};
+use synod_api::EventReply;
 use synod_context::Context;
 use synod_space::Space;
 use tokio::sync::{mpsc, oneshot};
@@ -60,7 +61,7 @@ impl Followers {
     }
 
     fn enter(&self, space: &Space, sender: Sender) {
-        let mut entrances = lock(&self.entrances);
+        let mut entrances = self.entrances.lock();
         let at = entrances.iter().position(|(known, _)| known.is(space)).unwrap_or_else(|| {
             let (entrance, arrivals) = mpsc::unbounded_channel();
             tokio::spawn(self.clone().follow(space.clone(), arrivals));
@@ -84,7 +85,7 @@ impl Followers {
             if Instant::now() >= check_at {
                 check_at = Instant::now() + CHECK_INTERVAL;
                 all.due.extend(all.by_index.keys());
-                let mut entrances = lock(&self.entrances);
+                let mut entrances = self.entrances.lock();
                 if all.by_index.is_empty() && arrivals.is_empty() {
                     return entrances.retain(|(known, _)| !known.is(&all.space));
                 }

@@ -1,11 +1,12 @@
 //! One attempt of an activity: an HTTP request, or a goal in a side engine.
 
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::agenda::{Activity, Answered, Failed};
 use synod_agent_core::goals::Share;
-use synod_api::{ErrorBody, Scope, lock};
+use synod_api::{ErrorBody, Scope};
 use synod_context::{AgentHandle, Context};
 use synod_core::agenda::{Entry, WORKFLOW};
 use synod_core::command::Op;
@@ -123,7 +124,7 @@ impl Attempts {
         is_inherited: bool,
     ) -> (Result<Term, Failed>, Option<CallUnderWay>) {
         let request = request.with_idempotency_key(&format!("{:032x}", activity.id()));
-        let may_run = lock(&self.answered).may_run(activity, is_inherited);
+        let may_run = self.answered.lock().may_run(activity, is_inherited);
         let mut pauses = activity.conflict_pauses().filter(|_| may_run);
         loop {
             let (mut is_open_conflict, mut status) = (false, None);
@@ -137,7 +138,7 @@ impl Attempts {
             let ended = self.attempt(activity, send).await;
             let Some(pause) = pauses.next().filter(|_| is_open_conflict) else {
                 if ended.0.as_ref().is_err_and(|it| it.retry_after.is_some()) {
-                    lock(&self.answered).note(activity, may_run, status);
+                    self.answered.lock().note(activity, may_run, status);
                 }
                 return ended;
             };
@@ -196,7 +197,7 @@ impl Attempts {
 
     fn report(&self, activity: &Activity, failed: &Failed) {
         let count = 1 + self.agent.status.failed_attempts.fetch_add(1, Ordering::Relaxed);
-        let (mut quiet_until, now) = (lock(&self.quiet_until), Instant::now());
+        let (mut quiet_until, now) = (self.quiet_until.lock(), Instant::now());
         if *quiet_until <= now {
             *quiet_until = now + LOG_INTERVAL;
             let what = match (activity.is_sealed, of_workflow(&activity.entry.key)) {

@@ -1,12 +1,13 @@
 //! Receives from the multicast groups of an agent, and makes triggers of the datagrams.
 
+use parking_lot::Mutex;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use synod_agent_core::heard;
-use synod_api::{Code, ErrorBody, error, lock};
+use synod_api::{Code, ErrorBody, error};
 use synod_context::agent::conversations::Conversations;
 use synod_context::agent::mailbox::Mailbox;
 use synod_context::agent::status::Status;
@@ -96,7 +97,7 @@ impl Ear {
             // An error is about an earlier datagram, whose receiver is gone.
             let Ok((len, from)) = socket.recv_from(buffer).await else { continue };
             let mark = synod_agent_core::echoes::mark(from.port(), &buffer[..len]);
-            if !lock(&self.conversations).is_own(mark) {
+            if !self.conversations.lock().is_own(mark) {
                 return (from, buffer[..len].to_vec());
             }
         }
@@ -108,7 +109,7 @@ impl Ear {
             return;
         };
         // The older forms hear either the socket or the log, and tell no origin.
-        let has_details = wants_details(&lock(&self.conversations).forms);
+        let has_details = wants_details(&self.conversations.lock().forms);
         let origin = match (from, context.capabilities.get()) {
             (SocketAddr::V4(from), Some(all)) if has_details => {
                 all.origin(&self.space, self.group, *from.ip())

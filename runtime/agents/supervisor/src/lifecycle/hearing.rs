@@ -2,7 +2,6 @@
 
 use crate::Agents;
 use std::time::Duration;
-use synod_api::lock;
 use synod_goals::effects::datagrams::ECHO;
 use synod_prolog::frame::wants_details;
 
@@ -21,7 +20,7 @@ pub fn datagram_warnings(agents: &Agents) -> Vec<String> {
         let has_groups = !agent.definition.options.multicast.is_empty();
         let has_order =
             context.capabilities.get().and_then(|it| it.may_order(space)).unwrap_or(true);
-        let own = lock(&agent.conversations);
+        let own = agent.conversations.lock();
         let unreached = own.forms.iter().filter_map(|form| {
             let why = why_unreached(form, &own.forms, has_groups, has_order)?;
             Some(format!("{name}: nothing can reach its handler of {form}: {why}"))

@@ -44,7 +44,7 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let (memory, max_memory) =
         (pids.chain(run_state.pid).filter_map(resident).max(), agent.definition.max_memory());
     let dropped_triggers = agent.mailbox.lock().dropped();
-    let echoes = synod_api::lock(&agent.conversations).echoes;
+    let echoes = agent.conversations.lock().echoes;
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
     let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
     let dropped = agent.status.doubts().dropped_letters;

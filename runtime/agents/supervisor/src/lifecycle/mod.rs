@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use synod_agent_core::{LoadReason, Release, Request};
-use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error, lock};
+use synod_api::{AgentInfo, Code, ErrorBody, LogLine, Problem, Reloaded, RunRequest, error};
 use synod_context::AgentHandle;
 use synod_context::agent::missed;
 use synod_context::agent::request::{Reply, request, tell};
@@ -215,7 +215,7 @@ impl Agents {
         // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
         // its agent is the one that ends here. That may save its definition once more, and an error is told below.
         drop(self.context.folders.disable_autostart(name));
-        lock(&self.context.replica_agents).remove(name);
+        self.context.replica_agents.lock().remove(name);
         let agent = self.context.find(name)?;
         self.end(&agent, release).await;
         if agent.status.is_starting() {

@@ -4,7 +4,7 @@
 use super::watch;
 use crate::Agents;
 use std::path::{Path, PathBuf};
-use synod_api::{AgentOptions, ErrorBody, RunRequest, lock};
+use synod_api::{AgentOptions, ErrorBody, RunRequest};
 use synod_context::AgentHandle;
 use synod_context::begun::Begun;
 use synod_engine_client::log::AgentLog;
@@ -89,7 +89,7 @@ pub async fn keep_running(
         );
         return Ok(name);
     }
-    lock(&context.replica_agents).insert(name.clone(), (begun, run.from));
+    context.replica_agents.lock().insert(name.clone(), (begun, run.from));
     start_in_background(agents, &space, definition);
     Ok(name)
 }

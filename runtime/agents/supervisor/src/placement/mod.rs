@@ -12,7 +12,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use synod_agent_core::placement::{Local, Owner, Phase, Retry, Step, decide};
 use synod_api::hex::hex;
-use synod_api::lock;
 use synod_context::AgentHandle;
 use synod_context::agent::status::State;
 use synod_context::folders::read_definition;
@@ -76,12 +75,12 @@ pub async fn queue_deployed(agents: &Agents, space: &Space) {
 /// Starts and changes no more agents, before the node shuts down.
 pub async fn end(agents: &Agents) {
     let ended = Watchers { is_ended: true, ..Watchers::default() };
-    let mut watchers = std::mem::replace(&mut *lock(&agents.watchers), ended);
+    let mut watchers = std::mem::replace(&mut *agents.watchers.lock(), ended);
     watchers.tasks.shutdown().await;
 }
 
 fn watch(agents: &Agents, space: &Space, name: String) {
-    let mut watchers = lock(&agents.watchers);
+    let mut watchers = agents.watchers.lock();
     let Watchers { tasks, by_agent, is_ended: false } = &mut *watchers else { return };
     while tasks.try_join_next().is_some() {}
     by_agent.retain(|_, task| !task.is_finished());

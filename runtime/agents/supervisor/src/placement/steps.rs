@@ -8,7 +8,7 @@ use std::time::Duration;
 use synod_agent_core::LoadReason;
 use synod_agent_core::placement::{Chore, Step};
 use synod_api::stopping;
-use synod_api::{Code, Deployment, ErrorBody, RunRequest, Version, error, lock};
+use synod_api::{Code, Deployment, ErrorBody, RunRequest, Version, error};
 use synod_context::Context;
 use synod_context::agent::status::State;
 use synod_context::begun::Begun;
@@ -137,7 +137,7 @@ async fn start(
         }
         (None, None) => return Ok(()),
     };
-    let first = lock(&context.replica_agents).get(name).cloned();
+    let first = context.replica_agents.lock().get(name).cloned();
     let (begun, from) = first.unwrap_or_else(|| (Begun::of(space, &run), None));
     let agent = name.to_owned();
     let is_new = space.read_state(move |state| !state.agents().contains_key(&agent)).await;
@@ -174,7 +174,7 @@ async fn remove(agents: &Agents, name: &str) -> Result<(), ErrorBody> {
     let context = &agents.context;
     agents.stop(name).await?;
     context.unregister(name);
-    lock(&context.deployed.paths).retain(|(agent, _), _| agent != name);
+    context.deployed.paths.lock().retain(|(agent, _), _| agent != name);
     sweep(context, name, Deployment::default()).await;
     Ok(())
 }

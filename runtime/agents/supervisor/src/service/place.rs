@@ -14,9 +14,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_agent_core::Release;
-use synod_api::{
-    AgentInfo, AgentOptions, Code, EngineKind, ErrorBody, Placed, RunRequest, error, lock,
-};
+use synod_api::{AgentInfo, AgentOptions, Code, EngineKind, ErrorBody, Placed, RunRequest, error};
 use synod_bridge::{PeerId, Stream};
 use synod_context::begun::Begun;
 use synod_core::apply::MemberRole;
@@ -158,7 +156,7 @@ pub async fn hand_over(
             start_at(agents, &publish_program(&space, &theirs, author).await?, place).await?
         }
     };
-    let of_replica = lock(&agents.context.replica_agents).get(name).cloned();
+    let of_replica = agents.context.replica_agents.lock().get(name).cloned();
     agents.stop_for(name, Release::To(node.to_owned())).await?;
     let is_there = async {
         loop {
@@ -176,7 +174,7 @@ pub async fn hand_over(
     let has_moved = matches!(timeout(MOVE_TIMEOUT, is_there).await, Ok(true));
     if is_deployed || of_replica.is_some() {
         // The space or the node's own command keeps it here, so nothing is saved for it.
-        lock(&agents.context.replica_agents).extend(of_replica.map(|it| (name.to_owned(), it)));
+        agents.context.replica_agents.lock().extend(of_replica.map(|it| (name.to_owned(), it)));
         agents.resume(space, run).await?;
     } else if stood_by && has_moved {
         run_here(agents, &space, &run).await?;

@@ -227,7 +227,7 @@ impl Task {
         if is_other {
             self.context.live.solve_again(&self.handle.definition.name);
             // The new program may be the fix for an echo.
-            synod_api::lock(&self.handle.conversations).senders.clear();
+            self.handle.conversations.lock().senders.clear();
         }
     }
 
@@ -240,7 +240,7 @@ impl Task {
         self.handle.status.set_modules(self.loaded.modules.clone());
         self.handle.status.set_events(self.loaded.events.clone());
         {
-            let mut conversations = synod_api::lock(&self.handle.conversations);
+            let mut conversations = self.handle.conversations.lock();
             conversations.forms.clone_from(&self.loaded.datagram_forms);
             conversations.stores_nothing = self.loaded.written.is_empty();
         }

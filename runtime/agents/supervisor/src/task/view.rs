@@ -1,7 +1,8 @@
 //! What an agent sees of its space and its engine.
 
 use super::Task;
-use std::sync::{Arc, MutexGuard};
+use std::ops::DerefMut;
+use std::sync::Arc;
 use synod_agent_core::{Mailbox, View};
 use synod_core::apply::Change;
 use synod_core::kb::Position;
@@ -11,7 +12,7 @@ use synod_engine_client::engine::Engine;
 use synod_space::Space;
 
 impl View for Task {
-    fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
+    fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
         self.handle.mailbox.lock()
     }
 

@@ -6,13 +6,14 @@ use crate::store::Intake;
 use crate::types::{Audience, Hash, Wanted};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Seek;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::{Call, Host, lock, text_of};
+use synod_capability::{Call, Host, text_of};
 use synod_space::Space;
 use synod_store::folder::LOCAL;
 use synod_term::Term;
@@ -82,7 +83,7 @@ impl Files {
             return Err(absent);
         }
         let fetch = {
-            let mut fetches = lock(&self.blob_fetches);
+            let mut fetches = self.blob_fetches.lock();
             match fetches.get(&key) {
                 Some(fetch) => fetch.clone(),
                 None => {
@@ -95,7 +96,7 @@ impl Files {
                             files.in_store(move |store| store.link(id, hash)).await
                         };
                         let fetched = fetched.await;
-                        lock(&files.blob_fetches).remove(&key);
+                        files.blob_fetches.lock().remove(&key);
                         match fetched {
                             Err(e) if e.code == Code::NotFound => Err(absent),
                             fetched => fetched?.ok_or(absent),

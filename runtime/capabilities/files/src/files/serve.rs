@@ -7,13 +7,13 @@ use crate::pieces::MAX_ENCODED_BYTES;
 use crate::store::Opened;
 use crate::types::{Audience, Hash, Offer, Wanted};
 use crate::wire::{Answer, MAX_OFFERS, MAX_REQUEST_BYTES, Request, STEP_BYTES, STEP_TIMEOUT};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_net::framing::read_message;
 use synod_net::{Net, send_json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -41,7 +41,7 @@ struct Slot<'a>(&'a Server, PeerId);
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        let mut readers = lock(&self.0.readers);
+        let mut readers = self.0.readers.lock();
         readers.entry(self.1).and_modify(|count| *count -= 1);
         readers.retain(|_, count| *count > 0);
     }
@@ -54,7 +54,7 @@ impl Server {
     }
 
     fn admit(&self, peer: PeerId) -> Option<Slot<'_>> {
-        let mut readers = lock(&self.readers);
+        let mut readers = self.readers.lock();
         let own = readers.get(&peer).copied().unwrap_or(0);
         if own >= MAX_READERS_OF_PEER || readers.values().sum::<usize>() >= MAX_READERS {
             return None;
@@ -169,7 +169,7 @@ impl Files {
         for step in message.chunks(STEP_BYTES) {
             let (rate, now) = (self.store.room.limits().rate, self.server.started.elapsed());
             if rate > 0 {
-                let wait = lock(&self.server.pace).book(now, step.len(), rate);
+                let wait = self.server.pace.lock().book(now, step.len(), rate);
                 if wait > Duration::ZERO {
                     sleep(wait).await;
                 }

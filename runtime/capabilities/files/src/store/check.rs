@@ -9,7 +9,6 @@ use std::io::{self, BufReader, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
@@ -47,7 +46,7 @@ impl Store {
             Err(e) if e.kind() == ErrorKind::NotFound => false,
             Err(e) => return Err(disk_error(&path, &e)),
         };
-        let mut index = lock(&self.index);
+        let mut index = self.index.lock();
         // Another check may have dropped the file meanwhile, and a sound one have taken its place.
         let is_same = stamp(&path).map(|it| it.inode) == before.map(|it| it.inode);
         let Some(stored) = index.stored.get_mut(&key).filter(|it| it.is_whole && is_same) else {
@@ -67,7 +66,7 @@ impl Store {
     /// The same for all bytes of an entry.
     pub(crate) fn drop_damaged_of(&self, offer: &Offer) -> Result<bool, ErrorBody> {
         let members =
-            lock(&self.index).entries.get(&super::id_of(offer)).and_then(|it| it.members.clone());
+            self.index.lock().entries.get(&super::id_of(offer)).and_then(|it| it.members.clone());
         let mut hashes = members.into_iter().flatten().map(|(hash, _)| hash).chain([offer.hash]);
         hashes.try_fold(false, |any, hash| Ok(self.drop_if_damaged(&offer.audience, hash)? || any))
     }
@@ -75,7 +74,7 @@ impl Store {
     /// The same for a blob, which programs ask for too often to read it each time: it is read once after the node's
     /// start, and when it was written to.
     pub(super) fn drop_if_changed(&self, key: &Key) -> Result<bool, ErrorBody> {
-        let checked = lock(&self.index).stored.get(key).and_then(|stored| stored.checked);
+        let checked = self.index.lock().stored.get(key).and_then(|stored| stored.checked);
         match checked.is_some() && checked == stamp(&self.path(key)) {
             true => Ok(false),
             false => self.drop_if_damaged(&key.0, key.1),

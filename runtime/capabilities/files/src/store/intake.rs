@@ -8,7 +8,6 @@ use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 
 /// The bytes that are copied between two checks of the room.
 const STEP_BYTES: u64 = 1 << 20;
@@ -90,7 +89,7 @@ impl<'a> Intake<'a> {
         let outboard = draft.path.with_extension(OUTBOARD);
         let content = hash(writer.get_mut(), draft.bytes, &outboard).map_err(failed)?;
         let key = (self.audience.clone(), content.hash);
-        lock(&store.index).acquire(&self.audience, content.hash);
+        store.index.lock().acquire(&self.audience, content.hash);
         self.taken.push(key.clone());
         store.drop_if_damaged(&self.audience, content.hash)?;
         store.settle(&key, content, [&draft.path, &outboard]).map_err(failed)?;
@@ -113,7 +112,7 @@ fn hash(file: &mut File, size: u64, outboard: &Path) -> io::Result<Content> {
 
 impl Drop for Intake<'_> {
     fn drop(&mut self) {
-        let mut index = lock(&self.store.index);
+        let mut index = self.store.index.lock();
         self.taken.iter().for_each(|key| self.store.release(&mut index, key));
     }
 }

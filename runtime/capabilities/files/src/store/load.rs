@@ -9,13 +9,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{Code, ErrorBody};
-use synod_capability::lock;
 use synod_store::json::paths_in;
 
 impl Store {
     pub(crate) fn load(&self) -> Result<(), ErrorBody> {
         self.room.load()?;
-        let (mut index, mut is_damaged) = (lock(&self.index), false);
+        let (mut index, mut is_damaged) = (self.index.lock(), false);
         let entries = paths_in(&self.root.join("entries"));
         for path in entries.filter(|path| path.extension().is_some_and(|is| is == "json")) {
             let read = fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());

@@ -25,6 +25,7 @@ use crate::types::{Audience, Hash, Kind, LeftOut, Offer, Wanted};
 pub(crate) use check::damage_error;
 use check::stamp;
 pub(crate) use intake::Intake;
+use parking_lot::Mutex;
 pub(crate) use partial::Partial;
 pub(crate) use room::Room;
 use serde::{Deserialize, Serialize};
@@ -33,12 +34,10 @@ use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 use synod_store::folder::replace_file;
 pub(crate) use unnamed::Unnamed;
 
@@ -204,7 +203,7 @@ impl Store {
 
     /// Adds an entry, whose bytes need not be there yet, or renews it. Returns whether it is new.
     pub(crate) fn add(&self, offer: &Offer) -> Result<bool, ErrorBody> {
-        let (id, mut index) = (id_of(offer), lock(&self.index));
+        let (id, mut index) = (id_of(offer), self.index.lock());
         let entry = Entry { offer: offer.clone(), unnamed: None, members: None };
         if let Some(known) = index.entries.get_mut(&id) {
             if known.offer != *offer || known.unnamed.is_some() {
@@ -254,7 +253,7 @@ impl Store {
         let total = offer.size + members.iter().map(|member| member.size).sum::<u64>();
         let (offer, contents) = (Offer { total, ..offer.clone() }, manifest::contents(&members));
         self.add(&offer)?;
-        let mut index = lock(&self.index);
+        let mut index = self.index.lock();
         let entry = index.entries.get_mut(&id_of(&offer));
         if let Some(entry) = entry.filter(|entry| entry.members.is_none()) {
             entry.members = Some(contents.iter().copied().collect());
@@ -265,7 +264,7 @@ impl Store {
 
     /// The whole bytes of an audience that would go with these entries, since no other one needs them.
     pub(crate) fn freed_by(&self, audience: &Audience, offers: &[Offer]) -> BTreeSet<Hash> {
-        let (index, mut uses) = (lock(&self.index), BTreeMap::<Hash, usize>::new());
+        let (index, mut uses) = (self.index.lock(), BTreeMap::<Hash, usize>::new());
         let offers = offers.iter().filter(|offer| offer.audience == *audience);
         for Entry { offer, members, .. } in offers.filter_map(|it| index.entries.get(&id_of(it))) {
             for hash in members.iter().flatten().map(|(hash, _)| *hash).chain([offer.hash]) {
@@ -281,7 +280,7 @@ impl Store {
 
     /// Removes an entry, and the bytes that no other one needs.
     pub(crate) fn remove(&self, offer: &Offer) -> Result<(), ErrorBody> {
-        self.remove_in(&mut lock(&self.index), &id_of(offer))
+        self.remove_in(&mut self.index.lock(), &id_of(offer))
     }
 
     fn remove_in(&self, index: &mut Index, id: &Id) -> Result<(), ErrorBody> {
@@ -323,7 +322,7 @@ impl Store {
 
     /// Puts synced bytes and their outboard in their place, unless they are there already.
     fn settle(&self, key: &Key, content: Content, [data, outboard]: [&Path; 2]) -> io::Result<()> {
-        let (path, mut index) = (self.path(key), lock(&self.index));
+        let (path, mut index) = (self.path(key), self.index.lock());
         if let Some(stored) = index.stored.get_mut(key).filter(|stored| !stored.is_whole) {
             if content.has_outboard() {
                 fs::rename(outboard, path.with_extension(OUTBOARD))?;
@@ -351,7 +350,7 @@ impl Store {
         max: usize,
         keeps: impl Fn(&Offer) -> bool,
     ) -> Vec<Held> {
-        let index = lock(&self.index);
+        let index = self.index.lock();
         let entries: Box<dyn Iterator<Item = (&Id, &Entry)>> = match wanted {
             Some(Wanted::Hash(hash)) => {
                 let first = (*hash, Audience::Space(Hash([0; 32])), Kind::Folder, String::new());
@@ -366,7 +365,7 @@ impl Store {
 
     /// The bytes that are there of a hash, and whether that is all.
     pub(crate) fn stored(&self, audience: &Audience, hash: Hash) -> (u64, bool) {
-        let index = lock(&self.index);
+        let index = self.index.lock();
         let stored = index.stored.get(&(audience.clone(), hash));
         stored.map_or((0, false), |stored| (stored.bytes, stored.is_whole))
     }
@@ -383,7 +382,7 @@ impl Store {
 
     /// Checks and opens whole bytes, whichever audience they are for.
     pub(crate) fn open_any(&self, hash: Hash) -> Result<Option<Opened>, ErrorBody> {
-        let (mut audiences, index) = (Vec::new(), lock(&self.index));
+        let (mut audiences, index) = (Vec::new(), self.index.lock());
         let mut next = index.stored.first_key_value();
         while let Some(((audience, _), _)) = next {
             audiences.push(audience.clone());
@@ -409,7 +408,7 @@ impl Store {
         let (kind, name) = (Kind::Blob, String::new());
         self.add(&Offer { hash, audience: audience.clone(), kind, name, size, total: size })?;
         let (link, path) = (self.link_path(space, hash), self.path(&(audience, hash)));
-        let _index = lock(&self.index);
+        let _index = self.index.lock();
         if stamp(&link).is_some_and(|linked| Some(linked) != stamp(&path)) {
             discard(&link);
         }
@@ -427,7 +426,7 @@ impl Store {
         offer: &Offer,
         judge: impl FnOnce(Option<Unnamed>) -> Option<Option<Unnamed>>,
     ) -> Result<(), ErrorBody> {
-        let (id, mut index) = (id_of(offer), lock(&self.index));
+        let (id, mut index) = (id_of(offer), self.index.lock());
         let Some(entry) = index.entries.get_mut(&id) else { return Ok(()) };
         match judge(entry.unnamed) {
             None => self.remove_in(&mut index, &id),

@@ -9,12 +9,12 @@
 use super::{Key, PARTIAL, Store, discard, disk_error};
 use crate::pieces::{Content, MAX_FILE_BYTES, PIECE_BYTES, Verified};
 use crate::types::{Audience, Hash};
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_api::ErrorBody;
-use synod_capability::lock;
 use synod_store::folder::replace_file;
 use tokio::sync::OwnedMutexGuard;
 
@@ -101,7 +101,7 @@ impl Partial {
                 Record::new(content)
             }
         };
-        if let Some(stored) = lock(&store.index).stored.get_mut(&key).filter(|it| !it.is_whole) {
+        if let Some(stored) = store.index.lock().stored.get_mut(&key).filter(|it| !it.is_whole) {
             store.room.give_back(std::mem::replace(&mut stored.bytes, record.bytes()));
             store.room.add(stored.bytes);
         }
@@ -115,24 +115,24 @@ impl Partial {
     }
 
     pub(crate) fn record(&self) -> Record {
-        lock(&self.record).clone()
+        self.record.lock().clone()
     }
 
     /// Writes a piece. Returns false if it was there.
     pub(crate) fn put(&self, piece: u64, verified: &Verified) -> Result<bool, ErrorBody> {
-        if lock(&self.record).has(piece) {
+        if self.record.lock().has(piece) {
             return Ok(false);
         }
         let bytes = self.content.piece_bytes(piece);
         self.store.room.check(bytes)?;
         self.write(piece, verified).map_err(|e| disk_error(&self.store.root, &e))?;
-        let mut record = lock(&self.record);
+        let mut record = self.record.lock();
         if record.has(piece) {
             return Ok(false);
         }
         record.set(piece);
         drop(record);
-        let mut index = lock(&self.store.index);
+        let mut index = self.store.index.lock();
         if let Some(stored) = index.stored.get_mut(&self.key).filter(|stored| !stored.is_whole) {
             stored.bytes += bytes;
             self.store.room.add(bytes);
@@ -169,7 +169,7 @@ impl Partial {
 
     /// Makes the pieces that are there survive a crash.
     pub(crate) fn save(&self) -> Result<(), ErrorBody> {
-        let mut saved = lock(&self.saved);
+        let mut saved = self.saved.lock();
         let record = self.record();
         if record != *saved {
             let written = self.sync().and_then(|()| replace_file(&self.paths[0], &record.encode()));
@@ -181,7 +181,7 @@ impl Partial {
 
     /// Puts the file in its place, when all pieces are there.
     pub(crate) fn finish(&self) -> Result<(), ErrorBody> {
-        let mut saved = lock(&self.saved);
+        let mut saved = self.saved.lock();
         let [_, data, outboard] = &self.paths;
         let settle = |()| self.store.settle(&self.key, self.content, [data, outboard]);
         self.sync().and_then(settle).map_err(|e| disk_error(&self.store.root, &e))?;

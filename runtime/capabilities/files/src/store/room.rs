@@ -2,13 +2,12 @@
 
 use super::{disk_error, make_folder};
 use crate::types::Limits;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use synod_api::{Code, ErrorBody, error};
-use synod_capability::lock;
 use synod_cli::table::bytes;
 use synod_store::folder::replace_file;
 
@@ -63,7 +62,7 @@ impl Room {
 
     /// Changes the limits, and writes them. Blocks.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Limits)) -> Result<(), ErrorBody> {
-        let _changing = lock(&self.changing);
+        let _changing = self.changing.lock();
         let (mut limits, path) = (self.limits(), self.root.join("store.json"));
         change(&mut limits);
         let json = synod_store::json::encode(&Settings { limits }).unwrap_or_default();

@@ -15,7 +15,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::PeerId;
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_net::{Net, Place};
 use synod_space::Space;
 use synod_udp_shim::network::Prefix;
@@ -58,11 +58,11 @@ pub(crate) async fn follow(running: Weak<Running>, net: Arc<Net>, host: Arc<dyn 
             Err(why) => Err(why.clone()),
         };
         let trouble = updated.err().map(|why| why.message);
-        if *lock(&this.trouble) != trouble {
+        if *this.trouble.lock() != trouble {
             if let Some(why) = &trouble {
                 tracing::warn!("network {}: {why}", this.config.name);
             }
-            *lock(&this.trouble) = trouble;
+            *this.trouble.lock() = trouble;
         }
         drop(this);
         sleep(MIN_INTERVAL).await;
@@ -90,7 +90,7 @@ impl Running {
         let Ok(space) = self.config.space_on(host) else { return };
         if let Ok(Some(view)) = timeout(MEMBERS_TIMEOUT, self.view(net, &space)).await {
             self.set_nodes(&view.members);
-            *lock(&self.members) = view.members;
+            *self.members.lock() = view.members;
         }
     }
 
@@ -123,7 +123,7 @@ impl Running {
         self.tell_bridge(net, &view.members);
         self.configure(net, &view.members, &keys).await;
         let led = self.lead_to(view.members.clone()).await;
-        *lock(&self.members) = view.members;
+        *self.members.lock() = view.members;
         if !view.is_member {
             let recovered = if space.superseded_by().is_some() {
                 ", which was recovered without it"
@@ -158,7 +158,7 @@ impl Running {
     /// Admits no member any more: without the space, this node would never hear that one of them is removed.
     async fn drop_members(self: &Arc<Self>, net: &Net) -> Result<(), ErrorBody> {
         self.configure(net, &[], &[]).await;
-        lock(&self.members).clear();
+        self.members.lock().clear();
         self.lead_to(Vec::new()).await
     }
 
@@ -237,7 +237,7 @@ impl Running {
             members: others.chain([this]).filter_map(named).collect(),
         };
         // Held until the plane has them, so that a guest that is removed meanwhile does not come back.
-        let guests = lock(&self.guests);
+        let guests = self.guests.lock();
         peers.extend(guests.iter().filter_map(guest));
         self.worker.change(|plane| {
             plane.set_peers(&peers);

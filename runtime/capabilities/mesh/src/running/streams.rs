@@ -11,7 +11,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::hex::hex;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_net::framing::{read_message, write_message};
 use synod_net::{Net, receive_json, send_json};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
@@ -58,7 +57,7 @@ pub(crate) async fn carry(
     while let Some((key, datagram)) = datagrams.recv().await {
         let Some(running) = running.upgrade() else { return };
         let drops = running.worker.drops();
-        let peer = lock(&running.members).iter().find(|it| it.key == key).map(|it| it.peer);
+        let peer = running.members.lock().iter().find(|it| it.key == key).map(|it| it.peer);
         let Some(peer) = peer else {
             drops.add(Reason::NoMember, is_data(&datagram).into());
             continue;
@@ -97,7 +96,7 @@ pub(crate) async fn carry(
 impl Running {
     /// Notes what a member says of itself, so that it is not looked for where it does not listen.
     fn note_relay_only(&self, peer: PeerId, is_relay_only: bool) {
-        let mut all = lock(&self.relay_only);
+        let mut all = self.relay_only.lock();
         let has_changed = if is_relay_only { all.insert(peer) } else { all.remove(&peer) };
         if has_changed {
             self.wanted.notify_one();
@@ -106,7 +105,7 @@ impl Running {
 
     /// Whether a member accepts no direct path. One that is not connected could not say that this has ended.
     pub(super) fn is_relay_only(&self, net: &Net, peer: PeerId) -> bool {
-        lock(&self.relay_only).contains(&peer) && net.is_connected(&peer.to_bytes())
+        self.relay_only.lock().contains(&peer) && net.is_connected(&peer.to_bytes())
     }
 }
 

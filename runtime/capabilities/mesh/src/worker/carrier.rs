@@ -7,11 +7,11 @@ use crate::device::Device;
 use crate::offload::{HEADER_BYTES, Header, MAX_PACKET, split};
 use crate::plane::Reason;
 use bytes::BytesMut;
+use parking_lot::MutexGuard;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
-use synod_capability::lock;
 
 /// How often sessions are looked after.
 const TICK: Duration = Duration::from_millis(250);
@@ -32,13 +32,13 @@ impl Carrier {
 
     pub(super) fn run(&mut self) {
         let shared = Arc::clone(&self.shared);
-        let device = lock(&shared.outlets).interface.as_ref().map(|it| Arc::clone(&it.device));
+        let device = shared.outlets.lock().interface.as_ref().map(|it| Arc::clone(&it.device));
         let (mut next_tick, mut sockets) = (Instant::now(), Vec::new());
         while !shared.is_over.load(Ordering::Acquire) {
             let now = Instant::now();
             if shared.is_changed.swap(false, Ordering::AcqRel) || now >= next_tick {
                 next_tick = now + TICK;
-                let mut outlets = lock(&shared.outlets);
+                let mut outlets = shared.outlets.lock();
                 shared.plane().tick(now, &mut *outlets);
                 self.send_messages(&mut outlets);
                 outlets.flush();
@@ -76,7 +76,7 @@ impl Carrier {
 
     /// Sends what the kernel has for peers.
     fn send(&mut self, device: &Device) {
-        let mut outlets = lock(&self.shared.outlets);
+        let mut outlets = self.shared.outlets.lock();
         for _ in 0..MAX_TURN {
             let Ok(len) = device.read(&mut self.received) else { break };
             let Some(header) = Header::read(&self.received[..len]) else {
@@ -99,7 +99,7 @@ impl Carrier {
 
     /// Handles what peers have sent to a port.
     fn receive(&mut self, port: u16) {
-        let mut outlets = lock(&self.shared.outlets);
+        let mut outlets = self.shared.outlets.lock();
         for _ in 0..MAX_TURN {
             let Some((len, stride, from)) = outlets.sockets.receive(port, &mut self.received)
             else {
@@ -119,8 +119,8 @@ impl Carrier {
 
     /// Handles what others have received, and what they have left to be sent.
     fn handle_wake(&self) {
-        let waiting = std::mem::take(&mut *lock(&self.shared.handed_over));
-        let (mut outlets, now) = (lock(&self.shared.outlets), Instant::now());
+        let waiting = std::mem::take(&mut *self.shared.handed_over.lock());
+        let (mut outlets, now) = (self.shared.outlets.lock(), Instant::now());
         for one in waiting {
             let mut plane = self.shared.plane();
             match one {
@@ -144,7 +144,7 @@ impl Carrier {
 
     fn send_messages(&self, outlets: &mut Outlets) {
         let mut plane = self.shared.plane();
-        lock(&self.shared.post).send_all(&mut plane, Instant::now(), outlets);
+        self.shared.post.lock().send_all(&mut plane, Instant::now(), outlets);
     }
 
     /// Ends a turn of receiving. Messages are delivered without a lock, since their recipient may answer.
@@ -152,7 +152,7 @@ impl Carrier {
         let packets = std::mem::take(&mut outlets.channels);
         let arrived = {
             let mut plane = self.shared.plane();
-            lock(&self.shared.post).receive(&packets, &mut plane, Instant::now(), &mut *outlets)
+            self.shared.post.lock().receive(&packets, &mut plane, Instant::now(), &mut *outlets)
         };
         outlets.flush();
         drop(outlets);

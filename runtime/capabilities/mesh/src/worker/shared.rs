@@ -3,13 +3,14 @@
 use super::output::Outlets;
 use crate::plane::{Drops, Plane, Reason, is_data};
 use crate::post::Post;
+use parking_lot::{Mutex, MutexGuard};
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 use synod_bridge::PeerId;
-use synod_capability::{Message, lock};
+use synod_capability::Message;
 
 /// Datagrams that wait to be taken over.
 const MAX_WAITING: usize = 4096;
@@ -61,15 +62,15 @@ impl std::fmt::Debug for Shared {
 
 impl Shared {
     pub(super) fn plane(&self) -> MutexGuard<'_, Plane> {
-        lock(&self.plane)
+        self.plane.lock()
     }
 
     /// Sends messages on the caller's thread, which saves waking another. If the plane's thread is at work, that does it.
     pub(super) fn send(&self, to: PeerId, messages: Vec<Message>) {
         let now = Instant::now();
-        lock(&self.post).push(to, messages, now);
-        let Ok(mut outlets) = self.outlets.try_lock() else { return self.wake() };
-        let (mut plane, mut post) = (self.plane(), lock(&self.post));
+        self.post.lock().push(to, messages, now);
+        let Some(mut outlets) = self.outlets.try_lock() else { return self.wake() };
+        let (mut plane, mut post) = (self.plane(), self.post.lock());
         if let Some(key) = post.key_of(to) {
             post.send(&key, &mut plane, now, &mut *outlets);
         }
@@ -77,7 +78,7 @@ impl Shared {
     }
 
     pub(super) fn take_over(&self, datagram: HandedOver) {
-        let mut waiting = lock(&self.handed_over);
+        let mut waiting = self.handed_over.lock();
         if waiting.len() < MAX_WAITING {
             waiting.push(datagram);
         } else if matches!(datagram, HandedOver::Streamed(_)) {

@@ -8,13 +8,13 @@
 //! With IPv6, both addresses are 0.0.0.0 there, and follow before the payload (16 bytes each).
 
 use crate::Tunnels;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
-use synod_capability::lock;
 use synod_net::framing::{read_message, write_message};
 use synod_net::{Net, Place};
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
@@ -94,7 +94,7 @@ pub(crate) struct Queues(Mutex<BTreeMap<PeerId, Queue>>);
 impl Queues {
     pub(super) fn send(&self, net: &Arc<Net>, place: Place, one: &Outgoing) -> Result<(), String> {
         let full = format!("too many datagrams are queued for the node {}", place.node);
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         all.retain(|_, queue| !queue.messages.is_closed());
         let queue = all.entry(place.peer).or_insert_with(|| {
             let ((messages, waiting), net) = (channel(MAX_QUEUED), Arc::downgrade(net));

@@ -1,8 +1,8 @@
 //! What a box needs privileges for. The monitor does it, or this process if it has none.
 
+use parking_lot::Mutex;
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex};
-use synod_capability::lock;
+use std::sync::Arc;
 use synod_udp_shim::network::lan::{Port, TapSpec, Translations};
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::site::{Translation, Usage};
@@ -35,7 +35,7 @@ impl Rules {
 
     /// Replaces them. Blocks.
     pub(super) fn set(&self, translation: &Translation) -> Result<(), String> {
-        match (&mut *lock(&self.own), &self.monitor) {
+        match (&mut *self.own.lock(), &self.monitor) {
             (None, _) => Ok(()),
             (_, Some(monitor)) => monitor.translate(translation),
             (Some(own), None) => own.set(translation).map_err(|e| e.to_string()),
@@ -44,7 +44,7 @@ impl Rules {
 
     /// What they have counted for each transit address. Blocks.
     pub(super) fn counted(&self) -> Result<Vec<(Ipv4Addr, Usage)>, String> {
-        match (&*lock(&self.own), &self.monitor) {
+        match (&*self.own.lock(), &self.monitor) {
             (None, _) => Ok(Vec::new()),
             (_, Some(monitor)) => monitor.counted(&self.tag),
             (Some(own), None) => own.counted(&self.tag).map_err(|e| e.to_string()),
@@ -53,7 +53,7 @@ impl Rules {
 
     /// Removes them for good. Blocks.
     pub(super) fn close(&self) {
-        if let (Some(_), Some(monitor)) = (lock(&self.own).take(), &self.monitor) {
+        if let (Some(_), Some(monitor)) = (self.own.lock().take(), &self.monitor) {
             monitor.untranslate(&self.tag);
         }
     }

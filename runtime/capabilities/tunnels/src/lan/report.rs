@@ -5,7 +5,6 @@ use crate::device_types::{DeviceAlias, TunnelDevice};
 use crate::types::{TunnelAlias, TunnelInfo, TunnelLan};
 use std::net::Ipv4Addr;
 use std::time::Duration;
-use synod_capability::lock;
 use synod_udp_shim::site::{
     Access, DeviceReport, FarReport, LanReport, MAX_DEVICES, Role, Standing, mac_text,
 };
@@ -31,7 +30,7 @@ impl Lans {
                 lan.dissenter?, lan.name
             ))
         });
-        lock(&self.troubles).values().cloned().chain(differing).collect()
+        self.troubles.lock().values().cloned().chain(differing).collect()
     }
 
     pub(crate) fn reports(&self) -> Vec<LanReport> {

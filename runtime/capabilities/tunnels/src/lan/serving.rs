@@ -4,14 +4,14 @@ use super::kernel::open_port;
 use super::options::outside;
 use super::state::{Lans, Trouble};
 use super::tapping::Tap;
+use parking_lot::MutexGuard;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use synod_net::signature::is_signed_by;
 use synod_space::Links;
 use synod_udp_shim::network::BEACON_PORT;
@@ -137,7 +137,7 @@ impl Serving {
 
     fn set(&self, opened: Option<(LanInterface, Arc<Port>)>) {
         let (interface, port) = opened.unzip();
-        *lock(&self.lans.ports[self.lan]) = port;
+        *self.lans.ports[self.lan].lock() = port;
         let mut site = self.lans.site();
         site.set_interface(self.lans.shared.now(), self.lan, interface);
         self.lans.finish(site);
@@ -284,7 +284,7 @@ impl Serving {
         for (way, mac, one) in batch.iter() {
             let translated = |is_wanted: bool| {
                 is_wanted
-                    .then(|| site.for_visitors(now, *lan, &one, &mut lock(&lans.slots)))
+                    .then(|| site.for_visitors(now, *lan, &one, &mut lans.slots.lock()))
                     .flatten()
             };
             match way {

@@ -3,14 +3,14 @@
 use super::kernel::Rules;
 use super::memory::Memory;
 use crate::running::Shared;
+use parking_lot::{Mutex, MutexGuard};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use synod_udp_shim::network::lan::Port;
 use synod_udp_shim::site::{
     AddressRange, Delivery, Format, Notice, Number, Site, Slots, Translation, Waiting,
@@ -95,7 +95,7 @@ impl Lans {
                 Some(notice) => site.noticed(now, &id, (frame.head.boot, sequence), notice),
                 None => self.shared.count_drops(Reason::Malformed, 1),
             }
-            waited.extend(lock(&self.early).take(|(from, number, _), one| {
+            waited.extend(self.early.lock().take(|(from, number, _), one| {
                 *from == address && !site.is_early(address, *number, one.source.ip())
             }));
         }
@@ -108,7 +108,7 @@ impl Lans {
         {
             let one = Carried { ttl: self.ttl.unwrap_or(one.ttl), ..one };
             let result = match !is_host && site.is_early(address, number, one.source.ip()) {
-                true => lock(&self.early).push((address, number, now), &one),
+                true => self.early.lock().push((address, number, now), &one),
                 false => site.received(now, address, &one, &mut deliveries),
             };
             if let Err(reason) = result {
@@ -124,14 +124,14 @@ impl Lans {
 
     /// Drops the datagrams whose notice has not come.
     pub(super) fn drop_early(&self, now: Duration) {
-        let dropped = lock(&self.early).take(|(_, _, at), _| *at + EARLY_TIMEOUT <= now).len();
+        let dropped = self.early.lock().take(|(_, _, at), _| *at + EARLY_TIMEOUT <= now).len();
         if dropped > 0 {
             self.shared.count_drops(Reason::Source, dropped as u64);
         }
     }
 
     fn hold(&self, delivery: Delivery<'static>) {
-        let mut held = lock(&self.held);
+        let mut held = self.held.lock();
         if held.len() >= MAX_HELD {
             return self.shared.count_drops(Reason::Undelivered, 1);
         }
@@ -195,7 +195,7 @@ impl Lans {
 
     /// Sends the box's notice to those of the other boxes whose virtual addresses are wanted.
     pub(super) fn send_notice(&self, site: &Site, is_wanted: impl Fn(Ipv4Addr) -> bool) {
-        let notice = site.notice(self.shared.now(), &mut lock(&self.slots));
+        let notice = site.notice(self.shared.now(), &mut self.slots.lock());
         for peer in
             self.shared.peers().iter().filter(|peer| peer.is_open && is_wanted(peer.address))
         {
@@ -207,7 +207,7 @@ impl Lans {
 
     /// Notes a trouble, or that it has ended.
     pub(super) fn set_trouble(&self, kind: Trouble, text: Option<String>) {
-        let mut troubles = lock(&self.troubles);
+        let mut troubles = self.troubles.lock();
         match text {
             Some(text) if troubles.get(&kind) != Some(&text) => {
                 tracing::warn!("tunnel {}: {text}", self.shared.name());
@@ -220,7 +220,7 @@ impl Lans {
 
     /// Writes its devices and aliases if they have changed. Blocks.
     pub(super) fn save(&self) {
-        let Some(memory) = &mut *lock(&self.memory) else { return };
+        let Some(memory) = &mut *self.memory.lock() else { return };
         let trouble = memory.save(self.reports()).err();
         self.set_trouble(
             Trouble::Disk,
@@ -231,15 +231,15 @@ impl Lans {
     /// Saves it, and removes its rules. Blocks.
     pub(crate) fn close(&self) {
         self.save();
-        lock(&self.memory).take();
+        self.memory.lock().take();
         self.rules.close();
     }
 
     fn port(&self, lan: usize) -> Option<Arc<Port>> {
-        lock(&self.ports[lan]).clone()
+        self.ports[lan].lock().clone()
     }
 
     pub(super) fn site(&self) -> MutexGuard<'_, Site> {
-        lock(&self.site)
+        self.site.lock()
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_bridge::Carried;
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_udp_shim::site::{Format, Overlay, Translation, Usage};
 use synod_udp_shim::tunnel::virtual_address;
 use tokio::task::spawn_blocking;
@@ -87,7 +87,7 @@ fn tell_bridge(lans: &Lans, open: Weak<Arc<Lans>>) {
 /// Keeps the kernel's rules up to date, and sends the datagrams that wait for them.
 pub(super) async fn keep_rules(lans: Arc<Lans>) {
     loop {
-        let held = std::mem::take(&mut *lock(&lans.held));
+        let held = std::mem::take(&mut *lans.held.lock());
         let is_installed = lans.update_rules().await;
         lans.send(held);
         tokio::select! {
@@ -121,7 +121,7 @@ impl Lans {
 
     fn translation(&self) -> Translation {
         let (site, now) = (self.site(), self.shared.now());
-        let notice = site.notice(now, &mut lock(&self.slots));
+        let notice = site.notice(now, &mut self.slots.lock());
         Translation {
             tag: self.rules.tag.clone(),
             proxy: self.proxy,

@@ -3,32 +3,32 @@
 use super::{Link, Queue, Waiting};
 use crate::udp::{Udp, UdpPath};
 use crate::way::Way;
+use parking_lot::MutexGuard;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 use std::time::Instant;
-use synod_capability::lock;
 use synod_net::Net;
 
 impl Link {
     /// Sets whether UDP is tried.
     pub(crate) fn set_udp(&self, udp: Option<&Udp>, net: &Arc<Net>) {
-        let mut waiting = lock(&self.queue.waiting);
+        let mut waiting = self.queue.waiting.lock();
         if udp.is_some() != waiting.path.is_some() {
             waiting.path = udp.map(|udp| udp.path_to(net, &self.place));
         }
     }
 
     pub(crate) fn path(&self) -> Option<UdpPath> {
-        lock(&self.queue.waiting).path.clone()
+        self.queue.waiting.lock().path.clone()
     }
 
     pub(crate) fn is_by_udp(&self) -> bool {
-        lock(&self.queue.waiting).way.is_udp()
+        self.queue.waiting.lock().way.is_udp()
     }
 
     /// Asks the peer whether UDP works. To be called twice a second.
     pub(crate) fn tick(&self) {
-        let mut waiting = lock(&self.queue.waiting);
+        let mut waiting = self.queue.waiting.lock();
         waiting.way.tick(Instant::now());
         waiting.path.iter().for_each(UdpPath::ask);
         self.pass_on(waiting);
@@ -36,13 +36,13 @@ impl Link {
 
     pub(crate) fn note_answer(&self) {
         let has_no_stream = self.queue.closed().is_some();
-        let mut waiting = lock(&self.queue.waiting);
+        let mut waiting = self.queue.waiting.lock();
         waiting.way.answer(has_no_stream, Instant::now());
         self.pass_on(waiting);
     }
 
     pub(crate) fn note_marked(&self) {
-        let mut waiting = lock(&self.queue.waiting);
+        let mut waiting = self.queue.waiting.lock();
         waiting.way.confirm(Instant::now());
         self.pass_on(waiting);
     }
@@ -70,7 +70,7 @@ impl Link {
 impl Queue {
     /// Keeps frames back until the peer has answered again. Its stream has ended, so its node may be restarting.
     pub(super) fn doubt_udp(&self) {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = self.waiting.lock();
         waiting.way = Way::Stream;
         waiting.path.iter().for_each(UdpPath::ask);
     }

@@ -30,7 +30,7 @@ async fn a_state_that_the_own_log_does_not_lead_to_is_had_from_who_has_signed_it
     write(&c, 1, 60).await;
     until("it to be made right", || b.rebuild_reason().is_some()).await;
     assert!(!has_module(&b).await);
-    let sent = cluster.network.snapshots.lock().unwrap().clone();
+    let sent = cluster.network.snapshots.lock().clone();
     assert!(sent.iter().any(|(from, to)| *to == peer("b") && *from != peer("b")), "{sent:?}");
     write(&b, 2, 5).await;
     agree(&[&a, &b, &c]).await;

@@ -9,8 +9,9 @@ use crate::space::shell::Completion;
 use crate::space::world::{LAST, World};
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::ops::DerefMut;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_agent_core::partitions::Seat;
 use synod_agent_core::{
@@ -342,7 +343,7 @@ struct Sight<'a> {
 }
 
 impl View for Sight<'_> {
-    fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
+    fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
         self.shell.mailbox.try_lock().expect("the agent waits for itself")
     }
 

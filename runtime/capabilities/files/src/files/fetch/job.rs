@@ -2,14 +2,14 @@
 
 use crate::locks::Locks;
 use crate::types::Hash;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::PeerId;
-use synod_capability::lock;
 use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
 
 /// The fetches that are under way or wait for their turn.
@@ -49,7 +49,7 @@ impl Job {
     pub(super) fn count(&self, peer: PeerId, bytes: u64) {
         self.stored.fetch_add(bytes, Relaxed);
         self.fetched.fetch_add(bytes, Relaxed);
-        lock(&self.peers).insert(peer);
+        self.peers.lock().insert(peer);
     }
 }
 
@@ -73,7 +73,7 @@ impl Default for Jobs {
 
 impl Jobs {
     pub(crate) fn begin(&self, hash: Hash) -> Result<Arc<Job>, ErrorBody> {
-        let mut all = lock(&self.all);
+        let mut all = self.all.lock();
         all.retain(|job| job.strong_count() > 0);
         if all.len() >= MAX_JOBS {
             let why = format!("{MAX_JOBS} files are being fetched: try again when one is done");
@@ -87,7 +87,7 @@ impl Jobs {
     }
 
     fn under_way(&self) -> Vec<Arc<Job>> {
-        lock(&self.all).iter().filter_map(Weak::upgrade).collect()
+        self.all.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Stops the fetches of a hash. None begins while the guard is held.

@@ -15,14 +15,14 @@ use crate::store::{Held, damage_error};
 use crate::types::{Audience, FileInfo, Hash, Kind, Offer, Wanted, unasked_text};
 use futures_util::{StreamExt, stream};
 pub(crate) use job::{Job, Jobs};
+use parking_lot::Mutex;
 use sources::Sources;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::PeerId;
-use synod_capability::{Host, lock};
+use synod_capability::Host;
 use synod_net::{Net, Place};
 
 /// The files of a folder that are fetched at once, if each has one piece.
@@ -213,7 +213,7 @@ impl Attempt<'_> {
         if is_invalid {
             self.files.counters.count(Fault::Invalid);
         }
-        let is_vain = is_new && lock(&self.job.peers).is_empty();
+        let is_vain = is_new && self.job.peers.lock().is_empty();
         if is_invalid || is_vain && ended.is_err() {
             self.files.in_store(move |store| store.remove(&offer)).await?;
         }

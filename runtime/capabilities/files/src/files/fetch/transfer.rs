@@ -9,13 +9,14 @@ use crate::types::Audience;
 use crate::wire::{Answer, Request, STEP_BYTES, STEP_TIMEOUT, STREAM};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{Bridge, Stream};
-use synod_capability::{blocking, lock};
+use synod_capability::blocking;
 use synod_net::framing::read_message;
 use synod_net::{Place, send_json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -126,7 +127,7 @@ impl Attempt<'_> {
 
 impl Transfer<'_> {
     fn missing(&self) -> u64 {
-        lock(&self.plan).missing()
+        self.plan.lock().missing()
     }
 
     /// Keeps workers going until all pieces are there.
@@ -139,17 +140,17 @@ impl Transfer<'_> {
         let mut wanted = before.min(MAX_WORKERS as u64) as usize;
         while self.missing() > 0 {
             while workers.len() < wanted {
-                let mut working = lock(&self.working);
-                let chosen = lock(sources).choose(|n| working.contains(&n));
+                let mut working = self.working.lock();
+                let chosen = sources.lock().choose(|n| working.contains(&n));
                 let Some((n, place, failures)) = chosen else { break };
                 working.insert(n);
                 workers.push(self.work(n, place, failures).map(move |end| (n, end)));
             }
             if workers.is_empty() {
-                if came_at.elapsed() < RETURN_TIME && lock(sources).recall() {
+                if came_at.elapsed() < RETURN_TIME && sources.lock().recall() {
                     continue;
                 }
-                return Err(error(Code::Unreachable, lock(sources).faults()));
+                return Err(error(Code::Unreachable, sources.lock().faults()));
             }
             tokio::select! {
                 biased;
@@ -169,12 +170,12 @@ impl Transfer<'_> {
                     }
                 }
                 Some((n, end)) = workers.next() => {
-                    lock(&self.working).remove(&n);
-                    lock(&self.plan).release(n);
+                    self.working.lock().remove(&n);
+                    self.plan.lock().release(n);
                     self.released.notify_waiters();
                     match end {
                         End::Here(e) => return Err(e),
-                        End::Peer(fault) if lock(sources).failed(n, fault) => files.counters.count(fault),
+                        End::Peer(fault) if sources.lock().failed(n, fault) => files.counters.count(fault),
                         End::Peer(_) => {}
                     }
                 }
@@ -214,7 +215,7 @@ impl Transfer<'_> {
         let mut stream = in_time(net.open_to(place, STREAM)).await?;
         let connections = net.bridge().map(Bridge::connections).unwrap_or_default();
         if let Some(connection) = connections.into_iter().find(|it| it.peer == place.peer) {
-            lock(sources).reached(n, connection.relay.map(|relay| relay.to_string()));
+            sources.lock().reached(n, connection.relay.map(|relay| relay.to_string()));
         }
         in_time(send_json(&mut stream, &Request::Read { audience, hash, tokens })).await?;
         let answer = in_time(read_message(&mut stream, MAX_ANSWER_BYTES)).await?;
@@ -235,13 +236,13 @@ impl Transfer<'_> {
         let mut asked = VecDeque::new();
         while let Ok(room) = pieces.reserve().await {
             let known = asked.len();
-            while asked.len() < MAX_IN_FLIGHT.min(MAX_IN_FLIGHT_OF_ALL / lock(&self.working).len())
+            while asked.len() < MAX_IN_FLIGHT.min(MAX_IN_FLIGHT_OF_ALL / self.working.lock().len())
             {
-                let Some(piece) = lock(&self.plan).take(n) else { break };
+                let Some(piece) = self.plan.lock().take(n) else { break };
                 asked.push_back(piece);
             }
             if asked.is_empty() && timeout(TICK, self.released.notified()).await.is_err() {
-                let mut plan = lock(&self.plan);
+                let mut plan = self.plan.lock();
                 asked.extend(std::iter::from_fn(|| plan.take_again(n)).take(MAX_IN_FLIGHT / 2));
             }
             if asked.len() > known {
@@ -279,8 +280,8 @@ impl Transfer<'_> {
             self.attempt.job.count(from.peer, bytes);
             self.attempt.files.counters.fetched.fetch_add(bytes, Relaxed);
         }
-        let overtaken = lock(&self.plan).done(n, piece);
-        lock(&self.attempt.sources).delivered(n, bytes, &overtaken);
+        let overtaken = self.plan.lock().done(n, piece);
+        self.attempt.sources.lock().delivered(n, bytes, &overtaken);
         if self.missing() == 0 {
             self.complete.notify_one();
         }
