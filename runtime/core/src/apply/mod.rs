@@ -14,7 +14,7 @@ mod agenda;
 mod agents;
 mod answers;
 mod chain;
-mod claims;
+mod conflicts;
 mod corrections;
 mod guards;
 mod history;
@@ -25,7 +25,6 @@ mod levels;
 mod membership;
 mod outcome;
 mod packing;
-mod partitions;
 mod read;
 mod records;
 mod replacement;
@@ -35,7 +34,6 @@ mod sessions;
 mod snapshot;
 #[cfg(test)]
 mod tests;
-mod validate;
 
 use crate::agenda::Agenda;
 pub use crate::change::{Change, Effect};

@@ -1,5 +1,8 @@
 //! The state of agents in a space: their holders, cursors and dead letters.
 
+mod claims;
+mod partitions;
+
 use super::Outcome;
 use crate::command::{Claim, Declaration, Layout, MAX_LETTERS, Mode};
 use crate::kb::Position;

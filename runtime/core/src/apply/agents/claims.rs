@@ -1,7 +1,7 @@
 //! The commands of agents other than transactions: claims, letters and releases.
 
-use super::outcome::bound;
-use super::{Agent, DeadLetter, Outcome, Refusal, State};
+use crate::apply::outcome::bound;
+use crate::apply::{Agent, DeadLetter, Outcome, Refusal, State};
 use crate::command::{Claim, Declaration, Letter, split_name, whole_name};
 use crate::kb::key::Keyer;
 use crate::kb::{Indicator, MAX_KEYS, Position};
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl State {
-    pub(super) fn claim(&mut self, claim: Claim) -> Outcome {
+    pub(in crate::apply) fn claim(&mut self, claim: Claim) -> Outcome {
         if let Some(agent) = self.agents.get(&claim.agent) {
             if agent.is_claimed_by(&claim) {
                 return Outcome::Committed(agent.epoch);
@@ -91,7 +91,7 @@ impl State {
         all.values().all(|keys| keys.len() <= MAX_KEYS)
     }
 
-    pub(super) fn letter(&mut self, letter: Letter) -> Outcome {
+    pub(in crate::apply) fn letter(&mut self, letter: Letter) -> Outcome {
         let Letter { agent: name, epoch, seq, from, to, event, reason, time } = letter;
         if let Some(outcome) = self.check_agent(&name, epoch, seq, from, to) {
             return outcome;
@@ -123,7 +123,7 @@ impl State {
         outcome
     }
 
-    pub(super) fn release(&mut self, name: &str, epoch: u64) -> Outcome {
+    pub(in crate::apply) fn release(&mut self, name: &str, epoch: u64) -> Outcome {
         match self.agents.get_mut(name).filter(|agent| agent.epoch == epoch) {
             Some(agent) => {
                 agent.holder = None;

@@ -4,9 +4,9 @@
 //! A claim with another layout takes effect at once, also for events that wait. All cursors go back to the earliest one, and
 //! the state remembers how far each partition of the old layout had come, so that the new ones pass over what is handled.
 
-use super::agents::{Agent, MAX_AGENTS, MAX_EARLIER_LAYOUTS, Partitioning};
-use super::outcome::bound;
-use super::{Outcome, Refusal, State};
+use super::{Agent, MAX_AGENTS, MAX_EARLIER_LAYOUTS, Partitioning};
+use crate::apply::outcome::bound;
+use crate::apply::{Outcome, Refusal, State};
 use crate::command::{Claim, MAX_NAME_BYTES, Mode, partition_name, whole_name};
 use crate::kb::Position;
 use std::collections::BTreeMap;
