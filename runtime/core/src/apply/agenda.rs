@@ -1,55 +1,45 @@
-//! How notes change the agenda of a state.
+//! How notes change the agenda of a state. Its entries are stored as facts, so that snapshots and the digest hold them, and
+//! are found by an index that is not stored. [`AgendaKeeper`] changes both together. The caller checks a transaction's notes
+//! before it has any of them followed, and says when an agent's cursor or letters have changed.
 
-use super::{Refusal, State};
+use super::agents::Agents;
+use super::fact_store::FactStore;
+use super::outcome::Refusal;
 use crate::agenda::{
     Agenda, Displaced, Ended, Head, Held, Instruction, PLANNED, SCHEDULES, SENDER, Trade,
     author_in, ended_in, predicate,
 };
 use crate::command::{Op, whole_name};
-use crate::kb::{End, Fact, Position, key};
+use crate::kb::{Fact, Kb, Position, key};
 use crate::level::Level;
 use crate::subject::{Declared, is_sealed};
 use bytes::Bytes;
 use synod_term::{Term, shape};
 
-impl State {
-    /// The index of the pending schedules and activities.
-    pub fn agenda(&self) -> &Agenda {
+/// The index of the agenda, and the only writer of its entries.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AgendaKeeper {
+    agenda: Agenda,
+    /// The declarations for which the keys of the agenda are known to be sealed. It only saves a search.
+    sealed_for: Declared,
+}
+
+impl AgendaKeeper {
+    /// Indexes the entries of a restored state.
+    pub(super) fn of(kb: &Kb) -> Self {
+        let mut agenda = Agenda::default();
+        entries(kb).for_each(|(number, fact)| agenda.insert(number, &fact.bytes));
+        Self { agenda, ..Self::default() }
+    }
+
+    pub(super) fn index(&self) -> &Agenda {
         &self.agenda
-    }
-
-    /// Returns the entry of the agenda with a number, as it is stored.
-    pub fn planned(&self, number: i64) -> Option<Bytes> {
-        Some(self.kb.predicate(&predicate())?.fact(number)?.bytes)
-    }
-
-    pub(super) fn index_agenda(&mut self) {
-        let all = self.kb.predicate(&predicate()).into_iter().flat_map(|it| it.facts_after(None));
-        all.for_each(|(number, fact)| self.agenda.insert(number, &fact.bytes));
-    }
-
-    /// Refuses to take an entry that is gone, and to write entries as facts: an activity runs with its agent's permissions.
-    pub(super) fn check_agenda(&self, op: &Op) -> Option<Refusal> {
-        let written = match op {
-            Op::Assert { fact, .. } => shape::predicate(fact)?,
-            Op::Retract { predicate, .. } => (&*predicate.name, predicate.arity as usize),
-            Op::Emit { .. } => return None,
-            Op::Note { note } => {
-                use Instruction::{End, Retry, Take};
-                let (Take(number) | Retry(number, ..) | End(number, _)) = Instruction::of(note)?
-                else {
-                    return None;
-                };
-                return self.planned(number).is_none().then(conflict);
-            }
-        };
-        (written == (PLANNED, 6)).then_some(Refusal::Malformed)
     }
 
     /// Entries are found by their keys as these are stored, and a declaration of subjects changes how a key is stored. So a
     /// key that was proposed before the declaration conflicts. So does a sealed one, until all entries are sealed.
-    pub(super) fn check_agenda_keys(&mut self, ops: &[Op]) -> Option<Refusal> {
-        if self.level() < Level::THIRD {
+    pub(super) fn check_keys(&mut self, kb: &Kb, level: Level, ops: &[Op]) -> Option<Refusal> {
+        if level < Level::THIRD {
             return None;
         }
         let mut keys = ops.iter().filter_map(|op| match instruction(op)? {
@@ -57,59 +47,73 @@ impl State {
             _ => None,
         });
         let first = keys.next()?;
-        let declared = Some(Declared::of(&self.kb)).filter(|it| !it.is_empty())?;
+        let declared = Some(Declared::of(kb)).filter(|it| !it.is_empty())?;
         let is_by_number = takes_entry(ops);
         let would_miss = |key: &[u8]| match is_sealed(key) {
-            true => !is_by_number && self.has_unsealed_entries(),
+            true => !is_by_number && self.has_unsealed_entries(kb, level),
             false => declared.is_unsealed_in(key),
         };
         [first].into_iter().chain(keys).any(would_miss).then(conflict)
     }
 
     /// Whether the key of an entry names a subject that was declared after it, and is not sealed yet.
-    pub fn has_unsealed_entries(&mut self) -> bool {
-        let declared = Declared::of(&self.kb);
-        if self.sealed_agenda == declared {
+    pub(super) fn has_unsealed_entries(&mut self, kb: &Kb, level: Level) -> bool {
+        let declared = Declared::of(kb);
+        if self.sealed_for == declared {
             return false;
         }
-        let has_any = (self.kb.predicate(&predicate()).into_iter())
-            .flat_map(|it| it.facts_after(None))
+        let has_any = entries(kb)
             .any(|(_, it)| Head::of(&it.bytes).is_some_and(|it| declared.is_unsealed_in(it.key)));
         // From the third level on, no such entry can be added.
-        if !has_any && self.level() >= Level::THIRD {
-            self.sealed_agenda = declared;
+        if !has_any && level >= Level::THIRD {
+            self.sealed_for = declared;
         }
         has_any
     }
 
     /// Returns a note about a schedule of another agent, if this one replaces that.
-    pub(super) fn follow_note(&mut self, id: Position, note: &Bytes) -> Option<Bytes> {
+    pub(super) fn follow_note(
+        &mut self,
+        facts: &mut FactStore,
+        agents: &Agents,
+        id: Position,
+        note: &Bytes,
+    ) -> Option<Bytes> {
         match Instruction::of(note)? {
-            Instruction::Take(number) => self.unplan(Some(number)),
-            Instruction::Cancel(owner, key) => self.unplan(self.agenda.number_of(owner, key)),
-            Instruction::Handled(owner, at) => self.unplan(self.agenda.ended_at(owner, at)),
+            Instruction::Take(number) => self.unplan(facts, Some(number)),
+            Instruction::Cancel(owner, key) => {
+                self.unplan(facts, self.agenda.number_of(owner, key))
+            }
+            Instruction::Handled(owner, at) => self.unplan(facts, self.agenda.ended_at(owner, at)),
             Instruction::Retry(number, due, progress) => {
                 let (due, progress) = (Term::decode(due).ok()?, Term::decode(progress).ok()?);
-                self.amend(id, number, due, Some(progress));
+                self.amend(facts, id, number, due, Some(progress));
             }
             Instruction::End(number, has_succeeded) => {
                 let ended = Ended { at: Position { n: id.n + 1, ..id }, has_succeeded };
-                self.amend(id, number, ended.term(), None);
+                self.amend(facts, id, number, ended.term(), None);
             }
-            Instruction::Plan(head) => return self.plan(id, &head, note),
+            Instruction::Plan(head) => return self.plan(facts, agents, id, &head, note),
         }
         None
     }
 
-    fn plan(&mut self, id: Position, head: &Head<'_>, note: &Bytes) -> Option<Bytes> {
+    fn plan(
+        &mut self,
+        facts: &mut FactStore,
+        agents: &Agents,
+        id: Position,
+        head: &Head<'_>,
+        note: &Bytes,
+    ) -> Option<Bytes> {
         let number = self.agenda.number_of(head.owner, head.key);
-        let old = number.and_then(|it| self.planned(it));
-        let is_pending = |it: &Bytes| ended_in(it).is_none_or(|it| self.awaits(head.owner, it));
+        let old = number.and_then(|it| planned(facts.kb(), it));
+        let is_pending = |it: &Bytes| ended_in(it).is_none_or(|it| awaits(agents, head.owner, it));
         if old.as_ref().is_some_and(|it| head.repeats(it) && is_pending(it)) {
             return None;
         }
-        self.unplan(number);
-        self.add_entry(id, note.clone());
+        self.unplan(facts, number);
+        self.add_entry(facts, id, note.clone());
         let (old, new) = (author_in(old.as_ref()?)?, author_in(note)?);
         let event = (!is_sealed(head.key)).then_some(head.key);
         let displaced = (old != new).then_some(Displaced { event, old, new })?;
@@ -117,8 +121,15 @@ impl State {
     }
 
     /// Replaces an entry by one with another due time, and perhaps another progress.
-    fn amend(&mut self, id: Position, number: i64, due: Term, progress: Option<Term>) {
-        let amended = self.planned(number).and_then(|stored| {
+    fn amend(
+        &mut self,
+        facts: &mut FactStore,
+        id: Position,
+        number: i64,
+        due: Term,
+        progress: Option<Term>,
+    ) {
+        let amended = planned(facts.kb(), number).and_then(|stored| {
             let mut entry = Term::decode_spelled(&stored).ok()?;
             let Term::Compound(_, args) = &mut entry else { return None };
             *args.get_mut(2)? = due;
@@ -127,28 +138,23 @@ impl State {
             }
             entry.encode().ok()
         });
-        self.unplan(Some(number));
+        self.unplan(facts, Some(number));
         if let Some(amended) = amended {
-            self.add_entry(id, amended.into());
+            self.add_entry(facts, id, amended.into());
         }
     }
 
-    /// Refuses to trade an entry that is gone, or that is no schedule of the space or of an agent's rebuild.
-    pub(super) fn check_trades(&self, agent: &str, trades: &[Trade]) -> Option<Refusal> {
-        let held = Held::Schedules.owner(agent);
-        trades.iter().find_map(|trade| {
-            let Some(stored) = self.planned(trade.number) else { return Some(conflict()) };
-            let is_schedule =
-                Head::of(&stored).is_some_and(|it| [SCHEDULES, &held].contains(&it.owner));
-            (!is_schedule).then_some(Refusal::Malformed)
-        })
-    }
-
     /// Makes schedules of an agent's rebuild pending, and gives pending ones to the rebuild.
-    pub(super) fn trade_schedules(&mut self, agent: &str, trades: &[Trade]) {
-        let (held, id) = (Held::Schedules.owner(agent), Position { index: self.index, n: 0 });
+    pub(super) fn trade_schedules(
+        &mut self,
+        facts: &mut FactStore,
+        agent: &str,
+        trades: &[Trade],
+        index: u64,
+    ) {
+        let (held, id) = (Held::Schedules.owner(agent), Position { index, n: 0 });
         let traded = |trade: &Trade| -> Option<Bytes> {
-            let stored = self.planned(trade.number)?;
+            let stored = planned(facts.kb(), trade.number)?;
             let owner = if Head::of(&stored)?.owner == SCHEDULES { &*held } else { SCHEDULES };
             let mut entry = Term::decode_spelled(&stored).ok()?;
             let Term::Compound(_, args) = &mut entry else { return None };
@@ -160,47 +166,97 @@ impl State {
         };
         let entries: Vec<Bytes> = trades.iter().filter_map(traded).collect();
         // All go first, since two with one key take each other's place.
-        trades.iter().for_each(|trade| self.unplan(Some(trade.number)));
+        trades.iter().for_each(|trade| self.unplan(facts, Some(trade.number)));
         for entry in entries {
-            self.unplan(Head::of(&entry).and_then(|it| self.agenda.number_of(it.owner, it.key)));
-            self.add_entry(id, entry);
+            self.unplan(
+                facts,
+                Head::of(&entry).and_then(|it| self.agenda.number_of(it.owner, it.key)),
+            );
+            self.add_entry(facts, id, entry);
         }
     }
 
-    fn add_entry(&mut self, id: Position, bytes: Bytes) {
-        let number = self.kb.assert(&predicate(), End::Last, Fact { id, bytes: bytes.clone() });
+    fn add_entry(&mut self, facts: &mut FactStore, id: Position, bytes: Bytes) {
+        let number = facts.add_record(&predicate(), Fact { id, bytes: bytes.clone() });
         self.agenda.insert(number, &bytes);
     }
 
-    /// Whether an agent has yet to handle a result, as far as its cursors and dead letters tell.
-    fn awaits(&self, agent: &str, ended: Ended) -> bool {
-        match self.agents.get(agent).is_some_and(|it| it.letters.contains_key(&ended.at)) {
-            true => ended.has_succeeded,
-            false => self.cursor_of(agent).is_some_and(|cursor| cursor <= ended.at),
-        }
-    }
-
     /// Removes the activity whose result was the dead letter at a position, which a transaction has handled.
-    pub(super) fn handle_dead_result(&mut self, agent: &str, letter: Position) {
-        self.unplan(self.agenda.ended_at(whole_name(agent), letter));
+    pub(super) fn handle_dead_result(
+        &mut self,
+        facts: &mut FactStore,
+        agent: &str,
+        letter: Position,
+    ) {
+        self.unplan(facts, self.agenda.ended_at(whole_name(agent), letter));
     }
 
     /// Removes the activities whose results an agent has passed without a note, such as dead letters that are dropped.
-    pub(super) fn remove_passed_results(&mut self, agent: &str) {
+    pub(super) fn remove_passed_results(
+        &mut self,
+        facts: &mut FactStore,
+        agents: &Agents,
+        agent: &str,
+    ) {
         let agent = whole_name(agent);
         if self.agenda.ended(agent).next().is_none() {
             return;
         }
-        let cursor = self.cursor_of(agent).unwrap_or_default();
+        let cursor = agents.cursor_of(agent).unwrap_or_default();
         let passed = self.agenda.ended(agent).take_while(|(_, it)| it.at < cursor);
-        let over: Vec<_> = passed.filter(|(_, it)| !self.awaits(agent, *it)).collect();
-        over.into_iter().for_each(|(number, _)| self.unplan(Some(number)));
+        let over: Vec<_> = passed.filter(|(_, it)| !awaits(agents, agent, *it)).collect();
+        over.into_iter().for_each(|(number, _)| self.unplan(facts, Some(number)));
     }
 
-    fn unplan(&mut self, number: Option<i64>) {
+    fn unplan(&mut self, facts: &mut FactStore, number: Option<i64>) {
         let (Some(number), predicate) = (number, predicate()) else { return };
-        let Some(fact) = self.drop_record(&predicate, number) else { return };
+        let Some(fact) = facts.drop_record(&predicate, number) else { return };
         self.agenda.remove(number, &fact.bytes);
+    }
+}
+
+/// Returns the entry with a number, as it is stored.
+pub(super) fn planned(kb: &Kb, number: i64) -> Option<Bytes> {
+    Some(kb.predicate(&predicate())?.fact(number)?.bytes)
+}
+
+fn entries(kb: &Kb) -> impl Iterator<Item = (i64, Fact)> {
+    kb.predicate(&predicate()).into_iter().flat_map(|it| it.facts_after(None))
+}
+
+/// Refuses to take an entry that is gone, and to write entries as facts: an activity runs with its agent's permissions.
+pub(super) fn check(kb: &Kb, op: &Op) -> Option<Refusal> {
+    let written = match op {
+        Op::Assert { fact, .. } => shape::predicate(fact)?,
+        Op::Retract { predicate, .. } => (&*predicate.name, predicate.arity as usize),
+        Op::Emit { .. } => return None,
+        Op::Note { note } => {
+            use Instruction::{End, Retry, Take};
+            let (Take(number) | Retry(number, ..) | End(number, _)) = Instruction::of(note)? else {
+                return None;
+            };
+            return planned(kb, number).is_none().then(conflict);
+        }
+    };
+    (written == (PLANNED, 6)).then_some(Refusal::Malformed)
+}
+
+/// Refuses to trade an entry that is gone, or that is no schedule of the space or of an agent's rebuild.
+pub(super) fn check_trades(kb: &Kb, agent: &str, trades: &[Trade]) -> Option<Refusal> {
+    let held = Held::Schedules.owner(agent);
+    trades.iter().find_map(|trade| {
+        let Some(stored) = planned(kb, trade.number) else { return Some(conflict()) };
+        let is_schedule =
+            Head::of(&stored).is_some_and(|it| [SCHEDULES, &held].contains(&it.owner));
+        (!is_schedule).then_some(Refusal::Malformed)
+    })
+}
+
+/// Whether an agent has yet to handle a result, as far as its cursors and dead letters tell.
+fn awaits(agents: &Agents, agent: &str, ended: Ended) -> bool {
+    match agents.has_letter(agent, ended.at) {
+        true => ended.has_succeeded,
+        false => agents.cursor_of(agent).is_some_and(|cursor| cursor <= ended.at),
     }
 }
 
@@ -223,4 +279,36 @@ fn instruction(op: &Op) -> Option<Instruction<'_>> {
 
 fn conflict() -> Refusal {
     Refusal::Conflict(vec![key::whole(&predicate()).0])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agenda::{Entry, ONCE, taken};
+
+    #[test]
+    fn the_index_and_the_stored_entries_change_together() {
+        let (mut keeper, mut facts) = (AgendaKeeper::default(), FactStore::default());
+        let follow = |keeper: &mut AgendaKeeper, facts: &mut FactStore, note: Term| {
+            let note = note.encode().unwrap().into();
+            keeper.follow_note(facts, &Agents::default(), Position::default(), &note);
+        };
+        let key = Term::atom("tick");
+        for due in [10, 20] {
+            let note = Entry::schedule(key.clone(), due, Term::atom(ONCE)).note();
+            follow(&mut keeper, &mut facts, note);
+        }
+        let [(number, _)] = Vec::from_iter(entries(facts.kb()))[..] else {
+            panic!("the second schedule replaces the first")
+        };
+        let key = key.encode().unwrap();
+        assert_eq!(keeper.index().number_of(SCHEDULES, &key), Some(number));
+        assert_eq!(AgendaKeeper::of(facts.kb()).index().summaries(), keeper.index().summaries());
+
+        let take = Op::Note { note: taken(number).encode().unwrap().into() };
+        assert_eq!(check(facts.kb(), &take), None);
+        follow(&mut keeper, &mut facts, taken(number));
+        assert_eq!(keeper.index().number_of(SCHEDULES, &key), None);
+        assert_eq!(check(facts.kb(), &take), Some(conflict()));
+    }
 }

@@ -9,7 +9,7 @@ pub const MAX_TOTAL_ANSWER_BYTES: usize = 8 << 20;
 const OVERHEAD: usize = 128;
 
 /// The index at which a transaction was committed, its session, and its number there.
-type Place = (u64, u64, u64);
+pub(super) type Place = (u64, u64, u64);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Answers {

@@ -1,6 +1,5 @@
 //! The hash chain. The hash at an index covers all commands up to there, and their times.
 
-use super::State;
 use crate::command::Command;
 
 /// The size of the hashed data before a command: the previous hash, the index and the time.
@@ -31,13 +30,6 @@ impl Chain {
         self.index += 1;
         self.time = time_after(self.time, time, command);
         self.hash = link(&self.hash, self.index, self.time, command);
-    }
-}
-
-impl State {
-    /// The chain up to the last command applied.
-    pub fn place(&self) -> Chain {
-        Chain { index: self.index, time: self.time, hash: self.chain }
     }
 }
 

@@ -1,99 +1,47 @@
-//! An agent handles its history again, and takes the place of the one before.
+//! An agent that has handled its history again takes the place of the one before. That changes the facts, the agenda and the
+//! agents at once, so each part is asked before any is changed.
 
-use super::outcome::{Outcome, Refusal};
-use super::{Agent, State};
+use super::outcome::{Outcome, Refusal, bound};
+use super::{State, agenda, guards, records};
 use crate::agenda::Trade;
-use crate::command::{Exchange, Op, Rewind, Transaction, partition_name};
+use crate::command::{Exchange, Op};
 use crate::kb::{Indicator, Position};
-use crate::level::Level;
-use crate::migration::applied;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
 impl State {
-    pub(super) fn rewind(&mut self, rewind: &Rewind) -> Outcome {
-        let Rewind { agent: name, epoch, seq, from, to } = rewind;
-        // A cursor that does not move is checked as that of a transaction.
-        if let Some(outcome) = self.check_agent(name, *epoch, *seq, *from, *from) {
-            return outcome;
-        }
-        if to > from {
-            return self.refused(Refusal::Malformed);
-        }
-        let outcome = Outcome::Committed(self.index);
-        // Those of a new agent, which have not begun.
-        for n in 1..self.parts_of(name).count() as u32 {
-            self.agents.entry(partition_name(name, n)).and_modify(|it| it.cursor = *to);
-        }
-        if let Some(agent) = self.agents.get_mut(name) {
-            agent.cursor = *to;
-            agent.last = Some((*seq, outcome.clone()));
-        }
-        outcome
-    }
-
     pub(super) fn exchange(&mut self, exchange: &Exchange) -> Outcome {
         if exchange.is_migration() && exchange.checked.is_some() {
             let migrated = self.migrate(exchange);
-            return migrated
-                .map_or_else(|why| self.refused(why), |()| Outcome::Committed(self.index));
+            return migrated.map_or_else(|why| self.refused(why), |()| self.committed());
         }
-        let Exchange { agent, with, .. } = exchange;
-        let of = |(name, _): &(String, u64)| self.agents.get(name).cloned();
-        let (Some(one), Some(other)) = (of(agent), of(with)) else {
-            return self.refused(Refusal::StaleEpoch);
-        };
-        // An earlier copy of this command began both epochs.
-        if one.epoch == other.epoch && (one.claimed_after, other.claimed_after) == (agent.1, with.1)
-        {
-            return Outcome::Committed(one.epoch);
+        let (index, time, level) = (self.index(), self.time(), self.level());
+        if let Some(outcome) = self.agents.check_swap(exchange, level, index) {
+            return outcome;
         }
-        if (one.epoch, other.epoch) != (agent.1, with.1) || agent.0 == with.0 {
-            return self.refused(Refusal::StaleEpoch);
-        }
-        // Partitions that have ended leave only cursors, and the rebuild's takes the place of all of them.
-        let has_partitions = match self.level() >= Level::THIRD {
-            true => one.partitioning.layout.count > 0,
-            false => self.is_partitioned(&agent.0),
-        };
-        if has_partitions || self.is_partitioned(&with.0) {
-            return self.refused(Refusal::Malformed);
-        }
+        let (agent, _) = &exchange.agent;
         let notes = || {
             exchange
                 .notes()
                 .filter_map(|op| if let Op::Note { note } = op { Some(note) } else { None })
         };
         let trades: Vec<Trade> = notes().flat_map(|note| Trade::all_in(note)).collect();
-        let stale = exchange.notes().find_map(|op| self.check_records(op));
-        if let Some(why) = stale.or_else(|| self.check_trades(&agent.0, &trades)) {
+        let stale = exchange
+            .notes()
+            .find_map(|op| records::check(&mut self.facts, &self.agents, level, op));
+        if let Some(why) = stale.or_else(|| agenda::check_trades(self.kb(), agent, &trades)) {
             return self.refused(why);
         }
         if let Err(why) = self.exchange_facts(exchange) {
             return self.refused(why);
         }
-        self.trade_schedules(&agent.0, &trades);
+        self.agenda.trade_schedules(&mut self.facts, agent, &trades, index);
         for (n, note) in (0..).zip(notes()) {
-            self.follow_record(Position { index: self.index, n }, &Bytes::copy_from_slice(note));
+            let (id, note) = (Position { index, n }, Bytes::copy_from_slice(note));
+            records::follow(&mut self.facts, level, time, id, &note);
         }
-        for ((name, epoch), own, new) in [(agent, &one, &other), (with, &other, &one)] {
-            let taken = Agent {
-                // Otherwise a standby would take over with the program from before.
-                holder: own.holder.clone(),
-                epoch: self.index,
-                claimed_after: *epoch,
-                mode: own.mode,
-                program: new.program,
-                // The names of its predicates stay.
-                declared: own.declared.clone(),
-                cursor: new.cursor,
-                last: None,
-                letters: new.letters.clone(),
-                partitioning: Default::default(),
-            };
-            self.agents.insert(name.clone(), taken);
-        }
-        Outcome::Committed(self.index)
+        self.agents.swap(exchange, index);
+        self.committed()
     }
 
     /// A second copy has read too long ago.
@@ -103,19 +51,6 @@ impl State {
             return Err(Refusal::StaleEpoch);
         }
         self.exchange_facts(exchange)
-    }
-
-    /// Refuses a transaction that has run before a migration of what it writes, even if it has read nothing.
-    pub(super) fn check_migrated(&self, transaction: &Transaction) -> Option<Refusal> {
-        let version = transaction.version;
-        if self.level() < Level::SECOND || !(1..self.key_versions.floor()).contains(&version) {
-            return None;
-        }
-        let written: BTreeSet<_> = transaction.ops.iter().filter_map(Op::written).collect();
-        let mut marks = written
-            .into_iter()
-            .flat_map(|(name, arity)| applied(&self.kb, &Indicator::new(name, arity)));
-        marks.any(|(_, index)| version < index).then_some(Refusal::TooOld)
     }
 
     fn exchange_facts(&mut self, exchange: &Exchange) -> Result<(), Refusal> {
@@ -131,22 +66,23 @@ impl State {
         let written = exchange.checked.iter().flat_map(|it| &it.ops).filter_map(Op::written);
         let written = written.map(|(name, arity)| Indicator::new(name, arity));
         let all: Vec<_> = all.cloned().chain(invariants).chain(written).collect();
-        if !self.has_room_for(all.len(), all.into_iter()) {
-            return Err(Refusal::Full(super::bound::PREDICATES));
+        if !self.facts.has_room_for(all.len(), all.into_iter()) {
+            return Err(Refusal::Full(bound::PREDICATES));
         }
-        if let Some(why) = self.check_exchange(exchange) {
+        let level = self.level();
+        if let Some(why) =
+            guards::check_exchange(&mut self.facts, &mut self.conflicts, level, exchange)
+        {
             return Err(why);
         }
-        self.exchange_invariants(exchange);
+        for (n, op) in (0..).zip(guards::exchanged_invariants(self.kb(), exchange)) {
+            self.write(n, &op, &mut None);
+        }
         for (one, other) in predicates {
-            if let Some(job) = &mut self.snapshot {
-                job.complete(&self.kb, one);
-                job.complete(&self.kb, other);
-            }
-            self.kb.exchange(one, other);
+            self.facts.exchange(one, other);
         }
         // What was read of these predicates is another's now.
-        self.key_versions.raise_all(self.index);
+        self.conflicts.raise_all(self.index());
         Ok(())
     }
 }

@@ -1,13 +1,15 @@
 //! The encoding of a state except for facts and key versions, as items. They are the first ones of a snapshot, and are
 //! part of the digest. `commands.cddl` has the grammar.
 
-use super::agents::{Agent, DeadLetter, MAX_EARLIER_LAYOUTS, Partitioning};
-use super::membership::{write_member, write_removed, write_ticket};
+use super::agents::{Agent, Agents, DeadLetter, MAX_EARLIER_LAYOUTS, Partitioning};
+use super::conflicts::Conflicts;
+use super::membership::{write_member, write_removed};
 use super::sessions::Session;
+use super::tickets::write_ticket;
 use super::{Module, Outcome, Queued, State};
 use crate::command::{Layout, Mode, Reservation, codec};
 use crate::kb::key::Keyer;
-use crate::kb::{Indicator, MAX_ORDER};
+use crate::kb::{Indicator, Kb, MAX_ORDER};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -90,21 +92,25 @@ pub(super) fn encode_first(state: &State) -> Vec<Bytes> {
     if state.level() == Level::FIRST {
         w.array(11).uint(kind::HEAD);
     } else {
-        w.array(14).uint(kind::HEAD).uint(state.level().0.into()).uint(state.membership.raised_at);
-        state.membership.corrections.write(&mut w);
+        w.array(14)
+            .uint(kind::HEAD)
+            .uint(state.level().0.into())
+            .uint(state.membership.raised_at());
+        state.membership.corrections().write(&mut w);
     }
-    w.uint(state.index).uint(state.time).bytes(&state.chain);
-    w.uint(state.key_versions.floor()).uint(state.key_versions.dropped());
+    w.uint(state.index()).uint(state.time()).bytes(&state.chain());
+    let versions = state.conflicts.key_versions();
+    w.uint(versions.floor()).uint(versions.dropped());
     state.membership.write_head(&mut w);
     let mut all = vec![w.into_vec().into()];
     let mut items = ItemWriter::new(kind::PREDICATES, &mut all);
-    for (indicator, predicate) in state.kb.predicates() {
+    for (indicator, predicate) in state.kb().predicates() {
         let (w, (below, above)) = (items.entry(), predicate.ends());
         w.array(5).text(&indicator.name).uint(u64::from(indicator.arity)).int(below).int(above);
         w.array(predicate.declared().len());
         for &argument in predicate.declared() {
             let key = Keyer::new(indicator, argument).declared();
-            let since = state.declared_since.get(&key.0).copied().unwrap_or_default();
+            let since = state.conflicts.declared_since(key).unwrap_or_default();
             w.array(2).uint(u64::from(argument)).uint(since);
         }
     }
@@ -121,12 +127,12 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
     }
     drop(items);
     let mut items = ItemWriter::new(kind::AGENTS, &mut all);
-    for (name, agent) in &state.agents {
+    for (name, agent) in state.agents() {
         write_agent(items.entry(), name, agent);
     }
     drop(items);
     let mut items = ItemWriter::new(kind::LETTERS, &mut all);
-    for (name, agent) in &state.agents {
+    for (name, agent) in state.agents() {
         for (&position, letter) in &agent.letters {
             let w = items.entry().array(5 + usize::from(letter.time.is_some())).text(name);
             codec::write_position(w, position);
@@ -138,7 +144,7 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
     }
     drop(items);
     let mut items = ItemWriter::new(kind::MODULES, &mut all);
-    for (name, module) in &state.modules {
+    for (name, module) in state.modules() {
         let w = items.entry().array(4).text(name).text(&module.text);
         w.uint(module.index).uint(module.after);
     }
@@ -157,12 +163,12 @@ pub(super) fn encode(state: &State) -> Vec<Bytes> {
     }
     drop(items);
     let mut items = ItemWriter::new(kind::RESERVATIONS, &mut all);
-    for queued in &state.reservations {
+    for queued in state.reservations() {
         queued.reservation.write(items.entry().array(6).uint(queued.renewed));
     }
     drop(items);
     let mut items = ItemWriter::new(kind::ANSWERS, &mut all);
-    for (&(index, session, seq), answer) in state.sessions.answers.iter() {
+    for (&(index, session, seq), answer) in state.sessions.answers().iter() {
         items.entry().array(4).uint(index).uint(session).uint(seq).bytes(answer);
     }
     drop(items);
@@ -185,25 +191,25 @@ pub(super) fn read(
             }
             kind::AGENTS => {
                 let (name, agent) = read_agent(r)?;
-                state.agents.insert(name, agent).is_none()
+                state.agents.restore(name, agent)
             }
             kind::RESERVATIONS => {
                 r.array_of(6)?;
                 let (renewed, reservation) = (r.uint()?, Reservation::read(r)?.into());
-                state.reservations.push(Queued { reservation, renewed });
+                state.reservations.restore(Queued { reservation, renewed });
                 true
             }
             kind::ANSWERS => {
                 r.array_of(4)?;
                 let place = (r.uint()?, r.uint()?, r.uint()?);
-                state.sessions.answers.keep(place, Bytes::copy_from_slice(r.bytes()?))
+                state.sessions.restore_answer(place, Bytes::copy_from_slice(r.bytes()?))
             }
-            kind::LETTERS => read_letter(state, r, item)?,
+            kind::LETTERS => read_letter(&mut state.agents, r, item)?,
             kind::MODULES => {
                 r.array_of(4)?;
                 let (name, text) = (codec::read_name(r)?, r.text()?.to_owned());
                 let module = Module { text, index: r.uint()?, after: r.uint()? };
-                state.modules.insert(name, module).is_none()
+                state.modules.restore(name, module)
             }
             kind::MEMBERS => state.membership.restore_member(r)?,
             kind::TICKETS => state.membership.restore_ticket(r)?,
@@ -217,24 +223,29 @@ pub(super) fn read(
 }
 
 /// Reads an entry of [`kind::PREDICATES`], and defines the predicate with its ends and declared keys.
-pub(super) fn read_predicate(state: &mut State, r: &mut Reader<'_>) -> Result<Indicator, Error> {
+pub(super) fn read_predicate(
+    kb: &mut Kb,
+    conflicts: &mut Conflicts,
+    index: u64,
+    r: &mut Reader<'_>,
+) -> Result<Indicator, Error> {
     r.array_of(5)?;
     let indicator = Indicator::new(r.text()?, r.uint32()?);
     let (below, above) = (r.int()?, r.int()?);
     if !(-MAX_ORDER..0).contains(&below) || !(0..MAX_ORDER).contains(&above) {
         return Err(r.invalid("ends that no predicate can have"));
     }
-    if state.kb.predicate(&indicator).is_some() || state.kb.is_full_for(&indicator) {
+    if kb.predicate(&indicator).is_some() || kb.is_full_for(&indicator) {
         return Err(r.invalid("a predicate that is there already, or one too many"));
     }
-    state.kb.set_ends(&indicator, (below, above));
+    kb.set_ends(&indicator, (below, above));
     for _ in 0..r.array()? {
         r.array_of(2)?;
         let (argument, since) = (r.uint32()?, r.uint()?);
-        if since > state.index || !state.kb.declare_key(&indicator, argument) {
+        if since > index || !kb.declare_key(&indicator, argument) {
             return Err(r.invalid("a declared key that the predicate cannot have"));
         }
-        state.declared_since.insert(Keyer::new(&indicator, argument).declared().0, since);
+        conflicts.declare(Keyer::new(&indicator, argument).declared(), since);
     }
     Ok(indicator)
 }
@@ -339,10 +350,10 @@ fn read_agent(r: &mut Reader<'_>) -> Result<(String, Agent), Error> {
 }
 
 /// Returns whether the letter is new.
-fn read_letter(state: &mut State, r: &mut Reader<'_>, item: &Bytes) -> Result<bool, Error> {
+fn read_letter(agents: &mut Agents, r: &mut Reader<'_>, item: &Bytes) -> Result<bool, Error> {
     let len @ (5 | 6) = r.array()? else { return Err(r.invalid("a letter of another length")) };
     let name = codec::read_name(r)?;
-    let Some(agent) = state.agents.get_mut(&name) else {
+    let Some(letters) = agents.letters_to_restore(&name) else {
         return Err(r.invalid("a letter of an agent that is not there"));
     };
     let position = codec::read_position(r)?;
@@ -356,5 +367,5 @@ fn read_letter(state: &mut State, r: &mut Reader<'_>, item: &Bytes) -> Result<bo
         index: r.uint()?,
         time: (len == 6).then(|| r.uint()).transpose()?,
     };
-    Ok(agent.letters.insert(position, letter).is_none())
+    Ok(letters.insert(position, letter).is_none())
 }

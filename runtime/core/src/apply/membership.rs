@@ -1,10 +1,12 @@
 //! The members of a space, with the ids that the log assigns only once, and the tickets by which nodes join.
 //!
 //! The roles follow from [`Command::Configure`](crate::command::Command::Configure), which accompanies each change of
-//! Raft's members. During a change, only Raft's own list is exact.
+//! Raft's members. During a change, only Raft's own list is exact. The feature level of the space and the corrections of
+//! its time are published with the membership, and so are kept here too.
 
-use super::outcome::bound;
-use super::{Corrections, Outcome, Refusal, State};
+use super::corrections::Corrections;
+use super::outcome::{Outcome, Refusal, bound};
+use super::tickets::{Ticket, Tickets};
 use crate::command::MAX_ADMITTED;
 use crate::command::{Admit, Checkpoint, Configure, IssueTicket, Recover, Signature, codec};
 use crate::level::Level;
@@ -12,13 +14,9 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_term::cbor::{Error, Reader, Writer};
 
-/// The maximum number of open tickets.
-pub const MAX_TICKETS: usize = 1024;
 /// The maximum number of removed members that are remembered. When one is forgotten, all older commands to admit a node
 /// are refused.
 pub(super) const MAX_REMOVED: usize = 1024;
-/// The maximum number of used up and revoked tickets that are remembered. The ones that expire first are forgotten.
-const MAX_SPENT: usize = 1024;
 
 /// The number of a removed member's role in a snapshot.
 const REMOVED: u64 = 3;
@@ -48,19 +46,6 @@ pub struct Member {
     /// The index at which it was admitted.
     pub since: u64,
     /// Whether it never votes, and may not change the membership.
-    pub is_restricted: bool,
-}
-
-/// An open ticket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ticket {
-    /// The time at which it expires, in microseconds since 1970 (UTC).
-    pub until: u64,
-    /// The number of nodes that it may still admit.
-    pub uses: u32,
-    /// The index at which it was issued.
-    pub since: u64,
-    /// Whether the members that it admits are restricted.
     pub is_restricted: bool,
 }
 
@@ -97,11 +82,7 @@ pub struct Membership {
     forgotten: u64,
     /// The last assigned id.
     last: u64,
-    /// The open tickets, by the BLAKE3 hash of the secret.
-    tickets: BTreeMap<[u8; 32], Ticket>,
-    /// The used up and revoked tickets with the times at which they expire. Until then, a late copy of the command that
-    /// issued one must not open it again.
-    spent: BTreeMap<[u8; 32], u64>,
+    tickets: Tickets,
     /// The number of recoveries by hand.
     generation: u64,
     /// The last recovery by hand.
@@ -109,11 +90,11 @@ pub struct Membership {
     /// The last checkpoint.
     checkpoint: Option<Checkpoint>,
     /// The feature level that all members support, and the index at which the space got it.
-    pub(super) level: Level,
-    pub(super) raised_at: u64,
-    pub(super) corrections: Corrections,
+    level: Level,
+    raised_at: u64,
+    corrections: Corrections,
     /// The index of the last change of the membership since this state was restored.
-    pub(super) changed: u64,
+    changed: u64,
 }
 
 impl Membership {
@@ -124,25 +105,12 @@ impl Membership {
 
     /// The open tickets, by the BLAKE3 hashes of their secrets.
     pub fn tickets(&self) -> &BTreeMap<[u8; 32], Ticket> {
-        &self.tickets
+        self.tickets.open()
     }
 
     /// All known tickets. The closed ones have no uses left.
     pub(super) fn all_tickets(&self) -> BTreeMap<[u8; 32], Ticket> {
-        let ticket = |until| Ticket { until, uses: 0, since: 0, is_restricted: false };
-        let spent = self.spent.iter().map(|(&hash, &until)| (hash, ticket(until)));
-        self.tickets.iter().map(|(&hash, &ticket)| (hash, ticket)).chain(spent).collect()
-    }
-
-    fn spend(&mut self, hash: [u8; 32]) {
-        let Some(ticket) = self.tickets.remove(&hash) else { return };
-        self.spent.insert(hash, ticket.until);
-        if self.spent.len() > MAX_SPENT
-            && let Some(first) = self.spent.iter().min_by_key(|(_, until)| **until)
-        {
-            let first = *first.0;
-            self.spent.remove(&first);
-        }
+        self.tickets.all()
     }
 
     /// The removed members that are remembered.
@@ -187,7 +155,7 @@ impl Membership {
 
     /// Whether a ticket is remembered as used up or revoked.
     pub fn is_spent(&self, hash: &[u8; 32]) -> bool {
-        self.spent.contains_key(hash)
+        self.tickets.is_spent(hash)
     }
 
     fn remove(&mut self, id: u64, at: u64) {
@@ -238,6 +206,21 @@ impl Membership {
         self.changed
     }
 
+    /// The space's feature level.
+    pub fn level(&self) -> Level {
+        self.level
+    }
+
+    /// The index at which the space got its level.
+    pub(super) fn raised_at(&self) -> u64 {
+        self.raised_at
+    }
+
+    /// Where the time of the log was set back.
+    pub fn corrections(&self) -> &Corrections {
+        &self.corrections
+    }
+
     /// Whether a member never votes, and may not change the membership.
     pub fn is_restricted(&self, id: u64) -> bool {
         self.members.get(&id).is_some_and(|it| it.is_restricted)
@@ -279,7 +262,7 @@ impl Membership {
         let is_open = match &admit.ticket {
             // The founder needs no ticket, and neither does a member that has lost its log and joins again.
             None => self.last == 0 || self.may_rejoin(admit),
-            Some(hash) => self.tickets.get(hash).is_some_and(|t| t.uses > 0 && is_valid(t)),
+            Some(hash) => self.tickets().get(hash).is_some_and(|t| t.uses > 0 && is_valid(t)),
         };
         if !is_open {
             return Some(Refusal::NoTicket);
@@ -313,6 +296,11 @@ impl Membership {
             }
             Some(checkpoint) => checkpoint.write(w.array(5)),
         }
+    }
+
+    /// Sets what the head of a snapshot has above the first level.
+    pub(super) fn restore_level(&mut self, level: Level, raised_at: u64, corrections: Corrections) {
+        (self.level, self.raised_at, self.corrections) = (level, raised_at, corrections);
     }
 
     pub(super) fn read_head(&mut self, r: &mut Reader<'_>) -> Result<(), Error> {
@@ -368,29 +356,7 @@ impl Membership {
 
     /// Reads a ticket from a snapshot. Returns false if it already exists.
     pub(super) fn restore_ticket(&mut self, r: &mut Reader<'_>) -> Result<bool, Error> {
-        let items @ (4 | 5) = r.array()? else {
-            return Err(r.invalid("a ticket of another length"));
-        };
-        let hash = r.fixed()?;
-        let ticket = Ticket {
-            until: r.uint()?,
-            uses: r.uint32()?,
-            since: r.uint()?,
-            is_restricted: codec::read_flag(r, items == 5)?,
-        };
-        let is_known = self.tickets.contains_key(&hash) || self.spent.contains_key(&hash);
-        let (len, bound) = match ticket.uses {
-            0 => (self.spent.len(), MAX_SPENT),
-            _ => (self.tickets.len(), MAX_TICKETS),
-        };
-        if len >= bound {
-            return Err(r.invalid("one ticket too many"));
-        }
-        match ticket.uses {
-            0 => drop(self.spent.insert(hash, ticket.until)),
-            _ => drop(self.tickets.insert(hash, ticket)),
-        }
-        Ok(!is_known)
+        self.tickets.restore(r)
     }
 }
 
@@ -413,141 +379,125 @@ pub(super) fn write_removed(w: &mut Writer, id: u64, removed: &Removed) {
     w.uint(REMOVED).uint(removed.at);
 }
 
-pub(super) fn write_ticket(w: &mut Writer, hash: &[u8; 32], ticket: Ticket) {
-    w.array(4 + usize::from(ticket.is_restricted))
-        .bytes(hash)
-        .uint(ticket.until)
-        .uint(u64::from(ticket.uses))
-        .uint(ticket.since);
-    codec::write_flag(w, ticket.is_restricted);
-}
-
-impl State {
-    /// The members and tickets of the space.
-    pub fn membership(&self) -> &Membership {
-        &self.membership
-    }
-
-    pub(super) fn admit(&mut self, admit: Admit) -> Outcome {
-        if let Some((_, member)) = self.membership.joined(&admit.peer, &admit.nonce) {
+/// The commands. `index` and `time` are those of the command.
+impl Membership {
+    pub(super) fn admit(&mut self, admit: Admit, index: u64, time: u64) -> Outcome {
+        if let Some((_, member)) = self.joined(&admit.peer, &admit.nonce) {
             return Outcome::Committed(member.since);
         }
-        if let Some(why) = self.membership.check_admission(&admit, self.time) {
-            return self.refused(why);
+        if let Some(why) = self.check_admission(&admit, time) {
+            return Outcome::Refused(index, why);
         }
-        let membership = &mut self.membership;
         let is_restricted = match &admit.ticket {
-            Some(hash) => membership.tickets.get(hash).is_some_and(|it| it.is_restricted),
-            None => membership.of_peer(&admit.peer).is_some_and(|(_, it)| it.is_restricted),
+            Some(hash) => self.tickets().get(hash).is_some_and(|it| it.is_restricted),
+            None => self.of_peer(&admit.peer).is_some_and(|(_, it)| it.is_restricted),
         };
-        if let Some(hash) = admit.ticket
-            && let Some(ticket) = membership.tickets.get_mut(&hash)
-        {
-            ticket.uses -= 1;
-            if ticket.uses == 0 {
-                membership.spend(hash);
-            }
+        if let Some(hash) = admit.ticket {
+            self.tickets.use_once(hash);
         }
-        let is_founder = membership.last == 0 && admit.ticket.is_none();
-        membership.last += 1;
-        membership.changed = self.index;
+        let is_founder = self.last == 0 && admit.ticket.is_none();
+        self.last += 1;
+        self.changed = index;
         let part = if is_founder { MemberRole::Voter } else { MemberRole::Admitted };
         let Admit { peer, node, nonce, ticket: _, after: _ } = admit;
-        let member = Member { peer, node, nonce, part, since: self.index, is_restricted };
-        membership.members.insert(membership.last, member);
-        Outcome::Committed(self.index)
+        let member = Member { peer, node, nonce, part, since: index, is_restricted };
+        self.members.insert(self.last, member);
+        Outcome::Committed(index)
     }
 
-    pub(super) fn issue_ticket(&mut self, issue: &IssueTicket) -> Outcome {
-        let (membership, time) = (&mut self.membership, self.time);
+    pub(super) fn issue_ticket(&mut self, issue: &IssueTicket, index: u64, time: u64) -> Outcome {
         // A ticket that has expired when it is issued shows that the log's time is ahead.
-        let is_ahead = membership.level > Level::FIRST && issue.until < time;
+        let is_ahead = self.level > Level::FIRST && issue.until < time;
         if !is_ahead {
-            membership.tickets.retain(|_, ticket| time <= ticket.until);
-            membership.spent.retain(|_, until| time <= *until);
+            self.tickets.expire(time);
         }
-        let tickets = &mut membership.tickets;
-        if tickets.len() >= MAX_TICKETS && !tickets.contains_key(&issue.hash) {
-            return self.refused(Refusal::Full(bound::TICKETS));
+        if let Err(why) = self.tickets.issue(issue, index) {
+            return Outcome::Refused(index, why);
         }
-        // A late copy must not restore uses, or open a closed ticket.
-        let is_open = tickets.contains_key(&issue.hash);
-        if !is_open && membership.spent.get(&issue.hash) != Some(&issue.until) {
-            membership.spent.remove(&issue.hash);
-            let (until, uses, since) = (issue.until, issue.uses, self.index);
-            tickets.insert(
-                issue.hash,
-                Ticket { until, uses, since, is_restricted: issue.is_restricted },
-            );
-            if issue.uses == 0 {
-                membership.spend(issue.hash);
-            }
-        }
-        membership.changed = self.index;
-        Outcome::Committed(self.index)
+        self.changed = index;
+        Outcome::Committed(index)
     }
 
-    pub(super) fn revoke_tickets(&mut self, hashes: &[[u8; 32]], after: u64) -> Outcome {
-        let known = self.membership.tickets.iter().filter(|(_, ticket)| ticket.since <= after);
-        let is_named = |hash: &[u8; 32]| hashes.is_empty() || hashes.contains(hash);
-        let named: Vec<[u8; 32]> = known.map(|(hash, _)| *hash).filter(is_named).collect();
-        named.into_iter().for_each(|hash| self.membership.spend(hash));
-        self.membership.changed = self.index;
-        Outcome::Committed(self.index)
+    pub(super) fn revoke_tickets(
+        &mut self,
+        hashes: &[[u8; 32]],
+        after: u64,
+        index: u64,
+    ) -> Outcome {
+        self.tickets.revoke(hashes, after);
+        self.changed = index;
+        Outcome::Committed(index)
     }
 
-    pub(super) fn configure(&mut self, configure: &Configure) -> Outcome {
-        self.membership.changed = self.index;
+    pub(super) fn configure(&mut self, configure: &Configure, index: u64) -> Outcome {
+        self.changed = index;
         for &id in &configure.removed {
-            self.membership.remove(id, self.index);
+            self.remove(id, index);
         }
-        for (id, member) in &mut self.membership.members {
+        for (id, member) in &mut self.members {
             if configure.voters.contains(id) {
                 member.part = MemberRole::Voter;
             } else if configure.learners.contains(id) {
                 member.part = MemberRole::Learner;
             }
         }
-        Outcome::Committed(self.index)
+        Outcome::Committed(index)
     }
 
     /// Makes one voter the only member. The others can only join again. It remains a member even if a previously
     /// uncommitted entry of its log has removed it.
-    pub(super) fn recover(&mut self, recover: &Recover) -> Outcome {
-        if recover.generation <= self.membership.generation {
-            return self.refused(Refusal::Malformed);
+    pub(super) fn recover(&mut self, recover: &Recover, index: u64, time: u64) -> Outcome {
+        if recover.generation <= self.generation {
+            return Outcome::Refused(index, Refusal::Malformed);
         }
-        (self.membership.generation, self.membership.changed) = (recover.generation, self.index);
-        self.membership.recovery = Some(Recovery {
-            index: self.index,
-            time: self.time,
+        (self.generation, self.changed) = (recover.generation, index);
+        self.recovery = Some(Recovery {
+            index,
+            time,
             node: recover.node.clone(),
             dropped: recover.dropped.values().cloned().collect(),
         });
-        let all: Vec<u64> = self.membership.members.keys().copied().collect();
+        let all: Vec<u64> = self.members.keys().copied().collect();
         for id in all.into_iter().filter(|&id| id != recover.voter) {
-            self.membership.remove(id, self.index);
+            self.remove(id, index);
         }
-        let since = self.index;
-        if !self.membership.members.contains_key(&recover.voter)
-            && let Some(removed) = self.membership.removed.remove(&recover.voter)
+        let since = index;
+        if !self.members.contains_key(&recover.voter)
+            && let Some(removed) = self.removed.remove(&recover.voter)
         {
             let Removed { peer, node, nonce, at: _ } = removed;
             let member =
                 Member { peer, node, nonce, part: MemberRole::Voter, since, is_restricted: false };
-            self.membership.members.insert(recover.voter, member);
+            self.members.insert(recover.voter, member);
         }
-        for member in self.membership.members.values_mut() {
+        for member in self.members.values_mut() {
             member.part = MemberRole::Voter;
         }
-        Outcome::Committed(self.index)
+        Outcome::Committed(index)
     }
 
-    pub(super) fn record_checkpoint(&mut self, checkpoint: Checkpoint) -> Outcome {
-        if !self.membership.accepts(&checkpoint, self.index) {
-            return self.refused(Refusal::Malformed);
+    pub(super) fn record_checkpoint(&mut self, checkpoint: Checkpoint, index: u64) -> Outcome {
+        if !self.accepts(&checkpoint, index) {
+            return Outcome::Refused(index, Refusal::Malformed);
         }
-        (self.membership.checkpoint, self.membership.changed) = (Some(checkpoint), self.index);
-        Outcome::Committed(self.index)
+        (self.checkpoint, self.changed) = (Some(checkpoint), index);
+        Outcome::Committed(index)
+    }
+
+    pub(super) fn raise(&mut self, level: Level, last_id: u64, index: u64) -> Outcome {
+        if level > self.level {
+            if last_id != self.last || level.supported().is_err() {
+                return Outcome::Refused(index, Refusal::Malformed);
+            }
+            self.level = level;
+            (self.raised_at, self.changed) = (index, index);
+        }
+        Outcome::Committed(self.raised_at)
+    }
+
+    pub(super) fn correct_time(&mut self, index: u64, time: u64) -> Outcome {
+        self.corrections.add(index, time);
+        self.changed = index;
+        Outcome::Committed(index)
     }
 }

@@ -1,7 +1,8 @@
 //! States that pack their own facts. A reader of the log has a state of its own, which may grow as large as that of the space.
+//! So it counts the memory of new facts, and moves them into tables when that is large. The caller reports each new fact, and
+//! asks after each command whether packing is due.
 
-use super::State;
-use crate::kb::{LOOSE_BYTES, Packing, Table};
+use crate::kb::{FACT_OVERHEAD, Kb, LOOSE_BYTES, Packing, Table};
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -14,32 +15,35 @@ pub trait TableStore: Debug + Send + Sync {
     fn write(&self, packing: &Packing) -> Option<Arc<Table>>;
 }
 
-impl State {
-    /// Has applying a command write tables now and then, which blocks.
-    pub fn pack_into(&mut self, store: Arc<dyn TableStore>) {
-        (self.table_store, self.asserted_bytes) = (Some(store), 0);
+/// Where a state packs its facts by itself, and the memory of those that it has asserted since.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Packer {
+    store: Option<Arc<dyn TableStore>>,
+    asserted_bytes: usize,
+}
+
+impl Packer {
+    pub(super) fn new(store: Arc<dyn TableStore>) -> Self {
+        Self { store: Some(store), asserted_bytes: 0 }
     }
 
-    /// Writes the tables that are due, as far as its store takes them.
-    pub fn pack(&mut self) {
+    pub(super) fn count(&mut self, fact: &[u8]) {
+        self.asserted_bytes += FACT_OVERHEAD + fact.len();
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        self.asserted_bytes >= DISTANCE
+    }
+
+    /// Writes the tables that are due at an index, as far as the store takes them.
+    pub(super) fn pack(&mut self, kb: &mut Kb, index: u64) {
         self.asserted_bytes = 0;
-        let Some(store) = &self.table_store else { return };
-        while let due @ [_, ..] = &*self.kb.packings(self.index, LOOSE_BYTES, 0) {
+        let Some(store) = &self.store else { return };
+        while let due @ [_, ..] = &*kb.packings(index, LOOSE_BYTES, 0) {
             for packing in due {
                 let Some(table) = store.write(packing) else { return };
-                self.kb.adopt(packing, table);
+                kb.adopt(packing, table);
             }
         }
-    }
-
-    pub(super) fn pack_if_due(&mut self) {
-        if self.asserted_bytes >= DISTANCE {
-            self.pack();
-        }
-    }
-
-    /// See [`Kb::adopt`](crate::kb::Kb::adopt).
-    pub fn adopt(&mut self, packing: &Packing, table: Arc<Table>) {
-        self.kb.adopt(packing, table);
     }
 }

@@ -1,7 +1,7 @@
 //! Reading the facts that match a goal directly from a state, without an engine.
 
-use super::State;
-use crate::kb::{Indicator, Pattern, Plan, Predicate};
+use super::fact_store::FactStore;
+use crate::kb::{Indicator, Kb, Pattern, Plan, Predicate};
 use crate::similar::similar;
 use crate::subject::{Opened, Subjects};
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use synod_term::{MAX_ARITY, Term, TermError};
 pub const MAX_SCANNED_FACTS: usize = 16_384;
 /// The number of facts that are checked at a time.
 const CHUNK: usize = 256;
-/// The most facts, and the most bytes, that [`State::read_quickly`] checks.
+/// The most facts, and the most bytes, that [`Goal::read_quickly`] checks.
 const QUICK_FACTS: usize = 16;
 const QUICK_BYTES: usize = 64 << 10;
 
@@ -140,7 +140,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// Takes the next facts that match, within the limits of [`State::read`]. `subjects` are the keys of this moment, so
+    /// Takes the next facts that match, within the limits of [`State::read`](super::State::read). `subjects` are the keys of this moment, so
     /// that a subject which was forgotten since the selection is left out.
     pub fn take(&mut self, subjects: Arc<Subjects>, max_facts: usize, max_bytes: usize) -> Facts {
         self.goal.subjects = self.goal.subjects.take().and(Some(subjects));
@@ -179,26 +179,24 @@ fn all_of(indicator: &Term) -> Option<Term> {
     }
 }
 
-impl State {
-    /// Returns the facts that match a goal: at most `max_facts`, and at most `max_bytes` except for the first one. The
-    /// first read of a predicate creates its indexes, which are kept.
-    ///
-    /// # Errors
-    /// If more than [`MAX_SCANNED_FACTS`] facts would have to be checked.
-    pub fn read(
-        &mut self,
-        goal: &Goal,
+/// Reads of the facts of a state, whose index is `index`.
+impl Goal {
+    /// See [`State::read`](super::State::read).
+    pub(super) fn read(
+        &self,
+        facts: &mut FactStore,
+        index: u64,
         max_facts: usize,
         max_bytes: usize,
     ) -> Result<Facts, ReadError> {
-        let (mut found, lookup) = self.look_up(goal);
+        let (mut found, lookup) = self.look_up(facts, index);
         let Some((predicate, plan)) = lookup else { return Ok(found) };
         let (mut after, mut checked, mut bytes) = (None, 0, 0);
         loop {
             let chunk = predicate.find(&plan, after, CHUNK);
             for (order, fact) in &chunk {
                 after = Some(*order);
-                let Some(fact) = goal.matching(fact) else { continue };
+                let Some(fact) = self.matching(fact) else { continue };
                 found.add(fact, &mut bytes, max_facts, max_bytes);
                 if found.more {
                     return Ok(found);
@@ -209,22 +207,27 @@ impl State {
             }
             checked += chunk.len();
             if checked >= MAX_SCANNED_FACTS {
-                return Err(ReadError::Scan(goal.indicator.clone()));
+                return Err(ReadError::Scan(self.indicator.clone()));
             }
         }
     }
 
-    /// As [`State::read`], if an index that is there leads to a few small facts. So it takes microseconds.
-    pub fn read_quickly(&self, goal: &Goal, max_facts: usize, max_bytes: usize) -> Option<Facts> {
-        let predicate = self.kb.predicate(&goal.indicator)?;
-        let candidates = predicate.find(&predicate.prepared(&goal.encoded)?, None, QUICK_FACTS + 1);
+    /// As [`Self::read`], if an index that is there leads to a few small facts. So it takes microseconds.
+    pub(super) fn read_quickly(
+        &self,
+        kb: &Kb,
+        index: u64,
+        max_facts: usize,
+        max_bytes: usize,
+    ) -> Option<Facts> {
+        let predicate = kb.predicate(&self.indicator)?;
+        let candidates = predicate.find(&predicate.prepared(&self.encoded)?, None, QUICK_FACTS + 1);
         let size: usize = candidates.iter().map(|(_, fact)| fact.len()).sum();
         if candidates.len() > QUICK_FACTS || size > QUICK_BYTES {
             return None;
         }
-        let (mut found, mut bytes) =
-            (Facts { index: self.index, is_known: true, ..Facts::default() }, 0);
-        for fact in candidates.iter().filter_map(|(_, fact)| goal.matching(fact)) {
+        let (mut found, mut bytes) = (Facts { index, is_known: true, ..Facts::default() }, 0);
+        for fact in candidates.iter().filter_map(|(_, fact)| self.matching(fact)) {
             found.add(fact, &mut bytes, max_facts, max_bytes);
             if found.more {
                 break;
@@ -233,27 +236,29 @@ impl State {
         Some(found)
     }
 
-    /// Selects all facts that may match a goal, however many they are.
-    pub fn select(&mut self, goal: Goal) -> Selection {
-        let (empty, lookup) = self.look_up(&goal);
+    /// Selects all facts that may match, however many they are.
+    pub(super) fn select(self, facts: &mut FactStore, index: u64) -> Selection {
+        let (empty, lookup) = self.look_up(facts, index);
         let found =
             lookup.map(|(it, plan)| it.find(&plan, None, MAX_SCANNED_FACTS)).unwrap_or_default();
         let rest = lookup.zip(found.get(MAX_SCANNED_FACTS - 1));
         let rest = rest.map(|((predicate, plan), (order, _))| (predicate.clone(), plan, *order));
-        Selection { goal, candidates: found.into(), rest, empty }
+        Selection { goal: self, candidates: found.into(), rest, empty }
     }
 
     /// Returns a result without facts and, if the predicate is known, how to find them.
-    fn look_up(&mut self, goal: &Goal) -> (Facts, Option<(&Predicate, Plan)>) {
-        self.kb.index(&goal.indicator);
-        let plan = self.kb.prepare(&goal.indicator, &goal.encoded);
-        let predicate = self.kb.predicate(&goal.indicator);
-        let mut empty =
-            Facts { index: self.index, is_known: predicate.is_some(), ..Facts::default() };
+    fn look_up<'a>(
+        &self,
+        facts: &'a mut FactStore,
+        index: u64,
+    ) -> (Facts, Option<(&'a Predicate, Plan)>) {
+        let plan = facts.prepare(&self.indicator, &self.encoded);
+        let predicate = facts.kb().predicate(&self.indicator);
+        let mut empty = Facts { index, is_known: predicate.is_some(), ..Facts::default() };
         if !empty.is_known {
             let names =
-                self.kb.predicates().map(|(known, _)| (known.name.to_string(), known.arity));
-            let Indicator { name, arity } = &goal.indicator;
+                facts.kb().predicates().map(|(known, _)| (known.name.to_string(), known.arity));
+            let Indicator { name, arity } = &self.indicator;
             empty.similar = similar(name, *arity, &names.collect::<Vec<_>>());
         }
         (empty, predicate.map(|predicate| (predicate, plan)))

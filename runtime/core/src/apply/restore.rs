@@ -1,5 +1,7 @@
 //! Restoring a space's state from the items of a snapshot.
 
+use super::agenda::AgendaKeeper;
+use super::fact_store::FactStore;
 use super::items::{self, kind};
 use super::key_versions::{KeyVersions, MAX_KEY_VERSIONS};
 use super::{Chain, Corrections, State};
@@ -37,9 +39,11 @@ pub enum RestoreError {
 pub type Tables = BTreeMap<u64, Arc<Table>>;
 
 /// Restores a state, item by item.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Restore {
+    /// All but the facts, which it gets at the end.
     state: State,
+    kb: Kb,
     /// The kind of the last item.
     kind: Option<u64>,
     /// The listed predicates with their facts.
@@ -57,6 +61,25 @@ pub struct Restore {
     digest: [u8; 32],
 }
 
+impl Default for Restore {
+    fn default() -> Self {
+        Self {
+            state: State::default(),
+            kb: Kb::unindexed(),
+            kind: None,
+            predicates: Vec::new(),
+            floor: 0,
+            dropped: 0,
+            key_versions: Vec::new(),
+            wanted: None,
+            subjects: None,
+            tables: None,
+            facts_digest: None,
+            digest: [0; 32],
+        }
+    }
+}
+
 impl Restore {
     /// Restores the whole state.
     pub fn whole() -> Self {
@@ -65,8 +88,7 @@ impl Restore {
 
     /// Restores only the facts of these predicates, for an engine's replica.
     pub fn replica(wanted: BTreeSet<Indicator>) -> Self {
-        let state = State { kb: Kb::replica(), ..State::default() };
-        Self { state, wanted: Some(wanted), ..Self::default() }
+        Self { kb: Kb::replica(), wanted: Some(wanted), ..Self::default() }
     }
 
     /// Opens sealed facts, and leaves out those of forgotten subjects.
@@ -96,7 +118,7 @@ impl Restore {
         let table = self.tables.as_ref().and_then(|tables| tables.get(&file));
         let layer = Layer::read(r, Arc::clone(table.ok_or(RestoreError::Missing("table"))?))?;
         let Some(subjects) = &self.subjects else {
-            self.state.kb.define(indicator).add_layer(layer);
+            self.kb.define(indicator).add_layer(layer);
             return Ok(());
         };
         for (order, slot) in
@@ -105,7 +127,7 @@ impl Restore {
             let Fact { id, bytes } = layer.fact(slot);
             facts.extend(subjects.open(&bytes).of(&bytes).map(|bytes| (order, Fact { id, bytes })));
             if facts.len() >= BULK_FACTS {
-                self.state.kb.insert_all(indicator, std::mem::take(facts));
+                self.kb.insert_all(indicator, std::mem::take(facts));
             }
         }
         Ok(())
@@ -131,8 +153,9 @@ impl Restore {
         match kind {
             kind::HEAD => self.head(entries, &mut r)?,
             kind::PREDICATES => {
+                let (index, conflicts) = (self.state.index(), &mut self.state.conflicts);
                 for _ in 0..entries {
-                    let indicator = items::read_predicate(&mut self.state, &mut r)?;
+                    let indicator = items::read_predicate(&mut self.kb, conflicts, index, &mut r)?;
                     self.predicates.push((indicator, Vec::new()));
                 }
             }
@@ -171,14 +194,13 @@ impl Restore {
 
     fn head(&mut self, entries: usize, r: &mut Reader<'_>) -> Result<(), RestoreError> {
         if entries != 10 {
-            let membership = &mut self.state.membership;
-            membership.level = Level(r.uint32()?).supported()?;
-            if entries != 13 || membership.level <= Level::FIRST {
+            let level = Level(r.uint32()?).supported()?;
+            if entries != 13 || level <= Level::FIRST {
                 return Err(r.invalid("a head of another length").into());
             }
-            (membership.raised_at, membership.corrections) = (r.uint()?, Corrections::read(r)?);
+            self.state.membership.restore_level(level, r.uint()?, Corrections::read(r)?);
         }
-        (self.state.index, self.state.time, self.state.chain) = (r.uint()?, r.uint()?, r.fixed()?);
+        self.state.place = Chain { index: r.uint()?, time: r.uint()?, hash: r.fixed()? };
         (self.floor, self.dropped) = (r.uint()?, r.uint()?);
         Ok(self.state.membership.read_head(r)?)
     }
@@ -194,7 +216,7 @@ impl Restore {
         if self.wanted.as_ref().is_some_and(|wanted| !wanted.contains(indicator)) {
             return Ok(());
         }
-        let ends = self.state.kb.predicate(indicator).map(|predicate| predicate.ends());
+        let ends = self.kb.predicate(indicator).map(|predicate| predicate.ends());
         let (below, above) = ends.ok_or(RestoreError::Predicate)?;
         for _ in 1..entries {
             r.array_of(4)?;
@@ -219,7 +241,7 @@ impl Restore {
             facts.push((order, Fact { id, bytes }));
         }
         if facts.len() >= BULK_FACTS {
-            self.state.kb.insert_all(indicator, std::mem::take(facts));
+            self.kb.insert_all(indicator, std::mem::take(facts));
         }
         Ok(r.end()?)
     }
@@ -231,18 +253,19 @@ impl Restore {
             Some(kind::END) => {}
             Some(_) => return Err(RestoreError::Missing("end")),
         }
-        let mut state = self.state;
+        let (mut state, mut kb) = (self.state, self.kb);
         for (indicator, facts) in self.predicates {
-            let len = facts.len() + state.kb.define(&indicator).len();
-            state.kb.insert_all(&indicator, facts);
-            if state.kb.predicate(&indicator).is_none_or(|predicate| predicate.len() != len) {
+            let len = facts.len() + kb.define(&indicator).len();
+            kb.insert_all(&indicator, facts);
+            if kb.predicate(&indicator).is_none_or(|predicate| predicate.len() != len) {
                 // Two facts have the same clause order.
                 return Err(RestoreError::Digest);
             }
         }
-        self.facts_digest.into_iter().for_each(|digest| state.kb.set_digest(digest));
-        state.index_agenda();
-        state.key_versions = KeyVersions::restore(self.floor, self.dropped, self.key_versions);
+        self.facts_digest.into_iter().for_each(|digest| kb.set_digest(digest));
+        state.agenda = AgendaKeeper::of(&kb);
+        state.facts = FactStore::new(kb);
+        state.conflicts.restore(KeyVersions::restore(self.floor, self.dropped, self.key_versions));
         if self.wanted.is_none() && state.digest() != self.digest {
             return Err(RestoreError::Digest);
         }

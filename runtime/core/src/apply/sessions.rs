@@ -1,7 +1,11 @@
-//! Client sessions, which ensure that a transaction happens once, however often it is sent.
+//! Client sessions, which ensure that a transaction happens once, however often it is sent. A client numbers its
+//! transactions, and its session keeps their outcomes until it acknowledges them. The caller asks [`Sessions::check`] before
+//! it applies a transaction, and tells [`Sessions::settle`] the outcome.
 
-use super::Outcome;
-use super::answers::Answers;
+use super::answers::{Answers, Place};
+use super::outcome::{Outcome, Refusal};
+use crate::command::ClientNumber;
+use bytes::Bytes;
 use std::collections::BTreeMap;
 
 /// The maximum number of open sessions. Opening another one closes the least recently used.
@@ -32,7 +36,7 @@ impl Session {
 }
 
 /// The result of checking the number of a transaction.
-pub(super) enum Admission {
+enum Admission {
     /// The transaction is new.
     New,
     /// It was applied before, with this outcome.
@@ -45,7 +49,7 @@ pub(super) enum Admission {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sessions {
     by_id: BTreeMap<u64, Session>,
-    pub(super) answers: Answers,
+    answers: Answers,
 }
 
 impl Sessions {
@@ -72,9 +76,50 @@ impl Sessions {
         self.by_id.get(&id).filter(|session| session.is_open(index))
     }
 
+    /// Returns the outcome of the transaction at `index` if it is not to be applied under these numbers, which may be the
+    /// recorded one of an earlier copy.
+    pub(super) fn check(&mut self, numbers: &[ClientNumber], index: u64) -> Option<Outcome> {
+        let refused = |why| Some(Outcome::Refused(index, why));
+        let mut earlier = Vec::new();
+        for &ClientNumber { id, seq, acked } in numbers {
+            match self.admit(id, index, seq, acked) {
+                None => return refused(Refusal::NoSession),
+                Some(Admission::OutOfWindow) => return refused(Refusal::OutOfWindow),
+                Some(Admission::Repeated(outcome)) => earlier.push(outcome),
+                Some(Admission::New) => {}
+            }
+        }
+        let first = earlier.first()?;
+        let is_copy = earlier.len() == numbers.len() && earlier.iter().all(|of| of == first);
+        // What some of them have done already cannot be told from what the others are to do.
+        if is_copy { Some(first.clone()) } else { refused(Refusal::OutOfWindow) }
+    }
+
+    /// Keeps the outcome of a transaction that has passed [`Self::check`], and an answer for each of its numbers.
+    pub(super) fn settle(
+        &mut self,
+        numbers: &[ClientNumber],
+        outcome: &Outcome,
+        answers: &[Bytes],
+    ) {
+        // A conflict is not recorded, so that a rerun of the goal may use the same number. A late copy of this command
+        // would conflict again, since key versions only increase and no retracted fact returns.
+        if !matches!(outcome, Outcome::Refused(_, Refusal::Conflict(_) | Refusal::TooOld)) {
+            for ClientNumber { id, seq, .. } in numbers {
+                self.record(*id, *seq, outcome);
+            }
+        }
+        let Outcome::Committed(index) = *outcome else { return };
+        for (number, answer) in numbers.iter().zip(answers) {
+            if !answer.is_empty() {
+                self.answers.keep((index, number.id, number.seq), answer.clone());
+            }
+        }
+    }
+
     /// Checks the number of the transaction at `index`, and removes acknowledged outcomes. Returns `None` if the
     /// session is not open.
-    pub(super) fn admit(&mut self, id: u64, index: u64, seq: u64, acked: u64) -> Option<Admission> {
+    fn admit(&mut self, id: u64, index: u64, seq: u64, acked: u64) -> Option<Admission> {
         self.get(id, index)?;
         let session = self.by_id.get_mut(&id)?;
         session.used = index;
@@ -104,6 +149,14 @@ impl Sessions {
         }
     }
 
+    pub(super) fn answers(&self) -> &Answers {
+        &self.answers
+    }
+
+    pub(super) fn drop_answers(&mut self) {
+        self.answers = Answers::default();
+    }
+
     pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (&u64, &Session)> {
         self.by_id.iter()
     }
@@ -111,5 +164,40 @@ impl Sessions {
     /// Adds a session from a snapshot. Returns false if it already exists.
     pub(super) fn restore(&mut self, id: u64, session: Session) -> bool {
         self.by_id.insert(id, session).is_none()
+    }
+
+    /// Adds an answer from a snapshot. Returns false if it already exists.
+    pub(super) fn restore_answer(&mut self, place: Place, answer: Bytes) -> bool {
+        self.answers.keep(place, answer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_session() -> (Sessions, [ClientNumber; 2]) {
+        let mut sessions = Sessions::default();
+        let id = sessions.open(1, "client".into(), [0; 16]);
+        (sessions, [1, 2].map(|seq| ClientNumber { id, seq, acked: 0 }))
+    }
+
+    #[test]
+    fn a_number_is_free_again_after_a_conflict_and_not_after_a_commit() {
+        let (mut sessions, [number, _]) = with_session();
+        let answers = [Bytes::from_static(b"yes")];
+        sessions.settle(&[number], &Outcome::Refused(2, Refusal::Conflict(vec![7])), &answers);
+        assert_eq!(sessions.check(&[number], 3), None);
+        assert_eq!(sessions.answers().iter().count(), 0);
+        sessions.settle(&[number], &Outcome::Committed(3), &answers);
+        assert_eq!(sessions.check(&[number], 4), Some(Outcome::Committed(3)));
+        assert_eq!(sessions.answers().get((3, number.id, 1)), answers.first());
+    }
+
+    #[test]
+    fn a_transaction_with_a_used_and_a_new_number_is_refused() {
+        let (mut sessions, both) = with_session();
+        sessions.settle(&both[..1], &Outcome::Committed(2), &[]);
+        assert_eq!(sessions.check(&both, 3), Some(Outcome::Refused(3, Refusal::OutOfWindow)));
     }
 }

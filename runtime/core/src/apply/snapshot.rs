@@ -38,16 +38,16 @@ pub struct SnapshotJob {
 }
 
 impl SnapshotJob {
-    fn new(state: &State) -> Self {
+    pub(super) fn new(state: &State) -> Self {
         let first_items = items::encode(state);
         let digest = state.digest_with(&first_items);
         let mut end = Writer::new();
         end.array(2).uint(kind::END).bytes(&digest);
-        let predicates = state.kb.predicates();
+        let predicates = state.kb().predicates();
         Self {
-            index: state.index,
+            index: state.index(),
             first_items: first_items.into(),
-            key_versions: state.key_versions.entries(),
+            key_versions: state.conflicts.key_versions().entries(),
             predicates: predicates.map(|(i, predicate)| (i.clone(), predicate.ends())).collect(),
             at: 0,
             after: None,
@@ -60,7 +60,7 @@ impl SnapshotJob {
     /// Returns all items of a snapshot but its facts.
     pub(super) fn without_facts(state: &State) -> Vec<Bytes> {
         let mut job = Self { predicates: Vec::new(), ..Self::new(state) };
-        std::iter::from_fn(|| job.step(&state.kb)).collect()
+        std::iter::from_fn(|| job.step(state.kb())).collect()
     }
 
     /// The index of the state.
@@ -99,7 +99,7 @@ impl SnapshotJob {
     }
 
     /// Returns the next item, or `None` when the snapshot is complete.
-    fn step(&mut self, kb: &Kb) -> Option<Bytes> {
+    pub(super) fn step(&mut self, kb: &Kb) -> Option<Bytes> {
         if let Some(item) = self.first_items.pop_front() {
             return Some(item);
         }
@@ -168,27 +168,5 @@ impl FactsItem {
         w.array(2 + self.len).uint(kind::FACTS).uint(self.place as u64);
         w.raw(self.facts.as_slice());
         Some(w.into_vec().into())
-    }
-}
-
-impl State {
-    /// Begins a snapshot of the current state, and returns its index. This ends a snapshot in progress.
-    pub fn begin_snapshot(&mut self) -> u64 {
-        self.snapshot = Some(SnapshotJob::new(self));
-        self.index
-    }
-
-    /// Returns the next item of the snapshot in progress, or `None` if there is none or it is complete.
-    pub fn next_snapshot_item(&mut self) -> Option<Bytes> {
-        let item = self.snapshot.as_mut()?.step(&self.kb);
-        if item.is_none() {
-            self.snapshot = None;
-        }
-        item
-    }
-
-    /// Ends the snapshot in progress.
-    pub fn abandon_snapshot(&mut self) {
-        self.snapshot = None;
     }
 }

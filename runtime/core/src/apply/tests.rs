@@ -9,14 +9,16 @@ mod read;
 mod snapshots;
 mod tables;
 
+use super::key_versions::KeyVersions;
 use super::*;
 use crate::command::Draft;
-use crate::command::{Claim, Letter};
+use crate::command::{Claim, Letter, Op, Origin, Transaction};
 use crate::command::{Declaration, Mode};
-use crate::kb::End;
 use crate::kb::MAX_KEYS;
 use crate::kb::key::{self, Key};
+use crate::kb::{End, Fact, Indicator, Kb, MAX_PREDICATES, Position};
 use crate::transaction::View;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
 
 /// A state with an open session.
@@ -240,7 +242,7 @@ fn a_conflict_names_what_was_read_and_no_more_keys_than_the_bound() {
 #[test]
 fn what_read_below_the_floor_is_too_old_and_what_read_nothing_is_not() {
     let mut space = Space::new();
-    space.state.key_versions = KeyVersions::with_max_len(8);
+    space.state.conflicts.restore(KeyVersions::with_max_len(8));
     space.write(vec![assert(p(0, 0))]);
     let early = reading(&space.state, 0);
     let blind = Draft { version: early.version, reads: vec![], ops: vec![assert(p(7, 7))] };
@@ -249,7 +251,7 @@ fn what_read_below_the_floor_is_too_old_and_what_read_nothing_is_not() {
         assert!(matches!(space.write(vec![assert(p(key, 0))]), Outcome::Committed(_)));
     }
     // Each write changes two key versions, and eight are kept, so they cover the last four writes.
-    assert_eq!(space.state.key_versions.floor(), 2);
+    assert_eq!(space.state.conflicts.key_versions().floor(), 2);
     assert!(matches!(space.propose(early.clone()), Outcome::Committed(_)), "not below the floor");
     space.write(vec![assert(p(9, 0))]);
     let index = space.state.index() + 1;
@@ -260,7 +262,7 @@ fn what_read_below_the_floor_is_too_old_and_what_read_nothing_is_not() {
     let before = reading(&space.state, 0);
     space.write((20..40).map(|key| assert(p(key, 0))).collect());
     let after = reading(&space.state, 0);
-    assert_eq!(space.state.key_versions.floor(), space.state.index());
+    assert_eq!(space.state.conflicts.key_versions().floor(), space.state.index());
     let index = space.state.index() + 1;
     assert_eq!(space.propose(before), Outcome::Refused(index, Refusal::TooOld));
     assert!(matches!(space.propose(after), Outcome::Committed(_)));
@@ -340,7 +342,7 @@ fn the_bounds_of_predicates_and_keys_hold_for_one_command_and_for_many() {
             kb.define(&Indicator::new("filler", n as u32));
         }
     };
-    fill(&mut space.state.kb, 3);
+    fill(space.state.facts.kb_mut(), 3);
     let new = |n: usize| assert(encoded(&Term::atom(format!("new{n}"))));
     let index = space.state.index() + 1;
     let full = Refusal::Full("predicates");

@@ -1,51 +1,42 @@
-//! The commands of agents other than transactions: claims, letters and releases.
+//! The commands that begin and end epochs: claims, releases, and the swap of an agent with its rebuild.
 
-use crate::apply::outcome::bound;
-use crate::apply::{Agent, DeadLetter, Outcome, Refusal, State};
-use crate::command::{Claim, Declaration, Letter, split_name, whole_name};
-use crate::kb::key::Keyer;
-use crate::kb::{Indicator, MAX_KEYS, Position};
-use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use super::{Agent, Agents};
+use crate::apply::outcome::{Outcome, Refusal};
+use crate::command::{Claim, Declaration, Exchange, split_name};
+use crate::level::Level;
+use std::collections::BTreeMap;
 
-impl State {
-    pub(in crate::apply) fn claim(&mut self, claim: Claim) -> Outcome {
-        if let Some(agent) = self.agents.get(&claim.agent) {
+impl Agents {
+    /// Applies a claim. `declare` is called with its declarations once nothing else can refuse it.
+    pub(in crate::apply) fn claim(
+        &mut self,
+        claim: Claim,
+        index: u64,
+        declare: impl FnOnce(&[Declaration]) -> Result<(), Refusal>,
+    ) -> Outcome {
+        if let Some(agent) = self.by_name.get(&claim.agent) {
             if agent.is_claimed_by(&claim) {
                 return Outcome::Committed(agent.epoch);
             }
             if agent.epoch != claim.after {
-                return self.refused(Refusal::StaleEpoch);
+                return Outcome::Refused(index, Refusal::StaleEpoch);
             }
         } else if claim.after != 0 {
-            return self.refused(Refusal::StaleEpoch);
+            return Outcome::Refused(index, Refusal::StaleEpoch);
         }
         if split_name(&claim.agent).1 > 0 {
-            return self.claim_partition(claim);
+            return self.claim_partition(claim, index);
         }
-        let (partitioning, cursor) = match self.partitioning_after(&claim) {
+        let (partitioning, cursor) = match self.partitioning_after(&claim, index) {
             Ok(after) => after,
-            Err(why) => return self.refused(why),
+            Err(why) => return Outcome::Refused(index, why),
         };
-        let declared = claim.declared.iter().map(|declaration| declaration.predicate.clone());
-        if !self.has_room_for(claim.declared.len(), declared) {
-            return self.refused(Refusal::Full(bound::PREDICATES));
-        }
-        if !self.has_room_for_keys(&claim.declared) {
-            return self.refused(Refusal::Full(bound::KEYS));
-        }
-        for Declaration { predicate, keys } in &claim.declared {
-            self.kb.define(predicate);
-            for &argument in keys {
-                if self.kb.declare_key(predicate, argument) {
-                    let key = Keyer::new(predicate, argument).declared();
-                    self.declared_since.insert(key.0, self.index);
-                }
-            }
+        if let Err(why) = declare(&claim.declared) {
+            return Outcome::Refused(index, why);
         }
         let new = Agent {
             holder: Some(claim.node.clone()),
-            epoch: self.index,
+            epoch: index,
             claimed_after: claim.after,
             mode: claim.mode,
             program: claim.program,
@@ -58,78 +49,75 @@ impl State {
         if !new.partitioning.is_open {
             self.renew_partitions(&claim.agent, &new);
         }
-        match self.agents.get_mut(&claim.agent) {
+        match self.by_name.get_mut(&claim.agent) {
             Some(agent) => *agent = Agent { letters: std::mem::take(&mut agent.letters), ..new },
-            None => drop(self.agents.insert(claim.agent, new)),
+            None => drop(self.by_name.insert(claim.agent, new)),
         }
-        Outcome::Committed(self.index)
+        Outcome::Committed(index)
     }
 
-    /// The number of declared keys, which only grows.
-    pub fn declared_keys(&self) -> usize {
-        self.declared_since.len()
-    }
-
-    /// Whether versions of all these keys are kept. A transaction that reads by another key is refused.
-    pub fn keeps_versions_of(&self, declared: &[Declaration]) -> bool {
-        declared.iter().all(|Declaration { predicate, keys }| {
-            let known = self.kb.predicate(predicate).map_or(&[][..], |known| known.declared());
-            keys.iter().all(|key| known.contains(key))
-        })
-    }
-
-    /// Whether versions of all declared keys can be kept. Otherwise all transactions of the agent's engine would be
-    /// refused, since it reads by all of them.
-    fn has_room_for_keys(&self, declared: &[Declaration]) -> bool {
-        let mut all: BTreeMap<&Indicator, BTreeSet<u32>> = BTreeMap::new();
-        for Declaration { predicate, keys } in declared {
-            let known = self.kb.predicate(predicate).map(|known| known.declared());
-            let all = all.entry(predicate).or_default();
-            let valid = keys.iter().filter(|key| predicate.may_declare(**key));
-            all.extend(known.unwrap_or_default().iter().chain(valid));
-        }
-        all.values().all(|keys| keys.len() <= MAX_KEYS)
-    }
-
-    pub(in crate::apply) fn letter(&mut self, letter: Letter) -> Outcome {
-        let Letter { agent: name, epoch, seq, from, to, event, reason, time } = letter;
-        if let Some(outcome) = self.check_agent(&name, epoch, seq, from, to) {
-            return outcome;
-        }
-        let (index, mut outcome) = (self.index, self.refused(Refusal::Conflict(Vec::new())));
-        let position = match to.n.checked_sub(1) {
-            // A trigger without a position gets that of the letter.
-            _ if from >= to => Position { index, n: 0 },
-            // The event is the last one before the new cursor. It need not be the first one after the old cursor.
-            Some(n) => Position { n, ..to },
-            None => from,
-        };
-        // Another partition may have taken the last room since the sender has looked.
-        let fits = |it: &&mut Agent| {
-            it.partitioning.layout.count == 0 || it.has_room_for_letter(position, event.len())
-        };
-        if let Some(agent) = self.agents.get_mut(whole_name(&name)).filter(fits) {
-            let event = Bytes::copy_from_slice(&event);
-            agent.add_letter(position, DeadLetter { event, reason, index, time });
-            outcome = Outcome::Committed(index);
-        }
-        if let Some(agent) = self.agents.get_mut(&name) {
-            if let Outcome::Committed(_) = outcome {
-                agent.cursor = to;
-            }
-            agent.last = Some((seq, outcome.clone()));
-        }
-        self.remove_passed_results(&name);
-        outcome
-    }
-
-    pub(in crate::apply) fn release(&mut self, name: &str, epoch: u64) -> Outcome {
-        match self.agents.get_mut(name).filter(|agent| agent.epoch == epoch) {
+    pub(in crate::apply) fn release(&mut self, name: &str, epoch: u64, index: u64) -> Outcome {
+        match self.by_name.get_mut(name).filter(|agent| agent.epoch == epoch) {
             Some(agent) => {
                 agent.holder = None;
-                Outcome::Committed(self.index)
+                Outcome::Committed(index)
             }
-            None => self.refused(Refusal::StaleEpoch),
+            None => Outcome::Refused(index, Refusal::StaleEpoch),
+        }
+    }
+
+    /// Returns the outcome of a swap if it is not to be applied, which may be that of an earlier copy.
+    pub(in crate::apply) fn check_swap(
+        &self,
+        exchange: &Exchange,
+        level: Level,
+        index: u64,
+    ) -> Option<Outcome> {
+        let Exchange { agent, with, .. } = exchange;
+        let of = |(name, _): &(String, u64)| self.by_name.get(name);
+        let (Some(one), Some(other)) = (of(agent), of(with)) else {
+            return Some(Outcome::Refused(index, Refusal::StaleEpoch));
+        };
+        // An earlier copy of this command began both epochs.
+        if one.epoch == other.epoch && (one.claimed_after, other.claimed_after) == (agent.1, with.1)
+        {
+            return Some(Outcome::Committed(one.epoch));
+        }
+        if (one.epoch, other.epoch) != (agent.1, with.1) || agent.0 == with.0 {
+            return Some(Outcome::Refused(index, Refusal::StaleEpoch));
+        }
+        // Partitions that have ended leave only cursors, and the rebuild's takes the place of all of them.
+        let has_partitions = match level >= Level::THIRD {
+            true => one.partitioning.layout.count > 0,
+            false => self.is_partitioned(&agent.0),
+        };
+        if has_partitions || self.is_partitioned(&with.0) {
+            return Some(Outcome::Refused(index, Refusal::Malformed));
+        }
+        None
+    }
+
+    /// Gives each of two agents the other's program, cursor and letters, in a new epoch.
+    pub(in crate::apply) fn swap(&mut self, exchange: &Exchange, index: u64) {
+        let Exchange { agent, with, .. } = exchange;
+        let of = |(name, _): &(String, u64)| self.by_name.get(name).cloned();
+        let (Some(one), Some(other)) = (of(agent), of(with)) else { return };
+        for ((name, epoch), own, new) in [(agent, &one, &other), (with, &other, &one)] {
+            let taken = Agent {
+                // Otherwise a standby would take over with the program from before.
+                holder: own.holder.clone(),
+                epoch: index,
+                claimed_after: *epoch,
+                mode: own.mode,
+                program: new.program,
+                // The names of its predicates stay.
+                declared: own.declared.clone(),
+                cursor: new.cursor,
+                last: None,
+                letters: new.letters.clone(),
+                partitioning: Default::default(),
+            };
+            self.by_name.insert(name.clone(), taken);
         }
     }
 }

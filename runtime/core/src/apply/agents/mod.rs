@@ -1,10 +1,17 @@
-//! The state of agents in a space: their holders, cursors and dead letters.
+//! The state of agents in a space: their holders, cursors and dead letters. Each event is to be handled once, although
+//! agents move between nodes and commands arrive twice. So a command of an agent is applied only in the current epoch, at the
+//! current cursor and under a new number. The caller asks [`Agents::check`] before it applies such a command, and tells
+//! [`Agents::settle`] the outcome.
 
 mod claims;
 mod partitions;
+#[cfg(test)]
+mod tests;
 
-use super::Outcome;
-use crate::command::{Claim, Declaration, Layout, MAX_LETTERS, Mode};
+use super::outcome::{Outcome, Refusal};
+use crate::command::{
+    Claim, Declaration, Layout, MAX_LETTERS, Mode, Rewind, partition_name, whole_name,
+};
 use crate::kb::Position;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -15,6 +22,147 @@ pub const MAX_AGENTS: usize = 4096;
 pub const MAX_LETTER_BYTES: usize = 4 << 20;
 /// The maximum number of an agent's earlier layouts that still matter.
 pub(super) const MAX_EARLIER_LAYOUTS: usize = 12;
+
+/// The agents of a space, and their partitions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Agents {
+    by_name: BTreeMap<String, Agent>,
+}
+
+/// What each command of an agent states: its epoch, its number there, and how it moves the cursor.
+#[derive(Clone, Copy)]
+pub(super) struct CursorMove<'a> {
+    pub(super) agent: &'a str,
+    pub(super) epoch: u64,
+    pub(super) seq: u64,
+    pub(super) from: Position,
+    pub(super) to: Position,
+}
+
+impl Agents {
+    pub(super) fn by_name(&self) -> &BTreeMap<String, Agent> {
+        &self.by_name
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&Agent> {
+        self.by_name.get(name)
+    }
+
+    pub(super) fn has_letter(&self, agent: &str, letter: Position) -> bool {
+        self.get(agent).is_some_and(|agent| agent.letters.contains_key(&letter))
+    }
+
+    /// Checks the epoch, the number and the cursor of an agent's command. Returns the outcome if it is not to be
+    /// applied, which may be the recorded one of an earlier copy.
+    pub(super) fn check(&mut self, command: &CursorMove<'_>, index: u64) -> Option<Outcome> {
+        let CursorMove { agent: name, epoch, seq, from, to } = *command;
+        let may_skip = self.is_partitioned(name);
+        let Some(agent) = self.by_name.get_mut(name).filter(|agent| agent.is_held_in(epoch)) else {
+            return Some(Outcome::Refused(index, Refusal::StaleEpoch));
+        };
+        match &agent.last {
+            Some((last, outcome)) if *last == seq => return Some(outcome.clone()),
+            Some((last, _)) if *last > seq => {
+                return Some(Outcome::Refused(index, Refusal::OutOfWindow));
+            }
+            _ => {}
+        }
+        // A cursor must not skip future commands.
+        if (agent.cursor == from || may_skip && agent.cursor < from)
+            && from <= to
+            && to.index <= index
+        {
+            return None;
+        }
+        // Recorded, since the cursor may reach `from` later, and then a late copy must not commit.
+        let outcome = Outcome::Refused(index, Refusal::StaleCursor);
+        agent.last = Some((seq, outcome.clone()));
+        Some(outcome)
+    }
+
+    /// Records the outcome of a command that has passed [`Self::check`]. If it is committed, the cursor moves, and the
+    /// letter that it has `handled` is removed.
+    pub(super) fn settle(
+        &mut self,
+        command: &CursorMove<'_>,
+        handled: Option<Position>,
+        outcome: &Outcome,
+    ) {
+        let Some(agent) = self.by_name.get_mut(command.agent) else { return };
+        if let Outcome::Committed(_) = outcome {
+            agent.cursor = command.to;
+            handled.iter().for_each(|letter| drop(agent.letters.remove(letter)));
+        }
+        agent.last = Some((command.seq, outcome.clone()));
+    }
+
+    /// Adds the letter of a command that has passed [`Self::check`], and returns the command's outcome.
+    pub(super) fn add_letter(
+        &mut self,
+        command: &CursorMove<'_>,
+        mut letter: DeadLetter,
+    ) -> Outcome {
+        let (CursorMove { agent: name, from, to, .. }, index) = (*command, letter.index);
+        let position = match to.n.checked_sub(1) {
+            // A trigger without a position gets that of the letter.
+            _ if from >= to => Position { index, n: 0 },
+            // The event is the last one before the new cursor. It need not be the first one after the old cursor.
+            Some(n) => Position { n, ..to },
+            None => from,
+        };
+        // Another partition may have taken the last room since the sender has looked.
+        let fits = |it: &&mut Agent| {
+            it.partitioning.layout.count == 0
+                || it.has_room_for_letter(position, letter.event.len())
+        };
+        let Some(agent) = self.by_name.get_mut(whole_name(name)).filter(fits) else {
+            return Outcome::Refused(index, Refusal::Conflict(Vec::new()));
+        };
+        // A copy, since a slice would keep the whole log record in memory.
+        letter.event = Bytes::copy_from_slice(&letter.event);
+        agent.add_letter(position, letter);
+        Outcome::Committed(index)
+    }
+
+    pub(super) fn drop_letters(&mut self, name: &str, positions: &[Position]) {
+        if let Some(agent) = self.by_name.get_mut(name) {
+            positions.iter().for_each(|position| drop(agent.letters.remove(position)));
+        }
+    }
+
+    /// Takes the cursor of an agent back, so that it handles its history.
+    pub(super) fn rewind(&mut self, rewind: &Rewind, index: u64) -> Outcome {
+        let Rewind { ref agent, epoch, seq, from, to } = *rewind;
+        let command = CursorMove { agent, epoch, seq, from, to };
+        // A cursor that does not move is checked as that of a transaction.
+        if let Some(outcome) = self.check(&CursorMove { to: from, ..command }, index) {
+            return outcome;
+        }
+        if to > from {
+            return Outcome::Refused(index, Refusal::Malformed);
+        }
+        let outcome = Outcome::Committed(index);
+        // Those of a new agent, which have not begun.
+        for n in 1..self.parts_of(agent).count() as u32 {
+            self.by_name.entry(partition_name(agent, n)).and_modify(|it| it.cursor = to);
+        }
+        self.settle(&command, None, &outcome);
+        outcome
+    }
+
+    /// Adds an agent from a snapshot. Returns false if it already exists.
+    pub(super) fn restore(&mut self, name: String, agent: Agent) -> bool {
+        self.by_name.insert(name, agent).is_none()
+    }
+
+    /// Returns where the letters of an agent from a snapshot belong.
+    pub(super) fn letters_to_restore(
+        &mut self,
+        name: &str,
+    ) -> Option<&mut BTreeMap<Position, DeadLetter>> {
+        Some(&mut self.by_name.get_mut(name)?.letters)
+    }
+}
 
 /// An agent, or a partition of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +219,7 @@ impl Agent {
     }
 
     /// Whether a node holds it in this epoch.
-    pub(super) fn is_held_in(&self, epoch: u64) -> bool {
+    fn is_held_in(&self, epoch: u64) -> bool {
         self.epoch == epoch && self.holder.is_some()
     }
 
@@ -81,7 +229,7 @@ impl Agent {
     }
 
     /// Whether an earlier copy of this claim began the current epoch.
-    pub(super) fn is_claimed_by(&self, claim: &Claim) -> bool {
+    fn is_claimed_by(&self, claim: &Claim) -> bool {
         self.epoch > claim.after
             && self.claimed_after == claim.after
             && self.holder.as_deref() == Some(&claim.node)
@@ -92,7 +240,7 @@ impl Agent {
     }
 
     /// Whether a letter of this size displaces no other.
-    pub(super) fn has_room_for_letter(&self, at: Position, len: usize) -> bool {
+    fn has_room_for_letter(&self, at: Position, len: usize) -> bool {
         let others = self.letters.iter().filter(|(other, _)| **other != at);
         let (count, bytes) =
             others.fold((0, len), |(n, sum), (_, it)| (n + 1, sum + it.event.len()));
@@ -100,7 +248,7 @@ impl Agent {
     }
 
     /// Adds a letter, and removes the oldest ones beyond the limits.
-    pub(super) fn add_letter(&mut self, position: Position, letter: DeadLetter) {
+    fn add_letter(&mut self, position: Position, letter: DeadLetter) {
         self.letters.insert(position, letter);
         let mut bytes: usize = self.letters.values().map(|letter| letter.event.len()).sum();
         while self.letters.len() > 1

@@ -4,34 +4,36 @@
 //! A claim with another layout takes effect at once, also for events that wait. All cursors go back to the earliest one, and
 //! the state remembers how far each partition of the old layout had come, so that the new ones pass over what is handled.
 
-use super::{Agent, MAX_AGENTS, MAX_EARLIER_LAYOUTS, Partitioning};
-use crate::apply::outcome::bound;
-use crate::apply::{Outcome, Refusal, State};
+use super::{Agent, Agents, MAX_AGENTS, MAX_EARLIER_LAYOUTS, Partitioning};
+use crate::apply::outcome::{Outcome, Refusal, bound};
 use crate::command::{Claim, MAX_NAME_BYTES, Mode, partition_name, whole_name};
 use crate::kb::Position;
 use std::collections::BTreeMap;
 
-impl State {
+impl Agents {
     /// Returns an agent, and then its partitions in their order.
-    pub fn parts_of<'a>(&'a self, agent: &'a str) -> impl Iterator<Item = &'a Agent> {
-        let count = self.agents.get(agent).map_or(0, |it| it.partitioning.layout.count);
-        (0..=count).filter_map(move |n| self.agents.get(&partition_name(agent, n)))
+    pub(in crate::apply) fn parts_of<'a>(
+        &'a self,
+        agent: &'a str,
+    ) -> impl Iterator<Item = &'a Agent> {
+        let count = self.by_name.get(agent).map_or(0, |it| it.partitioning.layout.count);
+        (0..=count).filter_map(move |n| self.by_name.get(&partition_name(agent, n)))
     }
 
     /// Returns the position before which an agent has handled everything, in all of its partitions.
-    pub fn cursor_of(&self, agent: &str) -> Option<Position> {
+    pub(in crate::apply) fn cursor_of(&self, agent: &str) -> Option<Position> {
         self.parts_of(agent).map(|it| it.cursor).min()
     }
 
     /// Whether an agent has got beyond its first claim, by a command of its own or by another claim.
-    pub fn has_begun(&self, agent: &str) -> bool {
-        let first = self.agents.get(agent).and_then(Agent::first_epoch);
+    pub(in crate::apply) fn has_begun(&self, agent: &str) -> bool {
+        let first = self.by_name.get(agent).and_then(Agent::first_epoch);
         self.parts_of(agent).any(|it| it.last.is_some() || Some(it.cursor.index) != first)
     }
 
     /// Whether one cursor does not tell what an agent has handled.
-    pub fn is_partitioned(&self, agent: &str) -> bool {
-        self.agents.get(whole_name(agent)).is_some_and(|it| {
+    pub(in crate::apply) fn is_partitioned(&self, agent: &str) -> bool {
+        self.by_name.get(whole_name(agent)).is_some_and(|it| {
             it.partitioning.layout.count > 0 || it.cursor < it.partitioning.horizon()
         })
     }
@@ -40,6 +42,7 @@ impl State {
     pub(super) fn partitioning_after(
         &self,
         claim: &Claim,
+        index: u64,
     ) -> Result<(Partitioning, Position), Refusal> {
         let layout = claim.layout.clone();
         let is_too_long = partition_name(&claim.agent, layout.count).len() > MAX_NAME_BYTES;
@@ -49,14 +52,14 @@ impl State {
             return Err(Refusal::Malformed);
         }
         let cursors: Vec<_> = self.parts_of(&claim.agent).map(|it| it.cursor).collect();
-        if self.agents.len() - cursors.len() + layout.count as usize >= MAX_AGENTS {
+        if self.by_name.len() - cursors.len() + layout.count as usize >= MAX_AGENTS {
             return Err(Refusal::Full(bound::AGENTS));
         }
-        let Some((old, &first)) = self.agents.get(&claim.agent).zip(cursors.iter().min()) else {
+        let Some((old, &first)) = self.by_name.get(&claim.agent).zip(cursors.iter().min()) else {
             // A new agent does not handle earlier events.
             return Ok((
                 Partitioning { layout, ..Partitioning::default() },
-                Position { index: self.index, n: 0 },
+                Position { index, n: 0 },
             ));
         };
         let Partitioning { layout: before, is_open, mut earlier } = old.partitioning.clone();
@@ -76,11 +79,11 @@ impl State {
     /// Ends the epochs of an agent's partitions, so that the old program commits nothing after the claim of a new one.
     pub(super) fn renew_partitions(&mut self, name: &str, whole: &Agent) {
         let before =
-            self.agents.get(name).map(|it| it.partitioning.layout.clone()).unwrap_or_default();
+            self.by_name.get(name).map(|it| it.partitioning.layout.clone()).unwrap_or_default();
         let layout = &whole.partitioning.layout;
         let keeps_cursors = before.divides_as(layout);
         for n in 1..=before.count.max(layout.count) {
-            let old = self.agents.remove(&partition_name(name, n)).filter(|_| keeps_cursors);
+            let old = self.by_name.remove(&partition_name(name, n)).filter(|_| keeps_cursors);
             let new = Agent {
                 holder: None,
                 cursor: old.map_or(whole.cursor, |it| it.cursor),
@@ -90,16 +93,16 @@ impl State {
                 partitioning: Partitioning::default(),
                 ..*whole
             };
-            self.agents.extend((n <= layout.count).then(|| (partition_name(name, n), new)));
+            self.by_name.extend((n <= layout.count).then(|| (partition_name(name, n), new)));
         }
     }
 
     /// Applies the claim of a partition, whose epoch has been checked.
-    pub(super) fn claim_partition(&mut self, claim: Claim) -> Outcome {
+    pub(super) fn claim_partition(&mut self, claim: Claim, index: u64) -> Outcome {
         let name = whole_name(&claim.agent);
-        let (Some(whole), Some(part)) = (self.agents.get(name), self.agents.get(&claim.agent))
+        let (Some(whole), Some(part)) = (self.by_name.get(name), self.by_name.get(&claim.agent))
         else {
-            return self.refused(Refusal::StaleEpoch);
+            return Outcome::Refused(index, Refusal::StaleEpoch);
         };
         let node = Some(claim.node);
         let load =
@@ -109,17 +112,17 @@ impl State {
             part.holder.is_none() || part.holder == node || load(&part.holder) > load(&node) + 1;
         let may_begin = whole.partitioning.is_open || whole.holder == node;
         if !may_move || !may_begin || claim.program != whole.program {
-            return self.refused(Refusal::StaleEpoch);
+            return Outcome::Refused(index, Refusal::StaleEpoch);
         }
         let new = Agent {
             holder: node,
-            epoch: self.index,
+            epoch: index,
             claimed_after: claim.after,
             last: None,
             ..part.clone()
         };
-        self.agents.entry(name.to_owned()).and_modify(|it| it.partitioning.is_open = true);
-        self.agents.insert(claim.agent, new);
-        Outcome::Committed(self.index)
+        self.by_name.entry(name.to_owned()).and_modify(|it| it.partitioning.is_open = true);
+        self.by_name.insert(claim.agent, new);
+        Outcome::Committed(index)
     }
 }

@@ -4,6 +4,7 @@ use crate::agenda::{
     retried, schedule_progress, taken,
 };
 use crate::level::Level;
+use crate::subject::Declared;
 
 fn raised() -> Space {
     let mut space = Space::new();

@@ -71,7 +71,7 @@ fn the_first_answer_stays_until_it_is_acknowledged_displaced_or_a_subject_is_for
     let mut space = space.restored();
     assert_eq!(space.state.answer(id, 1).unwrap()[0], 1);
     space.expect(&answered(2, 1, 2));
-    assert_eq!(space.state.sessions.answers.iter().count(), 1);
+    assert_eq!(space.state.sessions.answers().iter().count(), 1);
     let last = 1 + (MAX_TOTAL_ANSWER_BYTES / MAX_ANSWER_BYTES) as u64;
     (3..=last).for_each(|seq| space.expect(&answered(seq, 1, 3)));
     assert!(space.state.answer(id, 2).is_none() && space.state.answer(id, 3).is_some());

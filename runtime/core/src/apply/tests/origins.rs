@@ -18,10 +18,10 @@ fn an_opening_sent_twice_opens_one_session() {
 #[test]
 fn a_session_that_nobody_uses_is_over_and_its_number_never_comes_back() {
     let mut space = Space::new();
-    space.state.index = space.session + MAX_IDLE_COMMANDS - 1;
+    space.state.place.index = space.session + MAX_IDLE_COMMANDS - 1;
     assert!(matches!(space.write(vec![]), Outcome::Committed(_)), "just before the timeout");
     assert!(space.state.session(space.session).is_some());
-    space.state.index += MAX_IDLE_COMMANDS + 1;
+    space.state.place.index += MAX_IDLE_COMMANDS + 1;
     assert!(space.state.session(space.session).is_none());
     assert_eq!(space.state.outcome(space.session, 1), None);
     let late = by_session(space.session, 2, 1, nothing(0));

@@ -171,36 +171,49 @@ fn publish(name: String, text: String) -> Command {
 
 #[test]
 fn the_digest_is_of_everything() {
+    fn alter_agent(state: &mut State, alter: fn(&mut Agent)) {
+        let mut agent = state.agents()["a"].clone();
+        alter(&mut agent);
+        state.agents.restore("a".to_owned(), agent);
+    }
+    fn alter_module(state: &mut State, alter: fn(&mut Module)) {
+        let mut module = state.modules()["m"].clone();
+        alter(&mut module);
+        state.modules.restore("m".to_owned(), module);
+    }
     type Alter = fn(&mut State);
     let alter: [(&str, Alter); 18] = [
-        ("index", |s| s.index += 1),
-        ("time", |s| s.time += 1),
-        ("chain", |s| s.chain[31] ^= 1),
-        ("facts", |s| drop(s.kb.retract(&p2(), 7))),
-        ("ends", |s| s.kb.set_ends(&p2(), (-9, 0))),
-        ("predicates", |s| s.kb.set_ends(&Indicator::new("q", 0), (-1, 0))),
-        ("keys", |s| assert!(s.kb.declare_key(&p2(), 2))),
-        ("key versions", |s| s.key_versions.raise(Key(7), 9)),
+        ("index", |s| s.place.index += 1),
+        ("time", |s| s.place.time += 1),
+        ("chain", |s| s.place.hash[31] ^= 1),
+        ("facts", |s| drop(s.facts.kb_mut().retract(&p2(), 7))),
+        ("ends", |s| s.facts.kb_mut().set_ends(&p2(), (-9, 0))),
+        ("predicates", |s| s.facts.kb_mut().set_ends(&Indicator::new("q", 0), (-1, 0))),
+        ("keys", |s| assert!(s.facts.kb_mut().declare_key(&p2(), 2))),
+        ("key versions", |s| s.conflicts.raise(Key(7), 9)),
         ("sessions", |s| assert_eq!(s.sessions.open(9, "x".to_owned(), [9; 16]), 9)),
         ("session", |s| s.sessions.record(1, 99, &Outcome::Committed(9))),
-        ("agents", |s| drop(s.agents.insert("b".to_owned(), s.agents["a"].clone()))),
-        ("agent", |s| s.agents.get_mut("a").unwrap().cursor.n += 1),
-        ("letters", |s| s.agents.get_mut("a").unwrap().letters.clear()),
-        ("modules", |s| s.modules.get_mut("m").unwrap().text.clear()),
-        ("module", |s| s.modules.get_mut("m").unwrap().index += 1),
+        ("agents", |s| assert!(s.agents.restore("b".to_owned(), s.agents()["a"].clone()))),
+        ("agent", |s| alter_agent(s, |it| it.cursor.n += 1)),
+        ("letters", |s| alter_agent(s, |it| it.letters.clear())),
+        ("modules", |s| alter_module(s, |it| it.text.clear())),
+        ("module", |s| alter_module(s, |it| it.index += 1)),
         ("members", |s| {
             let (peer, node) = (Bytes::from_static(b"peer"), "n".to_owned());
             let admit = Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 };
-            s.admit(admit);
+            s.execute(Command::Admit(admit));
         }),
         ("removed", |s| {
             let (peer, node) = (Bytes::from_static(b"peer"), "n".to_owned());
-            s.admit(Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 });
-            s.configure(&Configure { removed: [1].into(), ..Configure::default() });
+            s.execute(Command::Admit(Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 }));
+            s.execute(Command::Configure(Configure {
+                removed: [1].into(),
+                ..Configure::default()
+            }));
         }),
         ("tickets", |s| {
             let issue = IssueTicket { hash: [1; 32], until: 9, uses: 2, is_restricted: false };
-            s.issue_ticket(&issue);
+            s.execute(Command::IssueTicket(issue));
         }),
     ];
     let state = with_all_kinds().state;
@@ -213,7 +226,7 @@ fn the_digest_is_of_everything() {
     // Indexes and snapshots in progress may differ between replicas.
     let mut indexed = state.clone();
     let goal = encoded(&Term::structure("p", [Term::Var(0), 1.into()]));
-    (0..40).for_each(|_| _ = indexed.kb.prepare(&p2(), &goal));
+    (0..40).for_each(|_| _ = indexed.facts.kb_mut().prepare(&p2(), &goal));
     indexed.begin_snapshot();
     assert_eq!(indexed.digest(), state.digest());
 }

@@ -6,6 +6,7 @@ use crate::level::Level;
 use crate::readers::Readers;
 use crate::transaction::Found;
 use std::sync::Arc;
+use synod_term::shape;
 
 struct Dice(u64);
 
@@ -27,8 +28,8 @@ impl Dice {
 
 fn ordered_space() -> Space {
     let mut space = Space::new();
-    space.state.membership.level = Level::SECOND;
-    space.state.kb.declare_key(&p2(), ORDERED + 2);
+    space.state.membership.restore_level(Level::SECOND, 0, Corrections::default());
+    space.state.facts.kb_mut().declare_key(&p2(), ORDERED + 2);
     space
 }
 
@@ -41,7 +42,7 @@ fn written(packing: &Packing, tables: &mut Tables) -> Arc<Table> {
 }
 
 fn pack(state: &mut State, tables: &mut Tables) {
-    for packing in state.kb.packings(state.index, 1, 0) {
+    for packing in state.kb().packings(state.index(), 1, 0) {
         state.adopt(&packing, written(&packing, tables));
     }
 }
@@ -99,10 +100,10 @@ fn calls_ranges_and_counts_find_the_same_wherever_the_facts_are() {
                     .parse()
                     .unwrap()
             };
-            let all = plain.kb.define(&p2()).facts_after(None);
+            let all = plain.facts.kb_mut().define(&p2()).facts_after(None);
             let mut model: Model =
                 all.map(|(order, it)| (order, (value(&it.bytes), it.bytes))).collect();
-            let (mut kb, mut view) = (replica(&space.state, &tables), View::new(plain.index));
+            let (mut kb, mut view) = (replica(&space.state, &tables), View::new(plain.index()));
             for _ in 0..4 {
                 let goal = call(dice.key(true));
                 let (bytes, pattern) = (encoded(&goal), Pattern::exact(goal));
@@ -154,9 +155,9 @@ fn calls_ranges_and_counts_find_the_same_wherever_the_facts_are() {
             // A table is adopted some transactions after it was begun.
             if dice.roll(2) == 0 {
                 begun.iter().for_each(|it| space.state.adopt(it, written(it, &mut tables)));
-                begun = space.state.kb.packings(plain.index, 1, 0);
+                begun = space.state.kb().packings(plain.index(), 1, 0);
             }
-            most_tables = most_tables.max(space.state.kb.tables().count());
+            most_tables = most_tables.max(space.state.kb().tables().count());
         }
         assert_eq!(space.restored().state.digest(), plain.digest());
         space.state = from_image(&space.state, Restore::whole(), &tables, true);
@@ -176,7 +177,7 @@ fn a_quick_read_does_not_use_an_index_that_a_table_lacks() {
     let (by_first, by_second) = (by(7.into(), Term::Var(0)), by(Term::Var(0), 7.into()));
     state.read(&by_first, 9, usize::MAX).unwrap();
     assert_eq!(state.read_quickly(&by_first, 9, usize::MAX).unwrap().facts, [fact(7)]);
-    state.kb.declare_key(&p2(), 2);
+    state.facts.kb_mut().declare_key(&p2(), 2);
     assert_eq!(state.read_quickly(&by_second, 9, usize::MAX), None);
     state.read(&by_second, 9, usize::MAX).unwrap();
     assert_eq!(state.read_quickly(&by_second, 9, usize::MAX).unwrap().facts, [fact(7)]);
@@ -202,7 +203,7 @@ fn a_range_conflicts_with_writes_into_what_was_read_and_with_no_others() {
     {
         let (mut space, mut tables, row) = (ordered_space(), Tables::new(), format!("{ops:?}"));
         space.write((0..6).map(|n| assert(p(1, 10 * n))).collect());
-        let (mut kb, mut view) = (replica(&space.state, &tables), View::new(space.state.index));
+        let (mut kb, mut view) = (replica(&space.state, &tables), View::new(space.state.index()));
         let goal = call(if is_keyed { 1.into() } else { Term::Var(0) });
         let mut cursor = view.open_range(&mut kb, &encoded(&goal), between(15, 45), true).unwrap();
         view.next_in_range(&kb, &mut cursor, &Pattern::new(goal), taken);
@@ -227,7 +228,7 @@ fn a_range_conflicts_with_writes_into_what_was_read_and_with_no_others() {
 fn a_transaction_retracts_more_facts_than_it_could_name_singly() {
     let (mut space, mut tables, count) = (ordered_space(), Tables::new(), 300_000);
     let fact = |n| (n, Fact { id: position(1, 0), bytes: p(n, 0) });
-    space.state.kb.insert_all(&p2(), (0..count).map(fact).collect());
+    space.state.facts.kb_mut().insert_all(&p2(), (0..count).map(fact).collect());
     pack(&mut space.state, &mut tables);
     let (mut kb, mut view) = (replica(&space.state, &tables), View::new(1));
     (1..count).for_each(|order| assert_eq!(view.retract(&kb, &p2(), order), Ok(true)));
@@ -237,7 +238,7 @@ fn a_transaction_retracts_more_facts_than_it_could_name_singly() {
     space.state.apply(0, &command).change.unwrap().write_for(&mut w, |_| true);
     assert!(w.len() < 301_000);
     Change::read(&mut synod_term::cbor::Reader::new(w.as_slice())).unwrap().apply_to(&mut kb);
-    assert_eq!((kb.len(), space.state.kb.len()), (1, 1));
+    assert_eq!((kb.len(), space.state.kb().len()), (1, 1));
 
     // What 0.2.0 could write, its members can still read.
     let ops = (0..196_000).map(|order| Op::Retract { predicate: p2(), order }).collect();
@@ -252,13 +253,13 @@ fn retention_removes_retracted_facts_from_tables_and_a_late_table_is_not_adopted
     let (mut space, mut tables) = (ordered_space(), Tables::new());
     space.write((0..9).map(|n| assert(p(n, n))).collect());
     pack(&mut space.state, &mut tables);
-    assert!(space.state.kb.packings(2, 1, 9).is_empty());
+    assert!(space.state.kb().packings(2, 1, 9).is_empty());
     space.write(vec![Op::Retract { predicate: p2(), order: 3 }]);
-    assert!(space.state.kb.packings(3, 1, 3).is_empty());
-    let packing = space.state.kb.packings(3, 1, 4).pop().unwrap();
-    space.state.kb.exchange(&p2(), &Indicator::new("q", 2));
+    assert!(space.state.kb().packings(3, 1, 3).is_empty());
+    let packing = space.state.kb().packings(3, 1, 4).pop().unwrap();
+    space.state.facts.kb_mut().exchange(&p2(), &Indicator::new("q", 2));
     space.state.adopt(&packing, written(&packing, &mut tables));
-    assert!(space.state.kb.define(&p2()).is_empty());
+    assert!(space.state.facts.kb_mut().define(&p2()).is_empty());
 }
 
 #[test]
@@ -278,7 +279,7 @@ fn a_reader_of_the_log_packs_its_facts_if_its_store_has_room() {
             space.write(vec![assert(encoded(&Term::structure("p", [text.clone(), n.into()])))]);
         }
         space.write(vec![Op::Retract { predicate: p2(), order: 3 }]);
-        (space.state.kb.define(&p2()).loose.len(), space.restored().state.digest())
+        (space.state.facts.kb_mut().define(&p2()).loose.len(), space.restored().state.digest())
     });
     assert_eq!((with_room, without.0), ((6, without.1), 69));
 }
