@@ -3,11 +3,16 @@
 //! The space may have released the agent although it runs here, because its node stood still for a while, could not be
 //! reached, or had no room on its disk. Unless another node has claimed it, it is claimed again, and goes on as if nothing
 //! had happened.
+//!
+//! The caller carries out each [`CommitStep`], and passes the answers back until the command is decided.
 
-use super::{Agent, Pending, Phase, Purpose};
-use crate::action::{Action, Note, Question};
-use crate::input::{Release, Verdict, View};
+use super::Purpose;
+use super::outbox::Outbox;
+use super::standby::give_way;
+use crate::action::{Note, Question};
+use crate::input::Verdict;
 use crate::standing::Standing;
+use crate::tenure::{Program, Tenure};
 use std::time::Duration;
 use synod_core::apply::{Outcome, Refusal};
 use synod_core::command::Command;
@@ -23,10 +28,11 @@ pub(super) struct Commit {
     /// While the agent is claimed again: the command's outcome in the old epoch, if it had one.
     released: Option<Option<Outcome>>,
     has_waited: bool,
+    stage: Stage,
 }
 
 /// What a commit waits for.
-pub(super) enum Stage {
+enum Stage {
     Proposed,
     /// The time of its next attempt.
     Delayed(Time),
@@ -36,129 +42,177 @@ pub(super) enum Stage {
     DiskFull(String),
 }
 
-impl<C: Clone> Agent<C> {
-    pub(super) fn commit(&mut self, command: Command, purpose: Purpose) {
+/// What the agent has to do for a commit.
+#[derive(Debug)]
+pub(super) enum CommitStep {
+    Ask(Question),
+    /// Propose it again at [`Commit::delayed_until`].
+    Wait,
+    /// Another node has the agent.
+    StandDown,
+    Decided(Verdict),
+}
+
+impl Commit {
+    pub(super) fn new(command: Command, purpose: Purpose) -> Self {
         let released = matches!(purpose, Purpose::Reclaim).then_some(None);
-        self.propose(Box::new(Commit { command, purpose, released, has_waited: false }));
+        Self { command, purpose, released, has_waited: false, stage: Stage::Proposed }
     }
 
-    fn propose(&mut self, commit: Box<Commit>) {
-        let bytes = match commit.released {
-            Some(_) => self.reclaim().encode(),
-            None => commit.command.encode(),
-        };
-        self.ask(Question::Propose(bytes), Pending::Commit(commit, Stage::Proposed));
+    pub(super) fn delayed_until(&self) -> Option<Time> {
+        if let Stage::Delayed(at) = self.stage { Some(at) } else { None }
     }
 
-    fn reclaim(&self) -> Command {
-        Command::Claim(self.tenure.claim(&self.program, self.tenure.epoch))
+    pub(super) fn has_waited(&self) -> bool {
+        self.has_waited
     }
 
-    pub(super) fn check_held(&mut self, standing: &Standing) {
-        let is_held = standing.epoch == self.tenure.epoch && standing.holder.is_some();
-        if self.tenure.is_partition() && standing.epoch != self.tenure.epoch {
-            self.leave_partition();
-        } else if !is_held && standing.is_open {
-            self.commit(self.reclaim(), Purpose::Reclaim);
-        }
+    pub(super) fn into_purpose(self) -> Purpose {
+        self.purpose
     }
 
-    pub(super) fn on_verdict(&mut self, view: &impl View, commit: Box<Commit>, verdict: Verdict) {
-        match verdict {
-            Verdict::Again(why) => self.delay(commit, &why),
-            Verdict::DiskFull(why) => {
-                self.note(Note::Waiting(format!("a write is delayed: {why}")));
-                self.ask(Question::Standing, Pending::Commit(commit, Stage::DiskFull(why)));
-            }
-            Verdict::Abandoned => self.decide(view, *commit, verdict),
-            Verdict::Applied(Outcome::Committed(epoch)) if commit.released.is_some() => {
-                self.on_reclaimed(view, commit, epoch);
-            }
-            _ if commit.released.is_some() => self.stand_down(view),
-            Verdict::Applied(Outcome::Refused(_, Refusal::StaleEpoch)) => {
-                self.ask(Question::Standing, Pending::Commit(commit, Stage::Released));
-            }
-            _ => self.decide(view, *commit, verdict),
-        }
+    /// Returns the next attempt: the command, or the claim that has to come first.
+    pub(super) fn propose(&mut self, tenure: &Tenure, program: &Program) -> Question {
+        self.stage = Stage::Proposed;
+        Question::Propose(match self.released {
+            Some(_) => reclaim(tenure, program).encode(),
+            None => self.command.encode(),
+        })
     }
 
-    pub(super) fn on_hold(
+    pub(super) fn on_verdict<C>(
         &mut self,
-        view: &impl View,
-        mut commit: Box<Commit>,
-        stage: Stage,
+        verdict: Verdict,
+        tenure: &mut Tenure,
+        program: &Program,
+        now: Time,
+        out: &mut Outbox<C>,
+    ) -> CommitStep {
+        match verdict {
+            Verdict::Again(why) => self.delay(&why, now, out),
+            Verdict::DiskFull(why) => {
+                out.note(Note::Waiting(format!("a write is delayed: {why}")));
+                self.stage = Stage::DiskFull(why);
+                CommitStep::Ask(Question::Standing)
+            }
+            Verdict::Abandoned => CommitStep::Decided(verdict),
+            Verdict::Applied(Outcome::Committed(epoch)) if self.released.is_some() => {
+                self.on_reclaimed(epoch, tenure, program, out)
+            }
+            _ if self.released.is_some() => CommitStep::StandDown,
+            Verdict::Applied(Outcome::Refused(_, Refusal::StaleEpoch)) => {
+                self.stage = Stage::Released;
+                CommitStep::Ask(Question::Standing)
+            }
+            _ => CommitStep::Decided(verdict),
+        }
+    }
+
+    pub(super) fn on_standing<C>(
+        &mut self,
         standing: Standing,
-    ) {
-        let is_same_epoch = standing.epoch == self.tenure.epoch;
-        if let Stage::DiskFull(why) = stage {
-            self.give_way(&standing);
-            return match is_same_epoch || !standing.has_standbys(&self.program) {
-                true => self.delay(commit, &why),
-                false => self.stand_down(view),
+        tenure: &Tenure,
+        program: &Program,
+        now: Time,
+        out: &mut Outbox<C>,
+    ) -> CommitStep {
+        let is_same_epoch = standing.epoch == tenure.epoch;
+        if let Stage::DiskFull(why) = std::mem::replace(&mut self.stage, Stage::Proposed) {
+            give_way(&standing, tenure, program, out);
+            return match is_same_epoch || !standing.has_standbys(program) {
+                true => self.delay(&why, now, out),
+                false => CommitStep::StandDown,
             };
         }
         // No more commands of a released agent are applied, so the state's outcome of this one is final.
-        let decided = standing.last.filter(|(seq, _)| is_same_epoch && *seq == self.tenure.seq);
-        commit.released = Some(decided.map(|(_, outcome)| outcome));
-        self.propose(commit);
+        let decided = standing.last.filter(|(seq, _)| is_same_epoch && *seq == tenure.seq);
+        self.released = Some(decided.map(|(_, outcome)| outcome));
+        CommitStep::Ask(self.propose(tenure, program))
     }
 
-    /// Releases the agent if the log names this node as its holder, so that a standby takes over.
-    pub(super) fn give_way(&mut self, standing: &Standing) {
-        let is_holder = standing.holder.as_ref() == Some(&self.tenure.node);
-        if is_holder && standing.has_standbys(&self.program) {
-            self.act(Action::Release(standing.epoch, None));
-        }
-    }
-
-    fn on_reclaimed(&mut self, view: &impl View, mut commit: Box<Commit>, epoch: u64) {
-        (self.tenure.epoch, self.tenure.seq) = (epoch, 0);
-        self.note(Note::Held(epoch));
-        self.log(
+    fn on_reclaimed<C>(
+        &mut self,
+        epoch: u64,
+        tenure: &mut Tenure,
+        program: &Program,
+        out: &mut Outbox<C>,
+    ) -> CommitStep {
+        (tenure.epoch, tenure.seq) = (epoch, 0);
+        out.note(Note::Held(epoch));
+        out.log(
             Level::Info,
             format!("the agent was released, and continues on this node in epoch {epoch}"),
         );
-        let claimed =
-            matches!(commit.purpose, Purpose::Reclaim).then_some(Outcome::Committed(epoch));
-        if let Some(outcome) = commit.released.take().flatten().or(claimed) {
-            return self.decide(view, *commit, Verdict::Applied(outcome));
+        let claimed = matches!(self.purpose, Purpose::Reclaim).then_some(Outcome::Committed(epoch));
+        if let Some(outcome) = self.released.take().flatten().or(claimed) {
+            return CommitStep::Decided(Verdict::Applied(outcome));
         }
-        self.tenure.renumber(&mut commit.command);
-        self.propose(commit);
+        tenure.renumber(&mut self.command);
+        CommitStep::Ask(self.propose(tenure, program))
     }
 
-    fn delay(&mut self, mut commit: Box<Commit>, why: &str) {
-        if !std::mem::replace(&mut commit.has_waited, true) {
-            self.log(Level::Warning, format!("a write is delayed: {why}"));
+    fn delay<C>(&mut self, why: &str, now: Time, out: &mut Outbox<C>) -> CommitStep {
+        if !std::mem::replace(&mut self.has_waited, true) {
+            out.log(Level::Warning, format!("a write is delayed: {why}"));
         }
-        self.pending = Some(Pending::Commit(commit, Stage::Delayed(self.now + RETRY_INTERVAL)));
+        self.stage = Stage::Delayed(now + RETRY_INTERVAL);
+        CommitStep::Wait
+    }
+}
+
+/// Returns the claim that gets a released agent back, unless another node has claimed it.
+pub(super) fn reclaim(tenure: &Tenure, program: &Program) -> Command {
+    Command::Claim(tenure.claim(program, tenure.epoch))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::tests::program;
+    use synod_core::command::{Origin, Record, Transaction};
+    use synod_core::kb::Position;
+
+    fn proposed(step: CommitStep) -> Command {
+        let CommitStep::Ask(Question::Propose(bytes)) = step else { panic!("{step:?}") };
+        Command::decode(&bytes).unwrap()
     }
 
-    pub(super) fn try_again(&mut self, view: &impl View, commit: Box<Commit>) {
-        match self.is_ending(view) {
-            true => self.decide(view, *commit, Verdict::Abandoned),
-            false => self.propose(commit),
-        }
+    /// Has the first command of epoch 1 refused for its epoch, and returns the step after the verdict on the new claim.
+    fn after_release(last: Option<(u64, Outcome)>, of_claim: Outcome) -> CommitStep {
+        let (agent, node) = ("a".to_owned(), "n".to_owned());
+        let mut tenure = Tenure { agent, node, epoch: 1, ..Tenure::default() };
+        let origin = tenure.origin(Position::default(), Record::default(), None);
+        let command = Command::Transact(Transaction::new(origin, 0, Vec::new(), Vec::new()));
+        let mut commit = Commit::new(command, Purpose::Cursor(Position::default()));
+        let (program, now, out) = (&program(), Time::ZERO, &mut Outbox::<()>::new());
+
+        let stale = Verdict::Applied(Outcome::Refused(5, Refusal::StaleEpoch));
+        let step = commit.on_verdict(stale, &mut tenure, program, now, out);
+        assert!(matches!(step, CommitStep::Ask(Question::Standing)));
+        let mut standing = Standing::default();
+        (standing.epoch, standing.last) = (1, last);
+        let step = commit.on_standing(standing, &tenure, program, now, out);
+        assert!(matches!(proposed(step), Command::Claim(claim) if claim.after == 1));
+        commit.on_verdict(Verdict::Applied(of_claim), &mut tenure, program, now, out)
     }
 
-    fn decide(&mut self, view: &impl View, commit: Commit, verdict: Verdict) {
-        use Refusal::{OutOfWindow, StaleCursor};
-        if commit.has_waited && matches!(self.phase, Phase::Serving(_)) {
-            self.note(Note::Running);
-        }
-        let is_committed = matches!(verdict, Verdict::Applied(Outcome::Committed(_)));
-        match (commit.purpose, verdict) {
-            (_, Verdict::Applied(Outcome::Refused(_, StaleCursor | OutOfWindow))) => {
-                self.stand_down(view);
-            }
-            (Purpose::Cursor(to), _) if is_committed => self.tenure.cursor = to,
-            (Purpose::Cursor(_) | Purpose::Reclaim, _) => {}
-            (_, Verdict::Removed(why)) => {
-                self.log(Level::Error, &why);
-                self.end(Release::No, Note::Stopped(why));
-            }
-            (Purpose::Run(run), verdict) => self.on_outcome(view, *run, verdict),
-            (Purpose::Letter(item, letter), _) => self.on_letter(*item, &letter, is_committed),
-        }
+    #[test]
+    fn a_released_agent_proposes_its_command_again_in_the_new_epoch() {
+        let Command::Transact(again) = proposed(after_release(None, Outcome::Committed(6))) else {
+            panic!("not the transaction")
+        };
+        assert!(matches!(again.origin, Origin::Agent { epoch: 6, seq: 1, .. }));
+    }
+
+    #[test]
+    fn a_command_that_was_applied_before_the_release_is_not_proposed_again() {
+        let step = after_release(Some((1, Outcome::Committed(3))), Outcome::Committed(6));
+        assert!(matches!(step, CommitStep::Decided(Verdict::Applied(Outcome::Committed(3)))));
+    }
+
+    #[test]
+    fn it_stands_down_if_another_node_has_claimed_the_agent() {
+        let step = after_release(None, Outcome::Refused(6, Refusal::StaleEpoch));
+        assert!(matches!(step, CommitStep::StandDown));
     }
 }

@@ -1,38 +1,49 @@
 //! The state of an agent, and which step each input leads to.
+//!
+//! [`Agent`] is made of parts, each with its own state and rules: `Serving`, `Standby`, `NextEngine`, `Deaths`, `Retries`,
+//! `Rebuilding`, `Proposal` and `Commit`. A part adds what it reports to the `Outbox`, and returns what concerns the others.
+//! Only the agent asks questions and changes its phase: here, and in `dispatch.rs`, `runs.rs`, `restarts.rs` and `takeover.rs`.
 
 mod commit;
 mod deaths;
 mod dispatch;
-mod partition;
+mod next_engine;
+mod outbox;
+mod proposal;
 mod rebuilding;
+mod restarts;
 mod retries;
 mod runs;
+mod serving;
 mod standby;
 mod takeover;
 #[cfg(test)]
 mod tests;
 
-pub use dispatch::MAX_CURSOR_LAG;
+pub use serving::MAX_CURSOR_LAG;
 
 use crate::action::{Action, Interest, LettersFirst, Note, Order, Question};
 use crate::failures::Failures;
 use crate::input::{Answer, Input, LoadReason, Release, Request, View};
 use crate::letters::NewLetter;
+use crate::standing::Standing;
 use crate::tenure::{Program, Tenure};
 use crate::triggers::{Item, Queue, Timers};
-use commit::{Commit, Stage};
+use commit::{Commit, reclaim};
 use deaths::Deaths;
-use dispatch::Serving;
+use next_engine::NextEngine;
+use outbox::Outbox;
+use proposal::Proposal;
+use rebuilding::Rebuilding;
 use retries::Retries;
-use runs::Proposal;
-use standby::Standby;
+use serving::Serving;
+use standby::{Candidate, Standby, StandbyStep};
 use std::collections::VecDeque;
 use synod_api::AgentOptions;
 use synod_core::command::Claim;
 use synod_core::kb::Position;
 use synod_core::time::Time;
 use synod_engine_api::frame::Level;
-use takeover::NextEngine;
 
 /// How an agent was started.
 #[derive(Clone, Debug, Default)]
@@ -57,19 +68,20 @@ pub struct Agent<C> {
     tenure: Tenure,
     phase: Phase,
     pending: Option<Pending>,
-    next_engine: Option<NextEngine<C>>,
+    next_engine: NextEngine<C>,
     queue: Queue,
     timers: Timers,
     retries: Retries<C>,
     failures: Failures,
     deaths: Deaths,
+    rebuilding: Rebuilding,
     /// Whether `on(start)` has been handled since it began anew.
     is_started: bool,
     /// The number of the last batch.
     batches: u64,
     /// Requests that wait for the open question.
     requests: VecDeque<(Request, C)>,
-    actions: VecDeque<Action<C>>,
+    out: Outbox<C>,
     now: Time,
 }
 
@@ -85,6 +97,19 @@ enum Phase {
     Ended,
 }
 
+impl Phase {
+    /// Whether an engine works on a batch.
+    fn is_busy(&self) -> bool {
+        matches!(self, Self::Serving(serving) if !serving.is_idle())
+    }
+
+    fn with_engine(&mut self, change: impl FnOnce(&mut Serving)) {
+        if let Self::Serving(serving) = self {
+            change(serving);
+        }
+    }
+}
+
 /// What the open question is for.
 enum Pending {
     /// The next batch, with the index that the question is about.
@@ -95,7 +120,7 @@ enum Pending {
     Conflict(u64),
     /// Giving up a trigger on which engines have died.
     Letter(Box<Item>, NewLetter),
-    Commit(Box<Commit>, Stage),
+    Commit(Box<Commit>),
     CheckHeld,
     /// A new epoch for the next engine's program, and whether the last one is this node's.
     Epoch(Box<Program>, bool),
@@ -121,25 +146,27 @@ impl<C: Clone> Agent<C> {
         let mut agent = Self {
             phase: Phase::Standby(Standby::with_engine()),
             pending: None,
-            next_engine: None,
+            next_engine: NextEngine::none(),
             queue: Queue::new(&tenure.agent, tenure.cursor, program.datagrams),
             timers: Timers::default(),
             retries: Retries::new(settings.is_mended),
             failures: Failures::new(&settings.options, program.letters),
             deaths: Deaths::default(),
+            rebuilding: Rebuilding::new(&settings),
             is_started: false,
             batches: 0,
             requests: VecDeque::new(),
-            actions: VecDeque::new(),
+            out: Outbox::new(),
             settings,
             program,
             tenure,
             now,
         };
-        agent.queue.go_to(agent.first_unread());
-        agent.is_started = agent.is_rebuild();
+        agent.queue.go_to(agent.rebuilding.first_unread(agent.tenure.cursor));
+        agent.is_started = agent.rebuilding.is_rebuild();
         if agent.tenure.is_partition() {
-            agent.claim_partition();
+            let claim = agent.tenure.claim(&agent.program, agent.tenure.epoch);
+            agent.ask(Question::Claim(claim), Pending::Standby);
         } else if agent.tenure.epoch > 0 {
             agent.serve();
         }
@@ -161,11 +188,13 @@ impl<C: Clone> Agent<C> {
                 self.replace_engine(view);
                 self.phase = Phase::Paused;
             }
-            Input::Loaded(loaded) => self.on_loaded(loaded),
+            Input::Loaded(loaded) => self.next_engine.on_loaded(loaded),
             Input::LogEnd(at, index) => self.on_log_end(view, at, index),
             Input::Changed => self.wake(view),
             Input::Timeout => match self.pending.take() {
-                Some(Pending::Commit(commit, Stage::Delayed(_))) => self.try_again(view, commit),
+                Some(Pending::Commit(commit)) if commit.delayed_until().is_some() => {
+                    self.try_again(view, commit)
+                }
                 None => self.on_timeout(view),
                 open => self.pending = open,
             },
@@ -175,22 +204,24 @@ impl<C: Clone> Agent<C> {
     /// Returns what is to be done next. All that was returned before has to be done.
     pub fn poll(&mut self, now: Time, view: &impl View) -> Option<Action<C>> {
         self.now = now;
-        while self.actions.is_empty() && self.pending.is_none() && self.advance(view) {}
-        if let Some(Action::Engine(_)) = self.actions.front() {
+        while self.out.peek().is_none() && self.pending.is_none() && self.advance(view) {}
+        if let Some(Action::Engine(_)) = self.out.peek() {
             // The time that an engine has waited for the node is not its own.
-            self.hear_engine();
+            self.phase.with_engine(|it| it.hear(self.now));
         }
-        self.actions.pop_front()
+        self.out.pop()
     }
 
     /// Returns what it waits for, once there is nothing to be done.
     pub fn interest(&self) -> Interest {
-        let until = |at: &Time| Interest { timeout: Some(*at), ..Interest::default() };
+        let until = |timeout| Interest { timeout, ..Interest::default() };
         match (&self.pending, &self.phase) {
-            (Some(Pending::Commit(_, Stage::Delayed(at))), _) => until(at),
-            (None, Phase::Serving(serving)) => self.serving_interest(serving),
-            (None, Phase::Down(at)) if self.next_engine.is_none() => until(at),
-            (None, Phase::Standby(standby)) if self.next_engine.is_none() => standby.interest(),
+            (Some(Pending::Commit(commit)), _) => until(commit.delayed_until()),
+            (None, Phase::Serving(serving)) => {
+                serving.interest(self.batch_limit(), self.timers.next())
+            }
+            (None, Phase::Down(at)) if !self.next_engine.exists() => until(Some(*at)),
+            (None, Phase::Standby(standby)) if !self.next_engine.exists() => standby.interest(),
             _ => Interest::default(),
         }
     }
@@ -207,12 +238,12 @@ impl<C: Clone> Agent<C> {
         match &self.phase {
             Phase::Ended => return false,
             _ if !self.requests.is_empty() => self.next_request(view),
-            _ if self.is_takeover_due() => self.take_over(view),
-            Phase::Serving(_) if self.retries.first == LettersFirst::Due => {
+            _ if self.next_engine.is_due(self.phase.is_busy()) => self.take_over(view),
+            Phase::Serving(_) if self.retries.first() == LettersFirst::Due => {
                 self.ask(Question::Letters(None), Pending::Retry);
             }
             Phase::Serving(serving) if serving.may_have_batch() => self.dispatch(view),
-            _ if self.next_engine.is_some() => return false,
+            _ if self.next_engine.exists() => return false,
             Phase::Down(at) if *at <= self.now => self.load(view, LoadReason::Renew, None),
             Phase::Standby(standby) if standby.next_check() <= self.now => self.check_holder(view),
             _ => return false,
@@ -227,19 +258,26 @@ impl<C: Clone> Agent<C> {
                 // The client waits until the agent is dropped.
                 self.requests.push_back((Request::Stop(Release::No), client));
                 // The engine may be in the middle of a handler, whose writes are lost then.
-                self.order(Order::Shutdown);
+                self.out.order(Order::Shutdown);
                 return self.end(release, Note::Stopped("stopped".to_owned()));
             }
             (Request::Load(reason), _) => self.load(view, reason, Some(client)),
             (Request::Retry(_), Phase::Standby(_)) => {
-                self.log(
+                self.out.log(
                     Level::Warning,
                     "dead letters can be retried only on the node that runs the agent",
                 );
             }
-            (Request::Retry(letters), _) => self.queue_retries(letters, Some(client)),
+            (Request::Retry(letters), _) => {
+                self.retries.queue(letters, Some(client), &mut self.out)
+            }
             (Request::StopAfter(index), _) => self.queue.scan.last = Some(index),
-            (Request::CheckHeld, _) if self.tenure.is_partition() => self.check_partition(),
+            // A handler that runs is left to its end, since the answer of its `once_outside/2` would be lost.
+            (Request::CheckHeld, phase) if self.tenure.is_partition() => {
+                if !phase.is_busy() {
+                    self.ask(Question::Standing, Pending::CheckHeld);
+                }
+            }
             (Request::CheckHeld, Phase::Serving(_)) => {
                 self.ask(Question::Standing, Pending::CheckHeld);
             }
@@ -253,15 +291,30 @@ impl<C: Clone> Agent<C> {
         use {Answer as A, Pending as P};
         let Some(pending) = self.pending.take() else { return };
         match (pending, answer) {
-            (P::Batch(index), A::NewerModule(newer)) => self.on_modules(index, newer),
+            (P::Batch(index), A::NewerModule(newer)) => {
+                self.phase.with_engine(|it| it.on_modules(index, newer))
+            }
             (P::Batch(after), A::Changes(read)) => self.on_changes(view, after, read),
-            (P::Retry, A::Letters(letters)) => self.retry(view, &letters),
+            (P::Retry, A::Letters(letters)) => {
+                let keys = view.subjects();
+                if let Some(item) = self.retries.take(&letters, keys.as_deref(), &mut self.out) {
+                    self.send(view, vec![item]);
+                }
+            }
             (P::Run(run), A::Turn(turn)) => self.on_turn(view, run, turn),
             (P::Run(run), A::Letters(among)) => self.set_aside(view, run, &among),
             (P::Conflict(number), A::Turn(turn)) => self.after_conflict(number, turn),
             (P::Letter(item, new), A::Letters(among)) => self.give_up(view, *item, new, &among),
-            (P::Commit(commit, _), A::Propose(verdict)) => self.on_verdict(view, commit, verdict),
-            (P::Commit(commit, stage), A::Standing(it)) => self.on_hold(view, commit, stage, it),
+            (P::Commit(mut commit), A::Propose(verdict)) => {
+                let (tenure, out) = (&mut self.tenure, &mut self.out);
+                let step = commit.on_verdict(verdict, tenure, &self.program, self.now, out);
+                self.follow_commit(view, commit, step);
+            }
+            (P::Commit(mut commit), A::Standing(standing)) => {
+                let (tenure, out) = (&self.tenure, &mut self.out);
+                let step = commit.on_standing(standing, tenure, &self.program, self.now, out);
+                self.follow_commit(view, commit, step);
+            }
             (P::CheckHeld, A::Standing(standing)) => self.check_held(&standing),
             (P::Router, A::Standing(standing)) => self.on_router(standing),
             (P::Epoch(program, _), A::Standing(standing)) => {
@@ -283,11 +336,74 @@ impl<C: Clone> Agent<C> {
         }
     }
 
+    fn check_held(&mut self, standing: &Standing) {
+        let is_held = standing.epoch == self.tenure.epoch && standing.holder.is_some();
+        if self.tenure.is_partition() && standing.epoch != self.tenure.epoch {
+            self.leave_partition();
+        } else if !is_held && standing.is_open {
+            self.commit(reclaim(&self.tenure, &self.program), Purpose::Reclaim);
+        }
+    }
+
+    /// Stands by with a fresh engine, after another node has taken the agent over.
+    fn stand_down(&mut self, view: &impl View) {
+        if self.tenure.is_partition() {
+            return self.leave_partition();
+        }
+        self.phase = Phase::Standby(Standby::default());
+        self.out.act(Action::Kill);
+        self.out.log(Level::Warning, "another node has taken over the agent");
+        self.out.note(Note::Waiting("another node has taken over the agent".to_owned()));
+        self.retries.drop_all("the agent stopped before it handled the event", &mut self.out);
+        self.reset();
+        // Clients that wait for a fresh engine wait for this one.
+        self.load(view, LoadReason::Renew, None);
+    }
+
+    /// A partition never stands by.
+    fn leave_partition(&mut self) {
+        let why = "the partition has moved to another node or program";
+        self.end(Release::No, Note::Stopped(why.to_owned()));
+    }
+
+    fn check_holder(&mut self, view: &impl View) {
+        let Phase::Standby(standby) = &mut self.phase else { return };
+        let step = standby.check(view);
+        self.follow_standby(view, step);
+    }
+
+    fn on_standby_answer(&mut self, view: &impl View, answer: Answer) {
+        let Phase::Standby(standby) = &mut self.phase else { return };
+        let shared = &mut self.settings.shared;
+        let me = Candidate { tenure: &self.tenure, program: &self.program, shared };
+        let step = standby.on_answer(view, answer, me, self.now, &mut self.out);
+        self.follow_standby(view, step);
+    }
+
+    fn follow_standby(&mut self, view: &impl View, step: StandbyStep) {
+        match step {
+            StandbyStep::Wait => {}
+            StandbyStep::Ask(question) => self.ask(question, Pending::Standby),
+            StandbyStep::Load => self.load(view, LoadReason::Renew, None),
+            StandbyStep::Serve(epoch, cursor) => {
+                self.begin_epoch(epoch, cursor, self.program.hash);
+                self.reset();
+                self.out
+                    .log(Level::Info, format!("the agent now runs on this node, in epoch {epoch}"));
+                self.serve();
+            }
+            StandbyStep::End => {
+                self.phase = Phase::Ended;
+                self.out.act(Action::End);
+            }
+        }
+    }
+
     /// Has it look at the log and the mailbox again.
     fn wake(&mut self, view: &impl View) {
         match &mut self.phase {
-            Phase::Serving(serving) => serving.unread = Some(view.applied()),
-            Phase::Standby(standby) => standby.has_news = true,
+            Phase::Serving(serving) => serving.read_until(view.applied()),
+            Phase::Standby(standby) => standby.wake(),
             _ => {}
         }
     }
@@ -295,54 +411,39 @@ impl<C: Clone> Agent<C> {
     /// Begins to hand triggers to a fresh engine.
     fn serve(&mut self) {
         self.phase = Phase::Serving(Serving::since(self.now));
-        self.note(Note::Held(self.tenure.epoch));
-        self.note(Note::Engine);
+        self.out.note(Note::Held(self.tenure.epoch));
+        self.out.note(Note::Engine);
     }
 
     /// Drops what is left of an earlier epoch, and goes on at the cursor.
     fn reset(&mut self) {
-        self.queue = Queue::new(&self.tenure.agent, self.first_unread(), self.program.datagrams);
+        let first = self.rebuilding.first_unread(self.tenure.cursor);
+        self.queue = Queue::new(&self.tenure.agent, first, self.program.datagrams);
         // A rebuild finds `start` among its steps.
-        self.is_started = self.tenure.is_partition() || self.is_rebuild();
+        self.is_started = self.tenure.is_partition() || self.rebuilding.is_rebuild();
         self.timers = Timers::default();
-        self.act(Action::Reset);
+        self.out.act(Action::Reset);
     }
 
     fn end(&mut self, release: Release, why: Note) {
-        self.act(Action::Kill);
+        self.out.act(Action::Kill);
         let (epoch, was) = (self.tenure.epoch, std::mem::replace(&mut self.phase, Phase::Ended));
         match release {
             _ if matches!(was, Phase::Standby(_)) => {}
             Release::No => {}
-            Release::ToAny => self.act(Action::Release(epoch, None)),
+            Release::ToAny => self.out.act(Action::Release(epoch, None)),
             // With a claim, no third node can be faster.
             Release::To(node) => {
                 let claim = Claim { node, ..self.tenure.claim(&self.program, epoch) };
-                self.act(Action::Release(epoch, Some(claim)));
+                self.out.act(Action::Release(epoch, Some(claim)));
             }
         }
-        self.note(why);
-        self.act(Action::End);
+        self.out.note(why);
+        self.out.act(Action::End);
     }
 
     fn ask(&mut self, question: Question, pending: Pending) {
         self.pending = Some(pending);
-        self.act(Action::Ask(question));
-    }
-
-    fn act(&mut self, action: Action<C>) {
-        self.actions.push_back(action);
-    }
-
-    fn order(&mut self, order: Order) {
-        self.act(Action::Engine(order));
-    }
-
-    fn note(&mut self, note: Note) {
-        self.act(Action::Note(note));
-    }
-
-    fn log(&mut self, level: Level, text: impl Into<String>) {
-        self.note(Note::Log(level, text.into()));
+        self.out.act(Action::Ask(question));
     }
 }

@@ -4,12 +4,17 @@
 //! The log says which node is the holder. A node that stops an agent releases it, and the leader does so for a node
 //! that is gone. If two nodes claim the agent at the same time, only the first claim after an epoch is accepted. A node
 //! whose program the agent has left behind claims nothing: it would write the facts that the change was to prevent.
+//!
+//! [`Standby`] decides what to do at each check of the holder. The caller checks at [`Standby::next_check`], carries out the
+//! [`StandbyStep`], and passes the answers back.
 
-use super::{Agent, Pending, Phase};
+use super::outbox::Outbox;
 use crate::action::{Action, Interest, Note, Question};
-use crate::input::{Answer, LoadReason, View};
+use crate::input::{Answer, View};
 use crate::standing::{Holder, Outdated, Standing};
+use crate::tenure::{Program, Tenure};
 use std::time::Duration;
+use synod_core::kb::Position;
 use synod_core::time::Time;
 use synod_engine_api::frame::{Level, Source};
 
@@ -24,9 +29,9 @@ const GAP_REASON: &str = "this node lacks events that the agent has not handled,
 
 #[derive(Default)]
 pub(super) struct Standby {
-    pub(super) has_engine: bool,
+    has_engine: bool,
     /// Whether anything has happened since the last check.
-    pub(super) has_news: bool,
+    has_news: bool,
     /// None if an engine has just been started.
     checked_at: Option<Time>,
     /// What the last check has found.
@@ -40,9 +45,38 @@ pub(super) struct Standby {
     was_unfit: bool,
 }
 
+/// What the agent has to do for a standby.
+#[derive(Debug)]
+pub(super) enum StandbyStep {
+    Wait,
+    Ask(Question),
+    /// Start a fresh engine.
+    Load,
+    /// Run the agent in this epoch, from this cursor.
+    Serve(u64, Position),
+    /// The space is closed.
+    End,
+}
+
+/// With what this node would take the agent over.
+pub(super) struct Candidate<'a> {
+    pub(super) tenure: &'a Tenure,
+    pub(super) program: &'a Program,
+    /// See [`Settings::shared`](super::Settings::shared).
+    pub(super) shared: &'a mut Option<[u8; 32]>,
+}
+
 impl Standby {
     pub(super) fn with_engine() -> Self {
         Self { has_engine: true, ..Self::default() }
+    }
+
+    pub(super) fn has_engine(&self) -> bool {
+        self.has_engine
+    }
+
+    pub(super) fn wake(&mut self) {
+        self.has_news = true;
     }
 
     pub(super) fn on_load(&mut self, now: Time, has_succeeded: bool) {
@@ -59,124 +93,168 @@ impl Standby {
     pub(super) fn interest(&self) -> Interest {
         Interest { engine: false, changes: !self.has_news, timeout: Some(self.next_check()) }
     }
-}
 
-impl<C: Clone> Agent<C> {
-    /// Stands by with a fresh engine, after another node has taken the agent over.
-    pub(super) fn stand_down(&mut self, view: &impl View) {
-        if self.tenure.is_partition() {
-            return self.leave_partition();
-        }
-        self.phase = Phase::Standby(Standby::default());
-        self.act(Action::Kill);
-        self.log(Level::Warning, "another node has taken over the agent");
-        self.note(Note::Waiting("another node has taken over the agent".to_owned()));
-        self.drop_retries("the agent stopped before it handled the event");
-        self.reset();
-        // Clients that wait for a fresh engine wait for this one.
-        self.load(view, LoadReason::Renew, None);
-    }
-
-    pub(super) fn check_holder(&mut self, view: &impl View) {
-        let Phase::Standby(standby) = &mut self.phase else { return };
-        standby.has_news = false;
+    pub(super) fn check(&mut self, view: &impl View) -> StandbyStep {
+        self.has_news = false;
         // The node may soon drop changes that the engine lacks. A fresh one starts from a snapshot.
-        match !standby.has_engine || standby.checked_at.is_some() && view.is_engine_ageing() {
-            true => self.load(view, LoadReason::Renew, None),
-            false => self.ask(Question::Standing, Pending::Standby),
+        match !self.has_engine || self.checked_at.is_some() && view.is_engine_ageing() {
+            true => StandbyStep::Load,
+            false => StandbyStep::Ask(Question::Standing),
         }
     }
 
-    pub(super) fn on_standby_answer(&mut self, view: &impl View, answer: Answer) {
-        let Phase::Standby(standby) = &mut self.phase else { return };
-        standby.checked_at = Some(self.now);
-        let before = std::mem::take(&mut standby.standing);
+    pub(super) fn on_answer<C>(
+        &mut self,
+        view: &impl View,
+        answer: Answer,
+        me: Candidate<'_>,
+        now: Time,
+        out: &mut Outbox<C>,
+    ) -> StandbyStep {
+        self.checked_at = Some(now);
+        let before = std::mem::take(&mut self.standing);
         match answer {
-            Answer::Standing(Standing { is_open: false, .. }) => {
-                self.phase = Phase::Ended;
-                self.act(Action::End);
-            }
-            Answer::Standing(standing) => self.on_holder(view, standing),
+            Answer::Standing(Standing { is_open: false, .. }) => StandbyStep::End,
+            Answer::Standing(standing) => self.on_holder(view, standing, me, now, out),
             Answer::FileHash(here) if here == before.program => {
                 // Once only, since a file that does not load would start an engine at each check.
-                standby.tried = here;
-                self.load(view, LoadReason::Renew, None);
+                self.tried = here;
+                StandbyStep::Load
             }
-            Answer::FileHash(_) => self.note(Note::Outdated(Outdated::Replaced)),
-            Answer::Claim(Ok((epoch, cursor))) => {
-                self.begin_epoch(epoch, cursor, self.program.hash);
-                self.reset();
-                self.log(Level::Info, format!("the agent now runs on this node, in epoch {epoch}"));
-                self.serve();
+            Answer::FileHash(_) => {
+                out.note(Note::Outdated(Outdated::Replaced));
+                StandbyStep::Wait
             }
+            Answer::Claim(Ok((epoch, cursor))) => StandbyStep::Serve(epoch, cursor),
             // Another node was first, or there is no quorum.
             Answer::Claim(Err((why, is_disk_low))) => {
-                self.note(Note::Waiting(why.message.clone()));
-                self.log(
+                out.note(Note::Waiting(why.message.clone()));
+                out.log(
                     Level::Info,
                     format!("this node did not take over the agent: {}", why.message),
                 );
                 if is_disk_low {
-                    self.give_way(&before);
+                    give_way(&before, me.tenure, me.program, out);
                 }
+                StandbyStep::Wait
             }
             _ => unreachable!("{answer:?} answers another question"),
         }
     }
 
-    fn on_holder(&mut self, view: &impl View, standing: Standing) {
-        let Phase::Standby(standby) = &mut self.phase else { return };
+    fn on_holder<C>(
+        &mut self,
+        view: &impl View,
+        standing: Standing,
+        me: Candidate<'_>,
+        now: Time,
+        out: &mut Outbox<C>,
+    ) -> StandbyStep {
         // The engine's sandbox has only the folders that were there when it started.
-        if std::mem::replace(&mut standby.was_unfit, standing.is_unfit) && !standing.is_unfit {
-            standby.has_engine = false;
-            return self.load(view, LoadReason::Renew, None);
+        if std::mem::replace(&mut self.was_unfit, standing.is_unfit) && !standing.is_unfit {
+            self.has_engine = false;
+            return StandbyStep::Load;
         }
-        let holder = standing.holder(&self.tenure.node, &self.program);
-        let (said, is_held) = (standby.runs_on.take(), matches!(holder, Holder::Node(_)));
+        let holder = standing.holder(&me.tenure.node, me.program);
+        let (said, is_held) = (self.runs_on.take(), matches!(holder, Holder::Node(_)));
         // The holder has been sent these too: after a takeover they would be handled a second time.
         if is_held || said.is_some() {
             view.mailbox().remove(|trigger| trigger.source() == Source::Everyone);
         }
-        standby.free_since.take_if(|_| is_held);
-        match (standing.outdated(&self.program, self.settings.shared), holder) {
-            (Some(Outdated::Replaced), _) if standby.tried != standing.program => {
-                *standby.standing = standing;
-                self.ask(Question::FileHash, Pending::Standby);
+        self.free_since.take_if(|_| is_held);
+        match (standing.outdated(me.program, *me.shared), holder) {
+            (Some(Outdated::Replaced), _) if self.tried != standing.program => {
+                *self.standing = standing;
+                return StandbyStep::Ask(Question::FileHash);
             }
             (Some(why), _) => {
-                self.note(Note::Outdated(why));
+                out.note(Note::Outdated(why));
                 // The log may name this node as the holder from before it was started.
                 if matches!(why, Outdated::Unfit) {
-                    self.give_way(&standing);
+                    give_way(&standing, me.tenure, me.program, out);
                 }
             }
             (None, Holder::FreeWithGap)
-                if self.now < *standby.free_since.get_or_insert(self.now) + GAP_DELAY =>
+                if now < *self.free_since.get_or_insert(now) + GAP_DELAY =>
             {
-                self.note(Note::Waiting(GAP_REASON.to_owned()));
+                out.note(Note::Waiting(GAP_REASON.to_owned()));
                 // The log may name this node as the holder from before it was started.
-                self.give_way(&standing);
+                give_way(&standing, me.tenure, me.program, out);
             }
             (None, Holder::Free | Holder::FreeWithGap) => {
-                let claim = self.tenure.claim(&self.program, standing.epoch);
-                *standby.standing = standing;
-                self.ask(Question::Claim(claim), Pending::Standby);
+                let claim = me.tenure.claim(me.program, standing.epoch);
+                *self.standing = standing;
+                return StandbyStep::Ask(Question::Claim(claim));
             }
             (None, Holder::Node(node)) => {
-                let is_same = standing.program == Some(self.program.hash);
+                let is_same = standing.program == Some(me.program.hash);
                 let runs = if is_same { node } else { format!("{node}, with another program") };
-                standby.runs_on = Some(runs.clone());
+                self.runs_on = Some(runs.clone());
                 if is_same {
-                    self.set_shared(self.program.hash);
+                    set_shared(me.shared, me.program.hash, out);
                 }
                 if said.as_ref() != Some(&runs) {
-                    self.log(
+                    out.log(
                         Level::Info,
                         format!("this node is a standby: the agent runs on node {runs}"),
                     );
-                    self.note(Note::Standby(runs));
+                    out.note(Note::Standby(runs));
                 }
             }
         }
+        StandbyStep::Wait
+    }
+}
+
+/// Releases the agent if the log names this node as its holder, so that a standby takes over.
+pub(super) fn give_way<C>(
+    standing: &Standing,
+    tenure: &Tenure,
+    program: &Program,
+    out: &mut Outbox<C>,
+) {
+    let is_holder = standing.holder.as_ref() == Some(&tenure.node);
+    if is_holder && standing.has_standbys(program) {
+        out.act(Action::Release(standing.epoch, None));
+    }
+}
+
+/// Notes that a program of this node is the agent's in the log.
+pub(super) fn set_shared<C>(shared: &mut Option<[u8; 32]>, program: [u8; 32], out: &mut Outbox<C>) {
+    if shared.replace(program) != Some(program) {
+        out.note(Note::Shared(program));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::tests::{Space, program};
+
+    /// Tells a standby that the agent has this holder and program.
+    fn see(
+        standby: &mut Standby,
+        shared: &mut Option<[u8; 32]>,
+        holder: Option<&str>,
+        hash: [u8; 32],
+    ) -> StandbyStep {
+        let mut standing = Standing::default();
+        (standing.is_open, standing.epoch, standing.program) = (true, 7, Some(hash));
+        standing.members = vec!["here".into(), "there".into()];
+        standing.holder = holder.map(str::to_owned);
+        let tenure = Tenure { node: "here".into(), ..Tenure::default() };
+        let me = Candidate { tenure: &tenure, program: &program(), shared };
+        let (answer, mut out) = (Answer::Standing(standing), Outbox::<()>::new());
+        standby.on_answer(&Space::default(), answer, me, Time::ZERO, &mut out)
+    }
+
+    #[test]
+    fn a_free_agent_is_claimed_unless_it_has_left_this_program_behind() {
+        let (mut standby, mut shared, own) = (Standby::with_engine(), None, program().hash);
+        assert!(matches!(see(&mut standby, &mut shared, Some("there"), own), StandbyStep::Wait));
+        let step = see(&mut standby, &mut shared, None, own);
+        assert!(matches!(step, StandbyStep::Ask(Question::Claim(claim)) if claim.after == 7));
+        let step = see(&mut standby, &mut shared, None, [9; 32]);
+        assert!(matches!(step, StandbyStep::Ask(Question::FileHash)), "{step:?}");
     }
 }

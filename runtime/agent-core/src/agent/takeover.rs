@@ -10,7 +10,7 @@
 //! keys it reads, before its first handler runs. A claim keeps the cursor and the letters. `on(start)` runs again
 //! only after a restart or a change of the holder, and `on(engine)` in every engine.
 
-use super::deaths::back_off;
+use super::standby::set_shared;
 use super::{Agent, Pending, Phase};
 use crate::action::{Action, LettersFirst, Note, Order, Question};
 use crate::failures::Failures;
@@ -20,22 +20,11 @@ use synod_api::ErrorBody;
 use synod_core::kb::Position;
 use synod_engine_api::frame::Level;
 
-/// An engine that loads the program, or waits to take over.
-pub(super) struct NextEngine<C> {
-    loaded: Option<Result<Program, ErrorBody>>,
-    reason: LoadReason,
-    /// Those that wait for the result; none for a renewal.
-    clients: Vec<C>,
-}
-
 impl<C: Clone> Agent<C> {
     /// Starts an engine. One that is still loading is dropped, since the program may have changed.
     pub(super) fn load(&mut self, view: &impl View, reason: LoadReason, client: Option<C>) {
-        let first = NextEngine { loaded: None, reason, clients: Vec::new() };
-        let next = self.next_engine.get_or_insert(first);
-        (next.loaded, next.reason) = (None, reason.max(next.reason));
-        next.clients.extend(client);
-        let is_requested = next.reason != LoadReason::Renew;
+        self.next_engine.begin(reason, client);
+        let is_requested = self.next_engine.reason() != LoadReason::Renew;
         // The fresh engine may get what is left of the batch.
         let left = self.queue.batch.items.get(self.queue.batch.done).and_then(|it| it.place());
         let at = left.map_or(self.queue.next_index(), |at| at.index).max(self.tenure.cursor.index);
@@ -43,39 +32,18 @@ impl<C: Clone> Agent<C> {
             Phase::Standby(_) => (0, None),
             _ => (self.tenure.epoch, Some(if at <= view.applied() { at } else { 0 })),
         };
-        self.act(Action::Load { epoch, is_requested, begins_at });
-    }
-
-    pub(super) fn on_loaded(&mut self, loaded: Result<Program, ErrorBody>) {
-        if let Some(next) = &mut self.next_engine {
-            next.loaded = Some(loaded);
-        }
-    }
-
-    /// Drops a fresh engine that only renews the old one, which has ended.
-    pub(super) fn drop_renewal(&mut self) {
-        if self.next_engine.take_if(|next| next.clients.is_empty()).is_some() {
-            self.act(Action::Discard);
-        }
-    }
-
-    pub(super) fn is_takeover_due(&self) -> bool {
-        let is_busy = matches!(self.phase, Phase::Serving(serving) if !serving.is_idle);
-        let ready = self.next_engine.as_ref().filter(|next| next.loaded.is_some());
-        // A restart does not wait for a handler to end.
-        ready.is_some_and(|next| !is_busy || next.reason == LoadReason::Restart)
+        self.out.act(Action::Load { epoch, is_requested, begins_at });
     }
 
     pub(super) fn take_over(&mut self, view: &impl View) {
-        let Some(next) = &mut self.next_engine else { return };
-        let is_restart = next.reason == LoadReason::Restart;
-        match (next.loaded.take(), &mut self.phase) {
+        let is_restart = self.next_engine.reason() == LoadReason::Restart;
+        match (self.next_engine.take_loaded(), &mut self.phase) {
             (None, _) => {}
             (Some(Err(why)), _) => self.reject(view, why),
             (Some(Ok(program)), Phase::Standby(standby)) => {
                 standby.on_load(self.now, true);
                 self.accept(program);
-                self.tell_clients(&Ok((self.tenure.epoch, false)));
+                self.next_engine.finish(&Ok((self.tenure.epoch, false)), &mut self.out);
             }
             (Some(Ok(program)), _) if is_restart || !program.is_same_as(&self.program) => {
                 self.ask(Question::Standing, Pending::Epoch(program.into(), false));
@@ -100,33 +68,25 @@ impl<C: Clone> Agent<C> {
         // A new layout moves the cursor, too.
         let was_elsewhere = !was_here && cursor != self.tenure.cursor;
         self.begin_epoch(epoch, cursor, program.hash);
-        self.deaths.on_engine = 0;
-        let is_restart =
-            self.next_engine.as_ref().is_some_and(|it| it.reason == LoadReason::Restart);
+        self.deaths.on_new_program();
+        let is_restart = self.next_engine.reason() == LoadReason::Restart;
         if is_restart || was_elsewhere {
-            (self.deaths.on_start, self.deaths.in_a_row) = (0, 0);
+            self.deaths.on_new_beginning();
             self.reset();
         }
         if !is_restart {
-            self.note(Note::Changed(epoch));
+            self.out.note(Note::Changed(epoch));
         }
         self.adopt(view, program, true);
     }
 
     pub(super) fn begin_epoch(&mut self, epoch: u64, cursor: Position, program: [u8; 32]) {
         (self.tenure.epoch, self.tenure.seq, self.tenure.cursor) = (epoch, 0, cursor);
-        self.set_shared(program);
-    }
-
-    /// Notes that a program of this node is the agent's in the log.
-    pub(super) fn set_shared(&mut self, program: [u8; 32]) {
-        if self.settings.shared.replace(program) != Some(program) {
-            self.note(Note::Shared(program));
-        }
+        set_shared(&mut self.settings.shared, program, &mut self.out);
     }
 
     fn adopt(&mut self, view: &impl View, program: Program, is_new_epoch: bool) {
-        let reason = self.next_engine.as_ref().map_or(LoadReason::Renew, |next| next.reason);
+        let reason = self.next_engine.reason();
         // A swap has the same program run without its partitions for a moment.
         let is_regrouped = (program.layout.count == 0) != (self.program.layout.count == 0)
             && program.hash == self.program.hash;
@@ -134,20 +94,19 @@ impl<C: Clone> Agent<C> {
             || program.files != self.program.files;
         self.put_back(view);
         self.accept(program);
-        self.note(Note::Takeover(reason, is_edited));
+        self.out.note(Note::Takeover(reason, is_edited));
         if reason != LoadReason::Renew {
             self.failures = Failures::new(&self.settings.options, self.program.letters);
         }
         if is_edited {
             // Events that killed the old program may be harmless for the new one.
-            self.queue.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
-            self.queue.scan.suspect = None;
+            self.queue.forget_deaths();
         }
         if is_edited && self.program.letters && !self.tenure.is_partition() {
-            self.set_letters_first(LettersFirst::Due);
+            self.retries.set_first(LettersFirst::Due, &mut self.out);
         }
         self.serve();
-        self.tell_clients(&Ok((self.tenure.epoch, is_new_epoch)));
+        self.next_engine.finish(&Ok((self.tenure.epoch, is_new_epoch)), &mut self.out);
     }
 
     /// Makes the fresh engine and its program the agent's.
@@ -156,42 +115,38 @@ impl<C: Clone> Agent<C> {
         if program.letters != self.program.letters {
             self.failures = Failures::new(&self.settings.options, program.letters);
         }
-        (self.queue.scan.datagrams, self.deaths.on_load) = (program.datagrams, 0);
+        self.queue.scan.datagrams = program.datagrams;
+        self.deaths.on_loaded();
         self.program = program;
-        self.actions.extend([Action::Engine(Order::Shutdown), Action::Kill, Action::Adopt]);
+        self.out.extend([Action::Engine(Order::Shutdown), Action::Kill, Action::Adopt]);
     }
 
     /// Goes on without the fresh engine, as before.
     fn reject(&mut self, view: &impl View, why: ErrorBody) {
-        let is_renewal = self.next_engine.as_ref().is_some_and(|next| next.clients.is_empty());
+        let is_renewal = self.next_engine.is_renewal();
         let line = |text: &str| Note::Log(Level::Error, format!("{text}: {}", why.message));
         let goes_on = vec![line("Reload failed. The previous version is still running. Cause")];
         let waits = |text: &str| vec![line(text), Note::Waiting(why.message.clone())];
         let notes = match &mut self.phase {
             Phase::Serving(serving) if is_renewal => {
-                serving.modules = (0, None);
-                self.order(Order::KeepModules);
+                serving.on_modules(0, None);
+                self.out.order(Order::KeepModules);
                 goes_on
             }
             Phase::Serving(_) => goes_on,
             Phase::Standby(standby) => {
                 standby.on_load(self.now, false);
-                if standby.has_engine { goes_on } else { waits("this node cannot be a standby") }
+                if standby.has_engine() { goes_on } else { waits("this node cannot be a standby") }
             }
             Phase::Down(until) if is_renewal => {
-                *until = self.now + back_off(&mut self.deaths.on_load);
+                *until = self.now + self.deaths.delay_after_load();
                 waits("cannot start a new engine")
             }
             _ => Vec::new(),
         };
-        self.act(Action::Discard);
-        self.actions.extend(notes.into_iter().map(Action::Note));
-        self.tell_clients(&Err(why));
+        self.out.act(Action::Discard);
+        self.out.extend(notes.into_iter().map(Action::Note));
+        self.next_engine.finish(&Err(why), &mut self.out);
         self.wake(view);
-    }
-
-    fn tell_clients(&mut self, result: &Result<(u64, bool), ErrorBody>) {
-        let clients = self.next_engine.take().into_iter().flat_map(|next| next.clients);
-        self.actions.extend(clients.map(|client| Action::Loaded(client, result.clone())));
     }
 }

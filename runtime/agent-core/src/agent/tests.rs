@@ -15,7 +15,7 @@ use synod_term::{Term, cbor::Writer};
 
 /// A space whose log has one event.
 #[derive(Default)]
-struct Space(Mutex<Mailbox>);
+pub(super) struct Space(Mutex<Mailbox>);
 
 const EVENT: u64 = 3;
 const END: u64 = 9;
@@ -63,6 +63,23 @@ impl View for Space {
     }
 }
 
+pub(super) fn program() -> Program {
+    Program {
+        invariants: [].into(),
+        migrations: Vec::new(),
+        hash: [0; 32],
+        files: Arc::default(),
+        mode: Mode::One,
+        layout: Default::default(),
+        declared: Vec::new(),
+        records: false,
+        letters: false,
+        events: true,
+        datagrams: false,
+        wants_details: false,
+    }
+}
+
 /// Commits all that is proposed, and takes a minute for each effect.
 struct Driver {
     agent: Agent<()>,
@@ -73,24 +90,10 @@ struct Driver {
 impl Driver {
     /// Returns one whose engine has just been sent the event.
     fn at_event() -> Self {
-        let program = Program {
-            invariants: [].into(),
-            migrations: Vec::new(),
-            hash: [0; 32],
-            files: Arc::default(),
-            mode: Mode::One,
-            layout: Default::default(),
-            declared: Vec::new(),
-            records: false,
-            letters: false,
-            events: true,
-            datagrams: false,
-            wants_details: false,
-        };
         let options = AgentOptions { max_time_ms: 1000, ..AgentOptions::default() };
         let tenure = Tenure { epoch: 1, ..Tenure::default() };
         let agent =
-            Agent::new(Settings { options, ..Settings::default() }, program, tenure, Time::ZERO);
+            Agent::new(Settings { options, ..Settings::default() }, program(), tenure, Time::ZERO);
         let mut driver = Self { agent, space: Space::default(), now: Time::ZERO };
         for own in [Trigger::Engine, Trigger::Start] {
             assert_eq!(driver.next_batch(), [own]);

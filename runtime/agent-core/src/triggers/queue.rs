@@ -3,7 +3,9 @@
 use super::item::{Item, USUAL_BATCH};
 use super::mailbox::Mailbox;
 use super::scan::Scan;
+use crate::partitions::Router;
 use std::collections::{BTreeSet, VecDeque};
+use synod_core::apply::Partitioning;
 use synod_core::kb::Position;
 use synod_core::subject::KeyId;
 use synod_engine_api::frame::{Source, Trigger};
@@ -73,6 +75,29 @@ impl Queue {
         let from = if has_position { cursor } else { self.next() };
         self.drop_taken(Item::is_selected);
         self.scan.select_again(from);
+    }
+
+    /// Selects by the partitioning that was read in an epoch. If that divides the events otherwise, it reads again from the cursor.
+    pub(crate) fn route(&mut self, partitioning: Partitioning, epoch: u64, cursor: Position) {
+        self.scan.routed_in = epoch;
+        if !self.scan.router.routes_as(&partitioning) {
+            self.scan.router = Router::new(partitioning);
+            self.scan.watches_from = self.scan.watches_from.max(self.next());
+            self.go_to(cursor);
+        }
+    }
+
+    /// Without this, the next commit would move the cursor over the item.
+    pub(crate) fn keep_suspect(&mut self, item: Item) {
+        if item.position.is_some() {
+            self.suspects.push_front(item);
+        }
+    }
+
+    /// Forgets how many engines have died on each suspect.
+    pub(crate) fn forget_deaths(&mut self) {
+        self.suspects.iter_mut().for_each(|suspect| suspect.deaths = 0);
+        self.scan.suspect = None;
     }
 
     /// Ends the batch. The items that are not handled go back to where they came from.
