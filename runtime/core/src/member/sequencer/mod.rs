@@ -13,7 +13,7 @@ mod driver;
 mod frames;
 mod marks;
 mod recovery;
-mod retention;
+mod snapshots;
 
 use super::ApplierInput;
 use crate::command::{Batch, Checkpoint, Command};
