@@ -2,10 +2,8 @@
 //!
 //! By default, Raft does so at once by an empty append to each follower, which replies to it. Under load, the next
 //! entries carry the same information a moment later. So the leader waits a little for them, unless a client of a
-//! follower waits for the commit.
+//! follower waits for the commit. The caller reports commits and sent entries, and broadcasts when it is told to.
 
-use super::Order;
-use super::types::Role;
 use crate::time::Time;
 
 /// The state of the next commit broadcast.
@@ -37,33 +35,16 @@ impl CommitBroadcast {
             self.requested = last;
         }
     }
-}
 
-impl Order {
-    /// Broadcasts a commit of entries after `before`, or schedules this.
-    pub(super) fn schedule_commit_broadcast(&mut self, before: u64) {
-        let delay = self.config.commit_broadcast_delay;
-        if delay.is_zero() || self.members.is_alone(self.config.node) {
-            return;
-        }
-        if self.commit_broadcast.requested > before {
-            self.broadcast_commit();
-        } else {
-            self.commit_broadcast.due.get_or_insert(self.now + delay);
-        }
+    /// Notes a commit of entries after `before`. Returns whether to broadcast it at once; else that is due by `latest`.
+    pub(super) fn on_commit(&mut self, before: u64, latest: Time) -> bool {
+        let is_requested = self.requested > before;
+        self.due = if is_requested { None } else { self.due.or(Some(latest)) };
+        is_requested
     }
 
-    /// Sends the broadcast if it is due.
-    pub(super) fn check_commit_broadcast(&mut self) {
-        if self.commit_broadcast.due.is_some_and(|due| due <= self.now) {
-            self.broadcast_commit();
-        }
-    }
-
-    fn broadcast_commit(&mut self) {
-        self.commit_broadcast.due = None;
-        if self.role() == Role::Leader {
-            self.raft.raft.bcast_append();
-        }
+    /// Returns whether to broadcast now.
+    pub(super) fn take_due(&mut self, now: Time) -> bool {
+        self.due.take_if(|due| *due <= now).is_some()
     }
 }

@@ -1,5 +1,6 @@
 //! Handling of events from the network, the clock and the disk.
 
+use super::probation::OwnLog;
 use super::store::Store;
 use super::types::{Entry, HardState, Output, RequestError, Role, SnapshotMeta};
 use super::{Config, Order};
@@ -24,11 +25,12 @@ impl Order {
     // The network.
 
     pub(super) fn message(&mut self, from: u64, bytes: &Bytes) {
+        let (term, log) = (self.raft.raft.term, self.own_log());
         match self.check_message(from, bytes) {
-            Ok(message) if !self.passes_probation(&message) => {}
+            Ok(message) if !self.probation.passes(&message, term, log, &self.members) => {}
             Ok(mut message) => {
                 self.reads.stamp(&mut message);
-                self.note_answer_to_probe(&message);
+                self.slow_links.note_answer_to_probe(&message);
                 // Raft only fails for local messages and unknown senders, which were rejected before.
                 drop(self.raft.step(message));
             }
@@ -51,7 +53,9 @@ impl Order {
     // Time and elections.
 
     pub(super) fn timeout(&mut self, now: Time) {
-        self.check_commit_broadcast();
+        if self.commit_broadcast.take_due(now) && self.role() == Role::Leader {
+            self.raft.raft.bcast_append();
+        }
         if now < self.next_tick {
             return;
         }
@@ -66,7 +70,7 @@ impl Order {
         if self.role() == Role::Leader || self.is_disk_ready_for_election() {
             self.set_election_timeout();
             if self.can_lead || self.is_leader_recent() {
-                self.extend_election_timeout();
+                self.slow_links.extend_election_timeout(&mut self.raft.raft, &self.config);
                 self.raft.tick();
             }
         }
@@ -107,7 +111,11 @@ impl Order {
     /// unapplied membership changes, or if a sole voter elects itself before its whole log is on disk.
     fn is_disk_ready_for_election(&self) -> bool {
         let sole = self.members.is_sole_voter(self.config.node);
-        self.pending_snapshots.is_empty() && (!sole || self.is_log_on_disk())
+        !self.writes.has_pending_snapshot() && (!sole || self.is_log_on_disk())
+    }
+
+    pub(super) fn own_log(&self) -> OwnLog {
+        OwnLog { last: self.last(), is_on_disk: self.is_log_on_disk() }
     }
 
     /// Whether the whole log is on disk.
@@ -130,22 +138,16 @@ impl Order {
     // The disk.
 
     pub(super) fn persisted(&mut self, number: u64) {
-        while self.pending_writes.front().is_some_and(|write| write.number <= number) {
-            self.pending_writes.pop_front();
-        }
-        // Raft counts readies. Each consists of any number of writes.
-        let done = self.pending_writes.front().map_or(self.last_ready, |write| write.ready - 1);
+        let done = self.writes.persisted(number);
         self.raft.on_persist_ready(done);
-        while self.pending_snapshots.front().is_some_and(|&(ready, _)| ready <= done) {
-            if let Some((_, index)) = self.pending_snapshots.pop_front() {
-                self.raft.advance_apply_to(index);
-            }
+        while let Some(index) = self.writes.take_snapshot(done) {
+            self.raft.advance_apply_to(index);
         }
     }
 
     pub(super) fn compacted(&mut self, snapshot: SnapshotMeta, first_index: u64) {
         // Ignored if a snapshot from the leader has replaced the log meanwhile.
-        if snapshot.position.index <= self.committed && self.pending_snapshots.is_empty() {
+        if snapshot.position.index <= self.committed && !self.writes.has_pending_snapshot() {
             self.raft.mut_store().compact(snapshot, first_index);
         }
     }

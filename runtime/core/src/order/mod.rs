@@ -44,6 +44,7 @@ mod slow_links;
 mod start;
 mod store;
 mod types;
+mod writes;
 
 #[cfg(test)]
 mod tests;
@@ -61,10 +62,13 @@ use crate::time::Time;
 use bytes::Bytes;
 use commit_broadcast::CommitBroadcast;
 use message::Header;
+use probation::Probation;
 use raft::{RawNode, StateRole};
 use reads::Reads;
+use slow_links::SlowLinks;
 use std::collections::VecDeque;
 use store::Store;
+use writes::Writes;
 
 /// The maximum size of a proposal, in bytes.
 pub const MAX_ENTRY_BYTES: usize = 4 << 20;
@@ -96,18 +100,7 @@ pub struct Order {
     proposals: Vec<(u64, Bytes)>,
     proposed_bytes: usize,
     reads: Reads,
-    /// The number of the last write.
-    last_write: u64,
-    /// What `last_write` was at the last tick.
-    last_write_at_tick: u64,
-    /// The writes that the driver has not reported as persisted.
-    pending_writes: VecDeque<PendingWrite>,
-    /// For each received snapshot that is not on disk: the number of its ready, and its index.
-    pending_snapshots: VecDeque<(u64, u64)>,
-    /// The number of Raft's last ready.
-    last_ready: u64,
-    /// The hard state of the last write that had one.
-    written_hard_state: HardState,
+    writes: Writes,
     /// The role, the term and the leader that were last reported.
     reported_role: (Role, u64, Option<u64>),
     /// The last committed index that was reported, and the last index that was applied.
@@ -115,23 +108,13 @@ pub struct Order {
     applied: u64,
     next_tick: Time,
     commit_broadcast: CommitBroadcast,
-    slow_links: slow_links::SlowLinks,
+    slow_links: SlowLinks,
     /// The time of the last input.
     now: Time,
     can_lead: bool,
     /// Whether this member may vote. Once false, it stays false.
     can_vote: bool,
-    /// Set while this member may have forgotten what it has acknowledged.
-    probation: Option<probation::LogEnds>,
-}
-
-/// A [`Persist`] that may not be on disk yet.
-struct PendingWrite {
-    number: u64,
-    /// The number of Raft's ready that it is a part of.
-    ready: u64,
-    /// Whether it contains a new term or vote.
-    has_vote: bool,
+    probation: Probation,
 }
 
 impl Order {
@@ -146,7 +129,7 @@ impl Order {
         let mut order = Self {
             header: Header { group: config.group, generation: config.generation },
             next_tick: inputs::next_tick(now, config.tick),
-            probation: config.is_copy.then(Default::default),
+            probation: Probation::new(config.node, config.is_copy),
             config,
             raft,
             members,
@@ -154,22 +137,17 @@ impl Order {
             proposals: Vec::new(),
             proposed_bytes: 0,
             reads,
-            last_write: 0,
-            last_write_at_tick: 0,
-            pending_writes: VecDeque::new(),
-            pending_snapshots: VecDeque::new(),
-            last_ready: 0,
-            written_hard_state: hard_state,
+            writes: Writes::new(hard_state),
             reported_role: (Role::Follower, hard_state.term, None),
             committed: applied,
             applied,
             commit_broadcast: CommitBroadcast::default(),
-            slow_links: slow_links::SlowLinks::default(),
+            slow_links: SlowLinks::default(),
             now,
             can_lead: true,
             can_vote: true,
         };
-        order.review_probation();
+        order.probation.review(order.own_log(), &order.members);
         order.collect_outputs();
         Ok(order)
     }
@@ -202,7 +180,7 @@ impl Order {
                     self.drop_request(request_id, RequestError::Busy);
                 }
             }
-            Input::RoundTrips(round_trips) => self.slow_links.round_trips = round_trips,
+            Input::RoundTrips(round_trips) => self.slow_links.set_round_trips(round_trips),
             Input::SnapshotSent { to, ok } => self.snapshot_sent(to, ok),
             Input::Timeout => self.timeout(now),
             Input::Transfer { to } => self.transfer(to),
@@ -242,6 +220,11 @@ impl Order {
             StateRole::Follower => Role::Follower,
             StateRole::Candidate | StateRole::PreCandidate => Role::Candidate,
         }
+    }
+
+    /// Whether this member still withholds its vote, or gives it only to longer logs than its own.
+    pub fn is_on_probation(&self) -> bool {
+        self.probation.is_on()
     }
 
     /// The leader, if this member knows one.

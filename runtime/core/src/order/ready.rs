@@ -7,7 +7,7 @@ use super::store::{self, snapshot_from_raft};
 use super::types::{
     Committed, Entry, EntryKind, HardState, Output, Persist, Position, Role, SnapshotMeta,
 };
-use super::{MAX_FETCH_BYTES, Order, PendingWrite};
+use super::{MAX_FETCH_BYTES, Order};
 use bytes::Bytes;
 use raft::StateRole;
 use raft::eraftpb::{self, EntryType, Message, MessageType};
@@ -42,11 +42,12 @@ impl Order {
     fn process_ready(&mut self) {
         self.report_role();
         let mut ready = self.raft.ready();
-        self.last_ready = ready.number();
+        let ready_number = ready.number();
+        self.writes.begin_ready(ready_number);
         let mut messages = ready.take_messages();
         // A sole voter leads before its vote is on disk. If it crashed then, it could lead the same term again and send
         // other entries to its learners. So its messages wait for the vote.
-        if self.is_vote_on_disk() {
+        if self.writes.is_vote_on_disk(self.hard_state()) {
             self.send(std::mem::take(&mut messages), None);
         }
         let committed = ready.take_committed_entries();
@@ -62,21 +63,14 @@ impl Order {
             let snapshot = Some(ready.snapshot()).filter(|s| !s.is_empty()).map(snapshot_from_raft);
             self.persist(snapshot, &ready.take_entries());
         }
-        let after = self.pending_writes.back().map(|write| write.number);
+        let after = self.writes.last_pending();
         self.send(messages, after);
         self.send(persisted_messages, after);
         self.raft.advance_append_async(ready);
-        if self.pending_writes.is_empty() {
-            self.raft.on_persist_ready(self.last_ready);
+        if after.is_none() {
+            self.raft.on_persist_ready(ready_number);
         }
         self.commit(committed);
-    }
-
-    /// Whether the current term and vote are on disk.
-    fn is_vote_on_disk(&self) -> bool {
-        let HardState { term, vote, .. } = self.hard_state();
-        let written = (term, vote) == (self.written_hard_state.term, self.written_hard_state.vote);
-        written && self.pending_writes.iter().all(|write| !write.has_vote)
     }
 
     /// Divides what Raft wants on disk into writes, so that a crash may leave any part of each:
@@ -92,7 +86,7 @@ impl Order {
             self.raft.mut_store().restore(snapshot.clone());
             self.members = snapshot.members.clone();
             self.committed = snapshot.position.index;
-            self.pending_snapshots.push_back((self.last_ready, self.committed));
+            self.writes.begin_snapshot(self.committed);
             self.write(Some(snapshot), None, &[]);
         }
         self.raft.mut_store().append(entries);
@@ -117,19 +111,17 @@ impl Order {
     /// Called at each tick. Entries take the commit index to the disk, so it gets a write of its own only when a whole
     /// tick has had none. A member that is alone commits its log again when it starts.
     pub(super) fn persist_commit(&mut self) {
-        let is_idle = self.last_write == self.last_write_at_tick
-            && self.pending_writes.is_empty()
-            && !self.raft.has_ready();
+        let is_idle = self.writes.is_idle() && !self.raft.has_ready();
         if is_idle && !self.members.is_alone(self.config.node) {
             self.persist(None, &[]);
         }
-        self.last_write_at_tick = self.last_write;
+        self.writes.end_tick();
     }
 
     /// The hard state with this commit index, if it differs from the last one written.
     fn new_hard_state(&self, commit: u64) -> Option<HardState> {
         let state = HardState { commit, ..self.hard_state() };
-        (state != self.written_hard_state).then_some(state)
+        self.writes.is_new(state).then_some(state)
     }
 
     fn write(
@@ -138,13 +130,7 @@ impl Order {
         hard_state: Option<HardState>,
         entries: &[eraftpb::Entry],
     ) {
-        self.last_write += 1;
-        let (number, ready) = (self.last_write, self.last_ready);
-        let old = self.written_hard_state;
-        let new = hard_state.unwrap_or(old);
-        self.written_hard_state = new;
-        let has_vote = (old.term, old.vote) != (new.term, new.vote);
-        self.pending_writes.push_back(PendingWrite { number, ready, has_vote });
+        let number = self.writes.begin(hard_state);
         let entries = entries.iter().map(store::from_raft).collect();
         self.outputs.push_back(Output::Persist(Persist { number, snapshot, hard_state, entries }));
     }
@@ -154,7 +140,7 @@ impl Order {
         messages.sort_by_key(|message| message.to);
         for mut message in messages {
             Reads::unstamp(&mut message);
-            self.empty_repeated_probe(&mut message);
+            self.slow_links.empty_repeated_probe(&self.raft.raft, &mut message);
             let snapshot = Some(message.get_snapshot()).filter(|s| !s.is_empty());
             let snapshot = snapshot.map(snapshot_from_raft);
             let to = message.to;
@@ -188,6 +174,17 @@ impl Order {
             } else {
                 self.schedule_commit_broadcast(before);
             }
+        }
+    }
+
+    /// Has this leader broadcast a commit of entries after `before`, or schedules this.
+    fn schedule_commit_broadcast(&mut self, before: u64) {
+        let delay = self.config.commit_broadcast_delay;
+        if delay.is_zero() || self.members.is_alone(self.config.node) {
+            return;
+        }
+        if self.commit_broadcast.on_commit(before, self.now + delay) {
+            self.raft.raft.bcast_append();
         }
     }
 

@@ -1,8 +1,10 @@
-//! What Raft needs on slow or lossy links: a longer election timeout, and no repetition of large appends.
+//! What Raft needs on slow or lossy links: a longer election timeout, and no repetition of large appends. The caller
+//! keeps the round trips up to date, asks before each tick, and shows it the messages that come and go.
 
-use super::{Order, Role};
-use raft::ProgressState;
+use super::start::Config;
+use super::store::Store;
 use raft::eraftpb::{Message, MessageType};
+use raft::{ProgressState, Raft, StateRole};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -16,28 +18,32 @@ const MAX_REPEATED_BYTES: usize = 4 << 10;
 #[derive(Default)]
 pub(super) struct SlowLinks {
     /// By member.
-    pub(super) round_trips: BTreeMap<u64, Duration>,
+    round_trips: BTreeMap<u64, Duration>,
     /// The ticks by which the current election timeout has been extended.
     extension: u32,
     /// For each member with a large probe that has no answer: the term, and the index before the entries.
     probes: BTreeMap<u64, (u64, u64)>,
 }
 
-impl Order {
+impl SlowLinks {
+    pub(super) fn set_round_trips(&mut self, round_trips: BTreeMap<u64, Duration>) {
+        self.round_trips = round_trips;
+    }
+
     /// Keeps the next tick from ending the election timeout, if the link explains the silence. No promise of Raft depends
     /// on that timeout here, since reads use no lease. A waiting follower grants votes as early as ever.
-    pub(super) fn extend_election_timeout(&mut self) {
-        let (raft, round_trips) = (&self.raft.raft, &self.slow_links.round_trips);
-        let is_leader = self.role() == Role::Leader;
+    pub(super) fn extend_election_timeout(&mut self, raft: &mut Raft<Store>, config: &Config) {
+        let is_leader = raft.state == StateRole::Leader;
         let timeout =
             if is_leader { raft.election_timeout() } else { raft.randomized_election_timeout() };
         if raft.election_elapsed + 1 < timeout {
-            self.slow_links.extension = 0;
+            self.extension = 0;
             return;
         }
-        let waited = self.config.tick * (self.config.election_ticks + self.slow_links.extension);
+        let waited = config.tick * (config.election_ticks + self.extension);
         let may_be_late = |id: u64| {
-            let allowed = round_trips.get(&id).map(|it| it.saturating_mul(TIMEOUT_ROUND_TRIPS));
+            let allowed =
+                self.round_trips.get(&id).map(|it| it.saturating_mul(TIMEOUT_ROUND_TRIPS));
             allowed.is_some_and(|allowed| waited < allowed.min(MAX_TIMEOUT))
         };
         let has_quorum = |with_late: bool| {
@@ -52,20 +58,20 @@ impl Order {
             may_be_late(raft.leader_id)
         };
         if waits {
-            self.slow_links.extension += 1;
-            self.raft.raft.election_elapsed = timeout.saturating_sub(2);
+            self.extension += 1;
+            raft.election_elapsed = timeout.saturating_sub(2);
         }
     }
 
     /// Until Raft knows where a member's log ends, it repeats its append with each heartbeat. The copies of a megabyte would
     /// fill a slow link for minutes. So repetitions have no entries, and an answer to one shows that the original is lost.
-    pub(super) fn empty_repeated_probe(&mut self, message: &mut Message) {
-        let progress = self.raft.raft.prs();
+    pub(super) fn empty_repeated_probe(&mut self, raft: &Raft<Store>, message: &mut Message) {
+        let progress = raft.prs();
         let is_large_probe = message.get_msg_type() == MessageType::MsgAppend
             && progress.get(message.to).is_some_and(|it| it.state == ProgressState::Probe)
             && message.entries.iter().map(|it| it.data.len()).sum::<usize>() > MAX_REPEATED_BYTES;
         if is_large_probe {
-            let (probes, probe) = (&mut self.slow_links.probes, (message.term, message.index));
+            let (probes, probe) = (&mut self.probes, (message.term, message.index));
             probes.retain(|&id, _| progress.get(id).is_some());
             if probes.insert(message.to, probe) == Some(probe) {
                 message.clear_entries();
@@ -75,10 +81,10 @@ impl Order {
 
     pub(super) fn note_answer_to_probe(&mut self, message: &Message) {
         if message.get_msg_type() == MessageType::MsgAppendResponse
-            && let Some(&(_, index)) = self.slow_links.probes.get(&message.from)
+            && let Some(&(_, index)) = self.probes.get(&message.from)
             && (message.index == index || (!message.reject && message.index > index))
         {
-            self.slow_links.probes.remove(&message.from);
+            self.probes.remove(&message.from);
         }
     }
 }
