@@ -2,110 +2,109 @@
 //!
 //! Raft takes entries of the same index and term for the same. A voter that was started from an old copy of its folder
 //! has forgotten its votes, so a term can get a second leader, with other entries. Therefore a member sends each leader
-//! a *sample* of what it has committed before anything else, and so has the answer before that to a read.
+//! a *sample* of what it has committed before anything else, and so has the answer before that to a read. The caller sends
+//! the samples, and stops Raft from voting when a check returns a loss.
 
-use super::{Event, Sequencer, SequencerDriver};
+use super::{Event, SequencerDriver};
 use crate::command::Checkpoint;
-use crate::group::{Frame, LocalStatus, Loss, statement};
+use crate::group::{Frame, LocalStatus, Loss, LossDetector};
 use crate::log::Entry;
-use crate::order::{Input, MessageError, Position, Role};
-use bytes::Bytes;
+use crate::order::{MessageError, Order, Position};
 
 /// How many entries are searched for one with data. Each election adds an empty one.
 const MAX_SAMPLE_DISTANCE: usize = 16;
 
-impl<D: SequencerDriver> Sequencer<D> {
-    /// Sends the leader the last committed entry that has data, as a batch with the time of its leader.
-    pub(super) fn send_sample(&mut self, driver: &mut D, leader: Option<u64>) {
-        let leader = leader.filter(|leader| *leader != self.me().member && !self.is_muted);
-        let peer = leader.and_then(|leader| self.coordinator.peer_of(&driver.membership(), leader));
-        let Some(peer) = peer else { return };
-        let newest = (1..=self.through.index).rev().take(MAX_SAMPLE_DISTANCE);
-        let mut entries = newest.filter_map(|index| stored_entry(driver, index));
-        if let Some(Entry { term, index, data, .. }) = entries.find(|entry| !entry.data.is_empty())
-        {
-            let (at, hash) = (Position { term, index }, blake3::hash(&data).into());
-            self.send(driver, &peer, true, &Frame::Sample { at, hash });
-        }
+/// What is known about this log not being the space's.
+#[derive(Default)]
+pub(super) struct Divergence {
+    loss_detector: LossDetector,
+    /// Whether this node has stopped voting for good.
+    is_muted: bool,
+    /// Whether this log has committed entries that the leader lacks. Raft hears nothing then, so that a leader does not count
+    /// this node.
+    has_diverged: bool,
+}
+
+impl Divergence {
+    pub(super) fn is_muted(&self) -> bool {
+        self.is_muted
     }
 
-    /// Sends a sample if a peer that has connected is the leader, since the last one may have been lost.
-    pub(super) fn send_sample_again(&mut self, driver: &mut D, peer: &Bytes) {
-        let member = driver.membership().of_peer(peer).map(|(member, _)| member);
-        self.send_sample(driver, member.filter(|_| member == self.order.leader()));
+    pub(super) fn has_diverged(&self) -> bool {
+        self.has_diverged
     }
 
-    /// Answers a sample that this log lacks. Only a leader is sure to have all that is committed.
-    pub(super) fn check_sample(
+    pub(super) fn mute(&mut self) {
+        self.is_muted = true;
+    }
+
+    /// Checks a checkpoint with another history than this log. If the voters have signed its statement, this log has lost
+    /// entries that were replaced by others in the same terms.
+    pub(super) fn check_checkpoint(
         &mut self,
-        driver: &mut D,
-        peer: &Bytes,
-        at: Position,
-        hash: [u8; 32],
-    ) {
-        let membership = driver.membership();
-        if self.order.role() != Role::Leader || membership.of_peer(peer).is_none() {
-            return;
-        }
-        // The file may still have an entry that is about to be replaced.
-        let differs = |own: Entry| own.term == at.term && blake3::hash(&own.data) != hash;
-        if self.order.lacks(at) || stored_entry(driver, at.index).is_some_and(differs) {
-            self.send(driver, peer, true, &Frame::Lacking { index: at.index });
-        }
-    }
-
-    /// Handles the answer that the leader lacks an entry which is committed here.
-    pub(super) fn receive_lacking(&mut self, driver: &mut D, peer: &Bytes, index: u64) {
-        let leader = self.order.leader().filter(|_| index <= self.through.index);
-        let sender = |leader: &u64| self.coordinator.peer_of(&driver.membership(), *leader);
-        if let Some(leader) = leader.filter(|leader| sender(leader).as_ref() == Some(peer)) {
-            self.check_log_loss(driver, leader, &MessageError::Diverged { index });
-        }
-    }
-
-    /// Handles a checkpoint with another history than this log. If the voters have signed it, this log has lost entries
-    /// that were replaced by others in the same terms.
-    pub(super) fn check_divergence(&mut self, driver: &mut D, checkpoint: &Checkpoint) {
+        driver: &mut impl SequencerDriver,
+        checkpoint: &Checkpoint,
+        statement: &[u8],
+    ) -> Option<Loss> {
         if self.is_muted {
-            return;
+            return None;
         }
         let Checkpoint { mark, signatures, .. } = checkpoint;
-        let signed = statement(&self.space, self.generation(), mark);
-        if !signatures.iter().all(|s| driver.is_signed_by(&s.peer, &signed, &s.bytes)) {
+        if !signatures.iter().all(|s| driver.is_signed_by(&s.peer, statement, &s.bytes)) {
             let why = format!(
                 "the log says of index {} that the voters have another history there, and they have not signed it",
                 mark.index
             );
-            return driver.report(Event::Warning(why));
+            driver.report(Event::Warning(why));
+            return None;
         }
         let (count, index) = (signatures.len(), mark.index);
         let what = format!("as {count} voters have signed, a command up to index {index}");
-        self.stop_voting(driver, Loss::diverged(&what));
+        Some(self.accept(Loss::diverged(&what)))
     }
 
-    /// Checks whether a message was refused because this log has lost entries that this node had acknowledged.
-    pub(super) fn check_log_loss(&mut self, driver: &mut D, from: u64, refusal: &MessageError) {
+    /// Checks whether a message was refused because this log has lost entries that the member `me` had acknowledged.
+    pub(super) fn check_refusal(
+        &mut self,
+        driver: &impl SequencerDriver,
+        order: &Order,
+        me: u64,
+        from: u64,
+        refusal: &MessageError,
+    ) -> Option<Loss> {
         if self.is_muted {
-            return;
+            return None;
         }
-        let local = LocalStatus::new(self.me().member, &self.order, &driver.membership(), from);
-        if let Some(loss) = self.loss_detector.check(driver.now(), from, refusal, local) {
-            if let Some(peer) = self.coordinator.peer_of(&driver.membership(), from) {
-                driver.report(Event::Witness(from, peer));
-            }
-            self.stop_voting(driver, loss);
-        }
+        let local = LocalStatus::new(me, order, &driver.membership(), from);
+        let loss = self.loss_detector.check(driver.now(), from, refusal, local)?;
+        Some(self.accept(loss))
     }
 
-    /// Stops voting for good, also after a restart. The node will join the space again as a new member.
-    fn stop_voting(&mut self, driver: &mut D, loss: Loss) {
+    fn accept(&mut self, loss: Loss) -> Loss {
         (self.is_muted, self.has_diverged) = (true, loss.has_diverged);
-        if loss.has_diverged {
-            self.census.set_lost_writes(true);
-        }
-        self.order.handle(driver.now(), Input::StopVoting);
-        driver.report(Event::LogLost(loss.proof));
+        loss
     }
+}
+
+/// Returns the sample of a log that is committed `through` an index: the last entry that has data, as a batch with the time of
+/// its leader.
+pub(super) fn sample(driver: &mut impl SequencerDriver, through: u64) -> Option<Frame> {
+    let newest = (1..=through).rev().take(MAX_SAMPLE_DISTANCE);
+    let mut entries = newest.filter_map(|index| stored_entry(driver, index));
+    let Entry { term, index, data, .. } = entries.find(|entry| !entry.data.is_empty())?;
+    Some(Frame::Sample { at: Position { term, index }, hash: blake3::hash(&data).into() })
+}
+
+/// Whether this log lacks the entry of another member's sample.
+pub(super) fn lacks_sample(
+    driver: &mut impl SequencerDriver,
+    order: &Order,
+    at: Position,
+    hash: [u8; 32],
+) -> bool {
+    // The file may still have an entry that is about to be replaced.
+    let differs = |own: Entry| own.term == at.term && blake3::hash(&own.data) != hash;
+    order.lacks(at) || stored_entry(driver, at.index).is_some_and(differs)
 }
 
 /// Reads one entry, if it is safe on the disk and readable.

@@ -1,9 +1,9 @@
 //! Frames and snapshots to and from other members.
 
+use super::divergence::{lacks_sample, sample};
 use super::{ApplierInput, Delivery, Event, Message, Sequencer, SequencerDriver, token};
-use crate::group::{self, Frame, StateAnswer};
-use crate::log;
-use crate::order::{self, SnapshotMeta};
+use crate::group::{self, Frame};
+use crate::order::{self, MessageError, Position, Role, SnapshotMeta};
 use bytes::Bytes;
 use std::path::PathBuf;
 
@@ -32,8 +32,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         let peer = self.coordinator.peer_of(&driver.membership(), to);
         let frame = Frame::Raft(bytes);
         if let Some(meta) = snapshot {
-            let known = self.snapshot.as_ref().filter(|(known, _)| *known == meta);
-            if let (Some((_, file)), Some(peer)) = (known, peer) {
+            if let (Some(file), Some(peer)) = (self.snapshots.file_of(&meta), peer) {
                 let frame = self.encoded(&peer, &frame);
                 return driver.send_snapshot(&peer, file, frame, Delivery::Raft(to));
             }
@@ -60,7 +59,8 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             Ok(Frame::WantState { first }) => {
                 if driver.membership().of_peer(&peer).is_some() {
-                    return self.send_state(driver, &peer, first);
+                    let frame = self.encoded(&peer, &Frame::State);
+                    return self.snapshots.send_state(driver, &peer, first, frame);
                 }
                 "its sender is no member".to_owned()
             }
@@ -69,7 +69,9 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             Ok(Frame::Sample { at, hash }) => return self.check_sample(driver, &peer, at, hash),
             Ok(Frame::Lacking { index }) => return self.receive_lacking(driver, &peer, index),
-            Ok(Frame::Raft(_)) if self.has_diverged => "this log is of another history".to_owned(),
+            Ok(Frame::Raft(_)) if self.divergence.has_diverged() => {
+                "this log is of another history".to_owned()
+            }
             Ok(Frame::State) => "a state without its file".to_owned(),
             Ok(frame) => {
                 let input = group::Input::Frame { peer, frame, with_snapshot: false };
@@ -89,8 +91,8 @@ impl<D: SequencerDriver> Sequencer<D> {
         frame: &Bytes,
     ) {
         match Frame::decode(frame) {
-            Ok(frame @ Frame::Raft(_)) if !self.has_diverged => {
-                self.received_snapshots.push(meta, file);
+            Ok(frame @ Frame::Raft(_)) if !self.divergence.has_diverged() => {
+                self.snapshots.receive(meta, file);
                 self.notify(driver, group::Input::Frame { peer, frame, with_snapshot: true });
             }
             Ok(Frame::State) => {
@@ -101,23 +103,6 @@ impl<D: SequencerDriver> Sequencer<D> {
         }
     }
 
-    /// Replaces the log and the state with a received snapshot.
-    pub(super) fn install(&mut self, driver: &mut D, wanted: &SnapshotMeta) {
-        let SnapshotMeta { position: at, members } = wanted.clone();
-        let Some(file) = self.received_snapshots.take(at) else {
-            let why = "the file of a snapshot that Raft has taken is not there";
-            return driver.report(Event::Fatal(why.to_owned()));
-        };
-        if let Err(e) = driver.log().install(log::Position { term: at.term, index: at.index }) {
-            let why = format!("the log does not go on behind a snapshot: {e}");
-            return driver.report(Event::Fatal(why));
-        }
-        self.through = at;
-        driver.apply(ApplierInput::Install { file: file.clone(), at, members });
-        self.snapshot = Some((wanted.clone(), file));
-        self.refresh_snapshots(driver);
-    }
-
     /// Asks a member for its state, because this node's is wrong.
     pub(super) fn request_state(&mut self, driver: &mut D, member: u64) {
         if let Some(peer) = self.coordinator.peer_of(&driver.membership(), member) {
@@ -126,21 +111,41 @@ impl<D: SequencerDriver> Sequencer<D> {
         }
     }
 
-    /// Sends the newest snapshot to a member whose state is wrong, if its log can continue it. Otherwise takes a newer
-    /// one for the member's next request.
-    fn send_state(&mut self, driver: &mut D, peer: &Bytes, first: u64) {
-        let is_busy = self.is_repairing || self.is_sending_state;
-        let newest = self.snapshot.as_ref().map(|(meta, _)| meta.position.index);
-        match (StateAnswer::to(first, newest, is_busy), &self.snapshot) {
-            (StateAnswer::Send, Some((_, file))) => {
-                self.is_sending_state = true;
-                let frame = self.encoded(peer, &Frame::State);
-                driver.send_snapshot(peer, file, frame, Delivery::State);
-            }
-            (StateAnswer::TakeSnapshot(at_least), _) => {
-                driver.apply(ApplierInput::SnapshotWanted { at_least });
-            }
-            (StateAnswer::Send | StateAnswer::Nothing, _) => {}
+    /// Sends the leader a sample of what is committed here.
+    pub(super) fn send_sample(&mut self, driver: &mut D, leader: Option<u64>) {
+        let leader =
+            leader.filter(|leader| *leader != self.me().member && !self.divergence.is_muted());
+        let peer = leader.and_then(|leader| self.coordinator.peer_of(&driver.membership(), leader));
+        if let Some(peer) = peer
+            && let Some(frame) = sample(driver, self.through.index)
+        {
+            self.send(driver, &peer, true, &frame);
+        }
+    }
+
+    /// Sends a sample if a peer that has connected is the leader, since the last one may have been lost.
+    pub(super) fn send_sample_again(&mut self, driver: &mut D, peer: &Bytes) {
+        let member = driver.membership().of_peer(peer).map(|(member, _)| member);
+        self.send_sample(driver, member.filter(|_| member == self.order.leader()));
+    }
+
+    /// Answers a sample that this log lacks. Only a leader is sure to have all that is committed.
+    fn check_sample(&mut self, driver: &mut D, peer: &Bytes, at: Position, hash: [u8; 32]) {
+        let membership = driver.membership();
+        if self.order.role() != Role::Leader || membership.of_peer(peer).is_none() {
+            return;
+        }
+        if lacks_sample(driver, &self.order, at, hash) {
+            self.send(driver, peer, true, &Frame::Lacking { index: at.index });
+        }
+    }
+
+    /// Handles the answer that the leader lacks an entry which is committed here.
+    fn receive_lacking(&mut self, driver: &mut D, peer: &Bytes, index: u64) {
+        let leader = self.order.leader().filter(|_| index <= self.through.index);
+        let sender = |leader: &u64| self.coordinator.peer_of(&driver.membership(), *leader);
+        if let Some(leader) = leader.filter(|leader| sender(leader).as_ref() == Some(peer)) {
+            self.check_log_loss(driver, leader, &MessageError::Diverged { index });
         }
     }
 }

@@ -18,8 +18,8 @@ mod snapshots;
 use super::ApplierInput;
 use crate::command::{Batch, Checkpoint, Command};
 use crate::group::{
-    self, Action, Census, Collector, Context, Coordinator, Identity, LeaderRequest, LossDetector,
-    Mark, ProposalError, ReceivedSnapshots, token,
+    self, Action, Census, Collector, Context, Coordinator, Identity, LeaderRequest, Mark,
+    ProposalError, token,
 };
 use crate::level::Level;
 use crate::order::{
@@ -28,7 +28,9 @@ use crate::order::{
 use crate::retention::KeptSnapshot;
 use crate::time::Time;
 use bytes::Bytes;
+use divergence::Divergence;
 pub use driver::SequencerDriver;
+use snapshots::Snapshots;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -197,23 +199,9 @@ pub struct Sequencer<D: SequencerDriver> {
     reads: BTreeMap<u64, D::Read>,
     /// Messages that wait for the disk.
     held: Vec<Message>,
-    /// The newest snapshot that can be sent to members.
-    snapshot: Option<(SnapshotMeta, PathBuf)>,
-    /// Snapshots from other members that Raft has not used yet.
-    received_snapshots: ReceivedSnapshots<PathBuf>,
-    /// All snapshots on disk, newest first.
-    kept: Vec<KeptSnapshot>,
-    loss_detector: LossDetector,
+    snapshots: Snapshots,
+    divergence: Divergence,
     census: Census,
-    /// Whether this node has stopped voting for good.
-    is_muted: bool,
-    /// Whether this log has committed entries that the leader lacks. Raft hears nothing then, so that a leader does not count
-    /// this node.
-    has_diverged: bool,
-    /// Whether the state is being rebuilt.
-    is_repairing: bool,
-    /// Whether a snapshot is being sent to a member with a wrong state. Only one is sent at a time.
-    is_sending_state: bool,
     /// The last entry that is known to be applied, and the last change of the membership.
     seen_applied: u64,
     seen_membership: u64,
@@ -253,14 +241,8 @@ impl<D: SequencerDriver> Sequencer<D> {
             mark: None,
             reads: BTreeMap::new(),
             held: Vec::new(),
-            snapshot,
-            received_snapshots: ReceivedSnapshots::default(),
-            kept: Vec::new(),
-            loss_detector: LossDetector::default(),
-            is_muted: false,
-            has_diverged: false,
-            is_repairing: false,
-            is_sending_state: false,
+            snapshots: Snapshots::new(snapshot),
+            divergence: Divergence::default(),
             seen_applied: 0,
             seen_membership: 0,
             through,
@@ -316,16 +298,13 @@ impl<D: SequencerDriver> Sequencer<D> {
             Input::Diverged(checkpoint) => return self.check_divergence(driver, &checkpoint),
             Input::RequestState(member) => return self.request_state(driver, member),
             Input::LostWrites(has_lost) => {
-                return self.census.set_lost_writes(has_lost || self.has_diverged);
+                return self.census.set_lost_writes(has_lost || self.divergence.has_diverged());
             }
-            Input::Retain => return self.retain(driver),
+            Input::Retain => return self.snapshots.retain(driver, &mut self.order),
             Input::SnapshotSaved { meta, file, kept } => {
-                return self.snapshot_saved(driver, (meta, file), kept);
+                return self.snapshots.saved(driver, &mut self.order, (meta, file), kept);
             }
-            Input::StateSent => {
-                self.is_sending_state = false;
-                return;
-            }
+            Input::StateSent => return self.snapshots.state_sent(),
             // [`Sequencer::flush`] checks the progress after every input.
             Input::Applied => return,
             Input::ReadIndex(read) => {
@@ -334,15 +313,11 @@ impl<D: SequencerDriver> Sequencer<D> {
                 order::Input::ReadIndex { request_id }
             }
             Input::Repairing(is_repairing) => {
-                self.is_repairing = is_repairing;
-                if is_repairing {
-                    // The snapshot may be wrong, too.
-                    self.snapshot = None;
-                }
+                self.snapshots.set_repairing(is_repairing);
                 order::Input::DeclineLeadership(is_repairing)
             }
             Input::StopVoting => {
-                self.is_muted = true;
+                self.divergence.mute();
                 order::Input::StopVoting
             }
             Input::SnapshotSent { to, ok } => order::Input::SnapshotSent { to, ok },
@@ -378,7 +353,9 @@ impl<D: SequencerDriver> Sequencer<D> {
                     bytes += persist.entries.iter().map(|entry| entry.data.len()).sum::<usize>();
                     if let Some(snapshot) = &persist.snapshot {
                         driver.flush_applied();
-                        self.install(driver, snapshot);
+                        if self.snapshots.install(driver, snapshot) {
+                            self.through = snapshot.position;
+                        }
                     }
                     if !driver.append(persist) {
                         return Step::Closed;
@@ -408,6 +385,11 @@ impl<D: SequencerDriver> Sequencer<D> {
         self.order.handle(driver.now(), order::Input::Persisted { number });
     }
 
+    /// Reads the list of snapshots again, after it has changed.
+    pub fn refresh_snapshots(&mut self, driver: &mut D) {
+        self.snapshots.refresh(driver);
+    }
+
     fn handle_output(&mut self, driver: &mut D, output: Output, is_writing: bool) {
         match output {
             Output::Appended { request_id, term, index } => {
@@ -422,7 +404,10 @@ impl<D: SequencerDriver> Sequencer<D> {
             Output::ReadReady { request_id, index } => {
                 if let Some(read) = self.reads.remove(&request_id) {
                     // The index may be one of another history.
-                    driver.report(Event::ReadIndex(read, (!self.is_muted).then_some(index)));
+                    driver.report(Event::ReadIndex(
+                        read,
+                        (!self.divergence.is_muted()).then_some(index),
+                    ));
                 }
             }
             Output::Refused { from, why } => {
@@ -453,6 +438,32 @@ impl<D: SequencerDriver> Sequencer<D> {
             }
             Output::Persist(_) => {}
         }
+    }
+
+    fn check_divergence(&mut self, driver: &mut D, checkpoint: &Checkpoint) {
+        let signed = group::statement(&self.space, self.generation(), &checkpoint.mark);
+        if let Some(loss) = self.divergence.check_checkpoint(driver, checkpoint, &signed) {
+            self.stop_voting(driver, loss);
+        }
+    }
+
+    fn check_log_loss(&mut self, driver: &mut D, from: u64, refusal: &order::MessageError) {
+        let me = self.me().member;
+        if let Some(loss) = self.divergence.check_refusal(driver, &self.order, me, from, refusal) {
+            if let Some(peer) = self.coordinator.peer_of(&driver.membership(), from) {
+                driver.report(Event::Witness(from, peer));
+            }
+            self.stop_voting(driver, loss);
+        }
+    }
+
+    /// Stops voting for good, also after a restart. The node will join the space again as a new member.
+    fn stop_voting(&mut self, driver: &mut D, loss: group::Loss) {
+        if loss.has_diverged {
+            self.census.set_lost_writes(true);
+        }
+        self.order.handle(driver.now(), order::Input::StopVoting);
+        driver.report(Event::LogLost(loss.proof));
     }
 
     /// Proposes a command of the leader itself, which is not sent again if it is lost.

@@ -17,7 +17,7 @@ impl<D: SequencerDriver> Sequencer<D> {
         let survivor = Survivor {
             me: self.me().member,
             role: self.order.role(),
-            has_lost_log: self.is_muted,
+            has_lost_log: self.divergence.is_muted(),
             is_excluded: self.coordinator.is_excluded(),
             generation: self.generation(),
             membership: &membership,
@@ -45,7 +45,7 @@ impl<D: SequencerDriver> Sequencer<D> {
             before: position(before),
             terms: terms.map(position).collect(),
             entries,
-            snapshot: self.snapshot.as_ref().map(|(meta, _)| meta.clone()),
+            snapshot: self.snapshots.newest().cloned(),
         };
         let mut config = self.config.clone();
         config.generation = generation;
