@@ -2,14 +2,12 @@
 //! part of the digest. `commands.cddl` has the grammar.
 
 use super::agents::{Agent, Agents, DeadLetter, MAX_EARLIER_LAYOUTS, Partitioning};
-use super::conflicts::Conflicts;
 use super::membership::{write_member, write_removed};
 use super::sessions::Session;
 use super::tickets::write_ticket;
 use super::{Module, Outcome, Queued, State};
 use crate::command::{Layout, Mode, Reservation, codec};
 use crate::kb::key::Keyer;
-use crate::kb::{Indicator, Kb, MAX_ORDER};
 use crate::level::Level;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -220,34 +218,6 @@ pub(super) fn read(
         }
     }
     Ok(())
-}
-
-/// Reads an entry of [`kind::PREDICATES`], and defines the predicate with its ends and declared keys.
-pub(super) fn read_predicate(
-    kb: &mut Kb,
-    conflicts: &mut Conflicts,
-    index: u64,
-    r: &mut Reader<'_>,
-) -> Result<Indicator, Error> {
-    r.array_of(5)?;
-    let indicator = Indicator::new(r.text()?, r.uint32()?);
-    let (below, above) = (r.int()?, r.int()?);
-    if !(-MAX_ORDER..0).contains(&below) || !(0..MAX_ORDER).contains(&above) {
-        return Err(r.invalid("ends that no predicate can have"));
-    }
-    if kb.predicate(&indicator).is_some() || kb.is_full_for(&indicator) {
-        return Err(r.invalid("a predicate that is there already, or one too many"));
-    }
-    kb.set_ends(&indicator, (below, above));
-    for _ in 0..r.array()? {
-        r.array_of(2)?;
-        let (argument, since) = (r.uint32()?, r.uint()?);
-        if since > index || !kb.declare_key(&indicator, argument) {
-            return Err(r.invalid("a declared key that the predicate cannot have"));
-        }
-        conflicts.declare(Keyer::new(&indicator, argument).declared(), since);
-    }
-    Ok(indicator)
 }
 
 fn write_session(w: &mut Writer, id: u64, session: &Session) {

@@ -5,8 +5,9 @@ use super::fact_store::FactStore;
 use super::items::{self, kind};
 use super::key_versions::{KeyVersions, MAX_KEY_VERSIONS};
 use super::{Chain, Corrections, State};
+use crate::kb::key::Keyer;
 use crate::kb::table::Layer;
-use crate::kb::{BULK_FACTS, Fact, Indicator, Kb, Position, SetDigest, Table};
+use crate::kb::{BULK_FACTS, Fact, Indicator, Kb, MAX_ORDER, Position, SetDigest, Table};
 use crate::level::{Level, TooNew};
 use crate::subject::{Opened, Subjects};
 use bytes::Bytes;
@@ -153,9 +154,8 @@ impl Restore {
         match kind {
             kind::HEAD => self.head(entries, &mut r)?,
             kind::PREDICATES => {
-                let (index, conflicts) = (self.state.index(), &mut self.state.conflicts);
                 for _ in 0..entries {
-                    let indicator = items::read_predicate(&mut self.kb, conflicts, index, &mut r)?;
+                    let indicator = self.predicate(&mut r)?;
                     self.predicates.push((indicator, Vec::new()));
                 }
             }
@@ -203,6 +203,29 @@ impl Restore {
         self.state.place = Chain { index: r.uint()?, time: r.uint()?, hash: r.fixed()? };
         (self.floor, self.dropped) = (r.uint()?, r.uint()?);
         Ok(self.state.membership.read_head(r)?)
+    }
+
+    /// Reads an entry of [`kind::PREDICATES`], and defines the predicate with its ends and declared keys.
+    fn predicate(&mut self, r: &mut Reader<'_>) -> Result<Indicator, Error> {
+        r.array_of(5)?;
+        let indicator = Indicator::new(r.text()?, r.uint32()?);
+        let (below, above) = (r.int()?, r.int()?);
+        if !(-MAX_ORDER..0).contains(&below) || !(0..MAX_ORDER).contains(&above) {
+            return Err(r.invalid("ends that no predicate can have"));
+        }
+        if self.kb.predicate(&indicator).is_some() || self.kb.is_full_for(&indicator) {
+            return Err(r.invalid("a predicate that is there already, or one too many"));
+        }
+        self.kb.set_ends(&indicator, (below, above));
+        for _ in 0..r.array()? {
+            r.array_of(2)?;
+            let (argument, since) = (r.uint32()?, r.uint()?);
+            if since > self.state.index() || !self.kb.declare_key(&indicator, argument) {
+                return Err(r.invalid("a declared key that the predicate cannot have"));
+            }
+            self.state.conflicts.declare(Keyer::new(&indicator, argument).declared(), since);
+        }
+        Ok(indicator)
     }
 
     fn facts(
