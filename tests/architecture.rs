@@ -24,8 +24,8 @@ const PACKAGES: &[(&str, &str, &str)] = &[
          supervisor term tunnels udp-shim verbs web",
     ),
     ("synod-agenda", "runtime/agents/agenda", "agent-core api core programs prolog space term"),
-    ("synod-agent-core", "runtime/agent-core", "api calendar core engine-api term"),
-    ("synod-api", "runtime/api", "term"),
+    ("synod-agent-core", "runtime/cores/agent-core", "api calendar core engine-api term"),
+    ("synod-api", "runtime/base/api", "term"),
     (
         "synod-backup",
         "runtime/capabilities/backup",
@@ -33,7 +33,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     (
         "synod-bench",
-        "runtime/bench",
+        "runtime/commands/bench",
         "api bridge cli core files gateway groups introducer mesh net store term tunnels",
     ),
     ("synod-bridge", "bridge", ""),
@@ -42,9 +42,13 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "runtime/agents/bulk",
         "agenda api core json programs prolog remote space store term",
     ),
-    ("synod-calendar", "runtime/calendar", "term"),
-    ("synod-capability", "runtime/capability", "api bridge cli core net space term udp-shim"),
-    ("synod-cli", "runtime/cli", "api http store"),
+    ("synod-calendar", "runtime/base/calendar", "term"),
+    (
+        "synod-capability",
+        "runtime/interfaces/capability",
+        "api bridge cli core net space term udp-shim",
+    ),
+    ("synod-cli", "runtime/interfaces/cli", "api http store"),
     (
         "synod-context",
         "runtime/agents/context",
@@ -53,18 +57,18 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ),
     (
         "synod-control",
-        "runtime/control",
+        "runtime/server/control",
         "agenda api bridge bulk capability cli core deploy goals history net node programs \
          space store supervisor term",
     ),
-    ("synod-core", "runtime/core", "term"),
+    ("synod-core", "runtime/cores/core", "term"),
     (
         "synod-deploy",
         "runtime/agents/deploy",
         "agenda agent-core api bulk context core engine-client engines offline programs prolog \
          space store supervisor term",
     ),
-    ("synod-engine-api", "runtime/engine-api", "core json solver term"),
+    ("synod-engine-api", "runtime/cores/engine-api", "core json solver term"),
     (
         "synod-engine-client",
         "runtime/agents/engine-client",
@@ -100,18 +104,18 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "agenda agent-core api bulk context core engine-client engines goals offline programs \
          prolog remote space store supervisor term",
     ),
-    ("synod-http", "runtime/http", "json term"),
+    ("synod-http", "runtime/base/http", "json term"),
     ("synod-introducer", "runtime/capabilities/introducer", "api bridge capability cli net"),
-    ("synod-json", "runtime/json", "term"),
+    ("synod-json", "runtime/base/json", "term"),
     (
         "synod-mesh",
         "runtime/capabilities/mesh",
         "api bridge capability cli core net space store term udp-shim",
     ),
-    ("synod-net", "runtime/net", "api bridge core space store term"),
+    ("synod-net", "runtime/spaces/net", "api bridge core space store term"),
     (
         "synod-node",
-        "runtime/node",
+        "runtime/server/node",
         "agenda api bridge capability cli context core engine-client engines goals history net \
          offline programs prolog remote space store supervisor term udp-shim",
     ),
@@ -133,24 +137,40 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge core engine-client net programs prolog space term",
     ),
     ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
-    ("synod-solver", "runtime/solver", "term"),
-    ("synod-space", "runtime/space", "api core store term"),
-    ("synod-store", "runtime/store", "api core term"),
+    ("synod-solver", "runtime/base/solver", "term"),
+    ("synod-space", "runtime/spaces/space", "api core store term"),
+    ("synod-store", "runtime/spaces/store", "api core term"),
     (
         "synod-supervisor",
         "runtime/agents/supervisor",
         "agenda agent-core api bridge bulk context core engine-client engines goals http net \
          programs prolog remote space store term udp-shim",
     ),
-    ("synod-term", "runtime/term", ""),
+    ("synod-term", "runtime/base/term", ""),
     (
         "synod-tunnels",
         "runtime/capabilities/tunnels",
         "api bridge capability cli core net space store term udp-shim",
     ),
     ("synod-udp-shim", "udp-shim", ""),
-    ("synod-verbs", "runtime/verbs", "api bridge cli core json net store term"),
+    ("synod-verbs", "runtime/commands/verbs", "api bridge cli core json net store term"),
     ("synod-web", "runtime/capabilities/web", "api capability cli core http net space store"),
+];
+
+/// The beginnings of the packages' folders, from the lowest layer on. The last one is the binary's.
+const LAYERS: &[&str] = &[
+    "bridge",
+    "udp-shim",
+    "runtime/base/",
+    "runtime/cores/",
+    "prolog",
+    "runtime/spaces/",
+    "runtime/interfaces/",
+    "runtime/agents/",
+    "runtime/capabilities/",
+    "runtime/server/",
+    "runtime/commands/",
+    "",
 ];
 
 /// Packages whose tests do not depend on others of this workspace either.
@@ -160,11 +180,12 @@ const INDEPENDENT: &[&str] = &["synod-bridge", "synod-udp-shim"];
 const FOR_FEATURES: &[&str] = &["ciborium-io"];
 
 /// The only folder that may use the consensus library.
-const ORDER: &str = "runtime/core/src/order";
+const ORDER: &str = "runtime/cores/core/src/order";
 const ORDER_ONLY: &[&str] = &["raft", "protobuf"];
 
 /// Modules of `std` that do I/O, and types that read clocks.
-const CORE: [&str; 3] = ["runtime/agent-core/src/", "runtime/core/src/", "runtime/term/src/"];
+const CORE: [&str; 3] =
+    ["runtime/cores/agent-core/src/", "runtime/cores/core/src/", "runtime/base/term/src/"];
 const CORE_MODULES: &[&str] = &["env", "fs", "net", "os", "process", "thread"];
 const CORE_WORDS: &[&str] = &["Instant", "SystemTime", "thread_local", "tokio"];
 
@@ -208,7 +229,7 @@ fn every_dependency_is_used() {
     for (name, folder, _) in PACKAGES {
         let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
         let folders =
-            if folder.is_empty() { vec!["runtime/synod", "tests"] } else { vec![*folder] };
+            if folder.is_empty() { vec!["runtime/commands/synod", "tests"] } else { vec![*folder] };
         let own = files.iter().filter(|file| folders.iter().any(|it| file.path.starts_with(it)));
         let code: String = own.map(|file| file.code.as_str()).collect();
         for (_, dependency) in dependencies(&manifest) {
@@ -230,12 +251,37 @@ fn every_member_of_the_workspace_has_its_arrows() {
     let members = manifest.split("members = [").nth(1).unwrap().split(']').next().unwrap();
     let unknown: Vec<_> = members
         .split(',')
-        .map(|member| member.trim().trim_matches('"').to_owned())
+        .map(|member| member.trim().trim_matches('"'))
+        .filter(|member| !member.is_empty())
+        .flat_map(folders_of)
         // The fuzz targets may use every crate, and no crate can use them.
         .filter(|member| member != "fuzz")
         .filter(|member| !PACKAGES.iter().any(|(_, folder, _)| folder == member))
         .collect();
     assert_none("members of the workspace that are not among PACKAGES", &unknown);
+}
+
+/// The folders that a member of the workspace stands for.
+fn folders_of(member: &str) -> Vec<String> {
+    let Some(layer) = member.strip_suffix("/*") else { return vec![member.to_owned()] };
+    let entries = fs::read_dir(root().join(layer)).unwrap().map(Result::unwrap);
+    let folders = entries.filter(|entry| entry.path().is_dir());
+    folders.map(|entry| format!("{layer}/{}", entry.file_name().display())).collect()
+}
+
+#[test]
+fn no_package_depends_on_a_higher_layer() {
+    let layer_of = |folder: &str| LAYERS.iter().position(|layer| folder.starts_with(layer));
+    let mut violations = Vec::new();
+    for (name, folder, allowed) in PACKAGES {
+        let is_higher = |(other, at, _): &&(&str, &str, &str)| {
+            allowed.split(' ').any(|it| *other == format!("synod-{it}"))
+                && layer_of(at) > layer_of(folder)
+        };
+        let higher = PACKAGES.iter().filter(is_higher);
+        violations.extend(higher.map(|(other, ..)| format!("{name} may use {other}")));
+    }
+    assert_none("arrows that point upward", &violations);
 }
 
 #[test]

@@ -174,7 +174,8 @@ fn the_tutorial_runs_as_it_is_written() {
 
 #[test]
 fn each_guarantee_names_a_test_that_exists() {
-    let mut folders = ["tests", "prolog/tests", "runtime/core"].map(|it| root().join(it)).to_vec();
+    let mut folders =
+        ["tests", "prolog/tests", "runtime/cores/core"].map(|it| root().join(it)).to_vec();
     let mut sources = String::new();
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
@@ -196,12 +197,12 @@ fn each_guarantee_names_a_test_that_exists() {
 
 #[test]
 fn the_page_of_the_log_holds_its_grammar() {
-    const BEGIN: &str = "<!-- runtime/core/log.cddl -->\n";
+    const BEGIN: &str = "<!-- runtime/cores/core/log.cddl -->\n";
     const END: &str = "<!-- end -->\n";
     let page = read("docs/reference/formats.md");
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
-    let grammar = read("runtime/core/log.cddl");
+    let grammar = read("runtime/cores/core/log.cddl");
     check(
         "docs/reference/formats.md",
         &format!("{before}{BEGIN}```cddl\n{grammar}```\n{END}{after}"),

@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * What Synod's gossip looks like, for any libp2p: names of topics, frames, terms and notices. The grammars are
- * runtime/agents/remote/gossip.cddl and runtime/term/term.cddl.
+ * runtime/agents/remote/gossip.cddl and runtime/base/term/term.cddl.
  *
  * @module synod-gossip
  */

@@ -16,7 +16,7 @@ use synod_prolog::frame;
 #[path = "../../runtime/agents/remote/src/messages.rs"]
 #[allow(dead_code)]
 mod messages;
-#[path = "../../runtime/control/src/propose/wire.rs"]
+#[path = "../../runtime/server/control/src/propose/wire.rs"]
 #[allow(dead_code)]
 mod propose;
 

@@ -8,7 +8,7 @@ use libfuzzer_sys::fuzz_target;
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
 
-#[path = "../../runtime/verbs/src/rows/mod.rs"]
+#[path = "../../runtime/commands/verbs/src/rows/mod.rs"]
 #[allow(dead_code, unused_imports)]
 mod rows;
 

@@ -16,16 +16,16 @@ use synod_udp_shim::network::{NetworkState, Prefix};
 use synod_udp_shim::site::AddressRange;
 use synod_udp_shim::{JoinSpec, tunnel};
 
-#[path = "../../runtime/verbs/src/repl/command.rs"]
+#[path = "../../runtime/commands/verbs/src/repl/command.rs"]
 #[allow(dead_code)]
 mod command;
-#[path = "../../runtime/verbs/src/repl/goal_buffer.rs"]
+#[path = "../../runtime/commands/verbs/src/repl/goal_buffer.rs"]
 #[allow(dead_code)]
 mod goal_buffer;
 #[path = "../../runtime/capabilities/pengines/src/request.rs"]
 #[allow(dead_code)]
 mod pengines;
-#[path = "../../runtime/cli/src/units.rs"]
+#[path = "../../runtime/interfaces/cli/src/units.rs"]
 #[allow(dead_code)]
 mod units;
 

@@ -14,7 +14,7 @@ mod http {
     pub use ::http::*;
 }
 
-#[path = "../../runtime/capability/src/site/origin.rs"]
+#[path = "../../runtime/interfaces/capability/src/site/origin.rs"]
 #[allow(dead_code)]
 mod origin;
 

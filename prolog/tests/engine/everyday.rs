@@ -121,7 +121,7 @@ macro_rules! example {
 const EXAMPLES: [[&str; 4]; 8] = [
     [WALLET, "", "", "pay(1, 1000, Note)"],
     [
-        example!("runtime/bench/src/payments.pl"),
+        example!("runtime/commands/bench/src/payments.pl"),
         "fee(bank, 0.01)",
         "pay(1, 1000) | pay(1, much)",
         "",

@@ -5,7 +5,7 @@ use crate::support::has_swi;
 use crate::world::World;
 use serde_json::{Value, json};
 
-const STARTER: &str = include_str!("../../../runtime/verbs/src/new_web/app.pl");
+const STARTER: &str = include_str!("../../../runtime/commands/verbs/src/new_web/app.pl");
 
 #[test]
 fn one_rebuild_repairs_what_a_bug_in_add_has_written() {

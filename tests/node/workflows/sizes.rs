@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 
-const ORDERS: &str = include_str!("../../../runtime/bench/src/web/workflows/orders.pl");
+const ORDERS: &str = include_str!("../../../runtime/commands/bench/src/web/workflows/orders.pl");
 
 /// Returns by how many bytes an export of the log grows.
 fn written(world: &World, work: impl FnOnce()) -> u64 {

@@ -1,5 +1,5 @@
 //! Members whose disks lose synced data, because a log is lost, damaged or replaced by an old copy. Such a member does
-//! not vote any more, and is admitted again under another id, as in `runtime/node/src/joining/rejoining.rs`.
+//! not vote any more, and is admitted again under another id, as in `runtime/server/node/src/joining/rejoining.rs`.
 
 use super::clients::Requester;
 use super::node::Running;

@@ -1,5 +1,5 @@
 //! The simulated network, which loses, delays and duplicates frames. It handles frames of other generations as
-//! `runtime/net/src/routes.rs` does.
+//! `runtime/spaces/net/src/routes.rs` does.
 
 use super::open::KEY;
 use super::shell::Effect;

@@ -1,5 +1,5 @@
-//! Simulated observers, driven as in `runtime/space/src/observing`, and the voters that publish heads for them, as in
-//! `runtime/net/src/heads.rs`.
+//! Simulated observers, driven as in `runtime/spaces/space/src/observing`, and the voters that publish heads for them, as in
+//! `runtime/spaces/net/src/heads.rs`.
 //!
 //! Gossip passes through a mesh of bounded degree that loses, delays and reorders messages. Some observers send false
 //! answers to the others.

@@ -1,4 +1,4 @@
-//! The start of a simulated node from its disk, as in `runtime/space/src/open.rs`.
+//! The start of a simulated node from its disk, as in `runtime/spaces/space/src/open.rs`.
 
 use super::data_loss::SHORTENED;
 use super::node::{MARK_INTERVAL, Running};

@@ -1,4 +1,4 @@
-//! Answers of simulated members to observers, as in `runtime/space/src/observing/serving.rs`.
+//! Answers of simulated members to observers, as in `runtime/spaces/space/src/observing/serving.rs`.
 
 use super::node::Running;
 use super::observers::{Observers, place_of};

@@ -79,7 +79,7 @@ fn members_of(meta: &Meta) -> Option<Members> {
     Members::decode_from(&mut r).ok().filter(|_| r.is_at_end())
 }
 
-/// Stores a snapshot from another member, as in `runtime/space`.
+/// Stores a snapshot from another member, as in `runtime/spaces/space`.
 pub(crate) fn receive(
     disk: &SimDisk,
     bytes: &[u8],

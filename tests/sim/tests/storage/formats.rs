@@ -12,7 +12,7 @@ use synod_core::snapshot::{self, Chunk, Meta};
 use synod_sim::disk::SimDisk;
 use synod_term::cbor::Reader;
 
-const CDDL: &str = include_str!("../../../../runtime/core/log.cddl");
+const CDDL: &str = include_str!("../../../../runtime/cores/core/log.cddl");
 
 fn golden(name: &str, bytes: &[u8]) -> Vec<u8> {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);

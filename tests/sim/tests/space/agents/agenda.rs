@@ -47,7 +47,7 @@ pub(super) fn planned_at(at: Position, now: u64) -> Option<Op> {
     })
 }
 
-/// Carries out the agenda on one node, as `runtime/agents/src/agenda` does.
+/// Carries out the agenda on one node, as `runtime/agents/supervisor/src/activities` does.
 #[derive(Default)]
 pub(super) struct Driver {
     session: Option<u64>,

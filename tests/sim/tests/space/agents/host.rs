@@ -1,4 +1,4 @@
-//! The driver of an agent on a simulated node, as `runtime/agents/src/task` is on a real one.
+//! The driver of an agent on a simulated node, as `runtime/agents/supervisor/src/task` is on a real one.
 
 use super::engine::{Engine, position_of};
 use super::oracle::Oracle;

@@ -51,7 +51,7 @@ impl World {
         self.with_agents()
     }
 
-    /// Does what `runtime/agents/src/task/partitions.rs` does, and lets engines die.
+    /// Does what `runtime/agents/supervisor/src/task/partitions.rs` does, and lets engines die.
     pub(super) fn tend_partitions(&mut self, m: u64) -> Option<()> {
         let (is_calm, node) = (self.is_calm(), format!("node {m}"));
         let (run, oracle) = (self.machines[&m].run.as_ref()?, &self.agents.oracle);

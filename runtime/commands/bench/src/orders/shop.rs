@@ -17,7 +17,7 @@ use synod_cli::Failure;
 use synod_term::Term;
 use tokio::time::sleep;
 
-const PROGRAM: &str = include_str!("../../../../examples/orders.pl");
+const PROGRAM: &str = include_str!("../../../../../examples/orders.pl");
 /// Events that are sent and not acknowledged.
 const IN_FLIGHT: usize = 256;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

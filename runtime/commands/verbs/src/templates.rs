@@ -14,113 +14,113 @@ const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
     (
         "hello",
         &[
-            ("hello.pl", include_str!("../../../examples/hello.pl")),
-            ("hello_test.pl", include_str!("../../../examples/hello_test.pl")),
+            ("hello.pl", include_str!("../../../../examples/hello.pl")),
+            ("hello_test.pl", include_str!("../../../../examples/hello_test.pl")),
         ],
     ),
     (
         "counter",
         &[
-            ("counter.pl", include_str!("../../../examples/counter.pl")),
-            ("counter_test.pl", include_str!("../../../examples/counter_test.pl")),
+            ("counter.pl", include_str!("../../../../examples/counter.pl")),
+            ("counter_test.pl", include_str!("../../../../examples/counter_test.pl")),
         ],
     ),
     (
         "bank",
         &[
-            ("bank.pl", include_str!("../../../examples/bank.pl")),
-            ("bank_test.pl", include_str!("../../../examples/bank_test.pl")),
+            ("bank.pl", include_str!("../../../../examples/bank.pl")),
+            ("bank_test.pl", include_str!("../../../../examples/bank_test.pl")),
         ],
     ),
     (
         "meters",
         &[
-            ("meters.pl", include_str!("../../../examples/meters.pl")),
-            ("meters_test.pl", include_str!("../../../examples/meters_test.pl")),
+            ("meters.pl", include_str!("../../../../examples/meters.pl")),
+            ("meters_test.pl", include_str!("../../../../examples/meters_test.pl")),
         ],
     ),
-    ("words", &[("words.pl", include_str!("../../../examples/words.pl"))]),
+    ("words", &[("words.pl", include_str!("../../../../examples/words.pl"))]),
     (
         "orders",
         &[
-            ("orders.pl", include_str!("../../../examples/orders.pl")),
-            ("orders_test.pl", include_str!("../../../examples/orders_test.pl")),
-            ("provider.py", include_str!("../../../examples/provider.py")),
+            ("orders.pl", include_str!("../../../../examples/orders.pl")),
+            ("orders_test.pl", include_str!("../../../../examples/orders_test.pl")),
+            ("provider.py", include_str!("../../../../examples/provider.py")),
         ],
     ),
     (
         "trip",
         &[
-            ("trip.pl", include_str!("../../../examples/trip.pl")),
-            ("trip_test.pl", include_str!("../../../examples/trip_test.pl")),
-            ("agency.py", include_str!("../../../examples/agency.py")),
+            ("trip.pl", include_str!("../../../../examples/trip.pl")),
+            ("trip_test.pl", include_str!("../../../../examples/trip_test.pl")),
+            ("agency.py", include_str!("../../../../examples/agency.py")),
         ],
     ),
     (
         "devices",
         &[
-            ("devices.pl", include_str!("../../../examples/devices.pl")),
-            ("devices_test.pl", include_str!("../../../examples/devices_test.pl")),
+            ("devices.pl", include_str!("../../../../examples/devices.pl")),
+            ("devices_test.pl", include_str!("../../../../examples/devices_test.pl")),
         ],
     ),
     (
         "numbers",
         &[
-            ("numbers.pl", include_str!("../../../examples/numbers.pl")),
-            ("numbers_test.pl", include_str!("../../../examples/numbers_test.pl")),
+            ("numbers.pl", include_str!("../../../../examples/numbers.pl")),
+            ("numbers_test.pl", include_str!("../../../../examples/numbers_test.pl")),
         ],
     ),
     (
         "accounts",
         &[
-            ("after.pl", include_str!("../../../examples/accounts/after.pl")),
-            ("after_test.pl", include_str!("../../../examples/accounts/after_test.pl")),
-            ("before.pl", include_str!("../../../examples/accounts/before.pl")),
-            ("before_test.pl", include_str!("../../../examples/accounts/before_test.pl")),
+            ("after.pl", include_str!("../../../../examples/accounts/after.pl")),
+            ("after_test.pl", include_str!("../../../../examples/accounts/after_test.pl")),
+            ("before.pl", include_str!("../../../../examples/accounts/before.pl")),
+            ("before_test.pl", include_str!("../../../../examples/accounts/before_test.pl")),
         ],
     ),
     (
         "permissions",
         &[
-            ("permissions.pl", include_str!("../../../examples/permissions.pl")),
-            ("permissions_test.pl", include_str!("../../../examples/permissions_test.pl")),
+            ("permissions.pl", include_str!("../../../../examples/permissions.pl")),
+            ("permissions_test.pl", include_str!("../../../../examples/permissions_test.pl")),
         ],
     ),
     (
         "scheduler",
         &[
-            ("scheduler.pl", include_str!("../../../examples/scheduler.pl")),
-            ("scheduler_test.pl", include_str!("../../../examples/scheduler_test.pl")),
+            ("scheduler.pl", include_str!("../../../../examples/scheduler.pl")),
+            ("scheduler_test.pl", include_str!("../../../../examples/scheduler_test.pl")),
         ],
     ),
     (
         "tracker",
         &[
-            ("tracker.pl", include_str!("../../../examples/tracker.pl")),
-            ("tracker_test.pl", include_str!("../../../examples/tracker_test.pl")),
+            ("tracker.pl", include_str!("../../../../examples/tracker.pl")),
+            ("tracker_test.pl", include_str!("../../../../examples/tracker_test.pl")),
         ],
     ),
     (
         "webhooks",
         &[
-            ("webhooks.pl", include_str!("../../../examples/webhooks.pl")),
-            ("webhooks_test.pl", include_str!("../../../examples/webhooks_test.pl")),
+            ("webhooks.pl", include_str!("../../../../examples/webhooks.pl")),
+            ("webhooks_test.pl", include_str!("../../../../examples/webhooks_test.pl")),
         ],
     ),
     (
         "library",
         &[
-            ("library.pl", include_str!("../../../examples/library/library.pl")),
-            ("library_test.pl", include_str!("../../../examples/library/library_test.pl")),
-            ("reader.pl", include_str!("../../../examples/library/reader.pl")),
+            ("library.pl", include_str!("../../../../examples/library/library.pl")),
+            ("library_test.pl", include_str!("../../../../examples/library/library_test.pl")),
+            ("reader.pl", include_str!("../../../../examples/library/reader.pl")),
         ],
     ),
     (
         "prices",
         &[
-            ("prices.pl", include_str!("../../../examples/prices/prices.pl")),
-            ("prices_test.pl", include_str!("../../../examples/prices/prices_test.pl")),
-            ("sender.pl", include_str!("../../../examples/prices/sender.pl")),
+            ("prices.pl", include_str!("../../../../examples/prices/prices.pl")),
+            ("prices_test.pl", include_str!("../../../../examples/prices/prices_test.pl")),
+            ("sender.pl", include_str!("../../../../examples/prices/sender.pl")),
         ],
     ),
 ];

@@ -29,7 +29,7 @@ pub mod retention;
 pub mod runs;
 #[cfg(test)]
 #[allow(dead_code, reason = "the tests of terms use the rest")]
-#[path = "../../term/src/samples.rs"]
+#[path = "../../../base/term/src/samples.rs"]
 mod samples;
 pub mod similar;
 pub mod snapshot;

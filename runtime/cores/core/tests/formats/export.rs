@@ -126,7 +126,7 @@ fn every_item_is_what_the_grammar_says_and_nothing_else() {
     let schema = Schema::parse(concat!(
         include_str!("../../export.cddl"),
         include_str!("../../commands.cddl"),
-        include_str!("../../../term/term.cddl")
+        include_str!("../../../../base/term/term.cddl")
     ));
     let rules = ["export-header", "envelope", "export-end"];
     let (bytes, ends) = export_of(&commands(20));

@@ -23,7 +23,7 @@ const GOLDEN: &str = include_str!("../golden/commands.txt");
 fn schema() -> Schema {
     Schema::parse(concat!(
         include_str!("../../commands.cddl"),
-        include_str!("../../../term/term.cddl")
+        include_str!("../../../../base/term/term.cddl")
     ))
 }
 

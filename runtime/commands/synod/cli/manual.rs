@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use synod_cli::{Failure, Verdict};
 
-const LANGUAGE: &str = include_str!("../../../docs/reference/language.md");
+const LANGUAGE: &str = include_str!("../../../../docs/reference/language.md");
 
 /// Print a completion script for a shell
 #[derive(Debug, Args)]
