@@ -1,50 +1,77 @@
 //! Host calls: the requests of the machine, and the replies to them, as terms.
+//!
+//! [`Host`] owns the parts and passes each request to the code that carries it out ([`requests`]). A *part* is a type
+//! with private state, whose methods borrow what else they need, such as the facts or the link. A step that concerns
+//! many parts and has no state of its own, such as a commit, is a function that takes the host. Such functions call
+//! parts, and never the other way round. The evaluator and the copy for an explanation ([`trial`]) are no parts in this
+//! sense: they are taken out of the host while they run, and send it requests.
 
 mod agenda;
+mod answer_form;
+mod answer_stream;
 mod answers;
+mod asker;
 mod asking;
 mod attempt;
 mod batch;
 mod callers;
 mod calls;
+mod cause;
+mod clock;
 mod cron_warnings;
+mod current_goal;
 mod evaluated;
 mod explaining;
 mod export_results;
 mod exported;
 mod fallback;
+mod fork_state;
 mod forked;
 mod goals;
 mod group;
+mod handler;
+mod handler_files;
 mod handlers;
 mod http;
 mod ids;
 mod imports;
+mod interface;
 mod invariants;
+mod lists;
 mod loading;
+mod locating;
 mod member;
 mod notes;
+mod once_outside;
+mod open_calls;
 mod partitions;
+mod past_writes;
 mod problem_places;
+mod problems;
+mod program;
+mod program_files;
 mod ranges;
 mod relations;
 mod replies;
 mod requests;
 mod retract;
+mod role;
+mod rounds;
 mod secret_inputs;
 mod taking;
 mod tape;
-mod test_callers;
 mod test_states;
 mod test_uses;
 mod transact;
 mod trial;
+mod versions;
 mod workflows;
 mod writes;
 
 use super::alias::Alias;
 use super::evaluator::Evaluator;
-use super::exit;
+use super::explain::parts::Parts;
+use super::exports::Exports;
 use super::facts::{Facts, Page};
 use super::link::Link;
 use super::output::Output;
@@ -52,22 +79,36 @@ use super::renewal::RenewalPolicy;
 use super::replica::Replica;
 use super::run::{Phase, RunState};
 use super::tables::Tables;
-use super::values::Shape;
+use super::test_actors::Thing;
 use super::watchdog::Watchdog;
-use crate::frame::{Effect, FromEngine, Role, Run, Start, VERSION};
+use crate::frame::{Role, Start, VERSION};
 use crate::reading::Reading;
-use crate::terms::arguments::signed;
-use crate::terms::errors::{self, Ball};
-use batch::Batch;
-use goals::Goals;
+use cron_warnings::CronWarnings;
+use current_goal::Goals;
+use exported::DeclaredExports;
+use fallback::Fallbacks;
+use fork_state::ForkState;
 use group::Group;
+use handler::Handler;
+use handler_files::HandlerFiles;
+use ids::Ids;
+use lists::Batch;
 use loading::Loading;
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use locating::Locating;
+use open_calls::OpenCalls;
+use partitions::Partitions;
+use problems::Problems;
+use program::Program;
+use program_files::ProgramFiles;
+use std::io;
 use std::ops::Range;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use synod_term::Term;
+use taking::{Keeping, Seeds, Taking};
+use test_states::Search;
+use trial::Trial;
+use workflows::Workflows;
 
 /// How the machine writes, as far as the host can do so in its place.
 pub(crate) trait Notation: Send {
@@ -80,44 +121,58 @@ pub(crate) trait Notation: Send {
 /// The state behind the host calls.
 pub(crate) struct Host {
     pub(crate) start: Start,
-    pub(super) link: Link,
-    pub(super) output: Output,
-    pub(super) watchdog: Watchdog,
+    link: Link,
+    output: Output,
+    watchdog: Watchdog,
     pub(crate) facts: Facts,
-    pub(super) run: RunState,
-    loading: Loading,
-    batch: Batch,
-    group: Group,
-    goals: Goals,
+    run: RunState,
     pub(crate) renewal: RenewalPolicy,
     /// Runs clauses without the machine, if the program allows it.
     pub(crate) evaluator: Option<Box<dyn Evaluator>>,
     /// Why Scryer runs the handler or goal, if the evaluator has given up, or else why there is no evaluator.
-    fallback: Option<fallback::Fallback>,
+    fallbacks: Fallbacks,
     pub(crate) notation: Box<dyn Notation>,
     /// Whether the machine tells spellings apart.
     pub(crate) has_spellings: bool,
-    /// The cron patterns of six fields that this engine has explained.
-    warned_patterns: BTreeSet<String>,
+
+    // The program.
+    loading: Loading,
+    program: Program,
+    files: ProgramFiles,
+    pub(crate) problems: Problems,
+    exports: DeclaredExports,
+    /// Who may call which export.
+    access: Exports,
+    partitions: Partitions,
     /// The `read_as` rules of the program.
     pub(crate) reading: Reading,
-    next_call: u64,
-    taking: taking::Taking,
-    /// The seed for the next run that draws random numbers.
-    spare_seed: Option<i64>,
-    ids: ids::Ids,
-    workflows: workflows::Workflows,
-    explaining: explaining::Explaining,
-    /// Only while a test runs `explore/2`.
-    search: Option<Box<test_states::Search>>,
-    /// Only in a fork: the way of its tables to the engine.
-    handover: Option<forked::Handover>,
+    cron_warnings: CronWarnings,
+    workflows: Workflows,
+
+    // The triggers of an agent's engine.
+    batch: Batch,
+    handler: Handler,
+    handler_files: HandlerFiles,
+
+    // The goals of a side engine.
+    group: Group,
+    goals: Goals,
+    fork: ForkState,
+
+    // What a run takes from outside of its facts.
+    taking: Taking,
+    open_calls: OpenCalls,
+    seeds: Seeds,
+    ids: Ids,
+
+    // Explanations and tests.
+    locating: Locating,
     /// Only in a copy of the engine that explains something.
-    trial: Option<Box<trial::Trial>>,
-    /// The goals of open calls to other agents, if the machine is told only the values of their variables.
-    called: BTreeMap<u64, Shape>,
-    /// The goals of all open calls, if the machine needs their spellings in the answers.
-    spelled_calls: BTreeMap<u64, Term>,
+    trial: Option<Box<Trial>>,
+    /// In the copy that makes a proof: its calls to other agents.
+    proof_parts: Parts,
+    /// Only while a test runs `explore/2`.
+    search: Option<Box<Search>>,
 }
 
 /// The reply to a request.
@@ -161,86 +216,70 @@ impl Host {
             start.subjects.as_ref(),
         );
         let facts = Facts::new(replica, Tables::new(start.limits.memory_bytes));
-        let mut loading = Loading::default();
-        loading.letters = start.letters;
         let host = Self {
             has_spellings: start.swi.is_some(),
             reading: Reading::default(),
+            program: Program::new(start.letters),
             start,
             link,
             output,
             watchdog,
             facts,
             run: RunState::default(),
-            loading,
-            batch: Batch::default(),
-            group: Group::default(),
-            goals: Goals::default(),
             renewal: RenewalPolicy::default(),
             evaluator: None,
-            fallback: None,
+            fallbacks: Fallbacks::default(),
             notation,
-            warned_patterns: BTreeSet::new(),
-            next_call: 0,
-            taking: Default::default(),
-            spare_seed: None,
-            ids: Default::default(),
-            workflows: Default::default(),
-            explaining: Default::default(),
-            search: None,
-            handover: None,
+            loading: Loading::default(),
+            files: ProgramFiles::default(),
+            problems: Problems::default(),
+            exports: DeclaredExports::default(),
+            access: Exports::default(),
+            partitions: Partitions::default(),
+            cron_warnings: CronWarnings::default(),
+            workflows: Workflows::default(),
+            batch: Batch::default(),
+            handler: Handler::default(),
+            handler_files: HandlerFiles::default(),
+            group: Group::default(),
+            goals: Goals::default(),
+            fork: ForkState::default(),
+            taking: Taking::default(),
+            open_calls: OpenCalls::default(),
+            seeds: Seeds::default(),
+            ids: Ids::default(),
+            locating: Locating::default(),
+            proof_parts: Parts::default(),
             trial: None,
-            called: BTreeMap::new(),
-            spelled_calls: BTreeMap::new(),
+            search: None,
         };
         // Booting the machine and loading the program have one time limit.
         host.watchdog.start_timer();
         Ok(host)
     }
 
-    /// Writes to the agent's log what the program has written to `user_error`. At a toplevel it is for who sits there.
-    pub(crate) fn write_log(&mut self, bytes: &[u8]) {
-        // An error is ignored: the node may have gone.
-        let _ = match self.start.role {
-            Role::Side { lasting: true, .. } => io::stdout().write_all(bytes),
-            _ => io::stderr().write_all(bytes),
-        };
+    fn note_clock_read(&mut self) {
+        if self.search.is_some() {
+            self.run.test_agenda.uses.reads.insert(Thing::Clock);
+        }
     }
 
-    fn halt(&mut self, status: &Term) -> Result<Reply, Ball> {
-        let status = signed(status)?;
-        if self.is_preparing() {
-            // The agent passes such a handler over, and goes on.
-            return Err(errors::permission("halt", "engine", Term::atom("goal")));
+    /// Returns what decides whether a reply is put on the tape.
+    fn keeping(&self) -> Keeping {
+        Keeping {
+            is_loading: self.run.phase == Phase::Loading,
+            is_atomic_attempt: self.goals.attempt.is_atomic(),
         }
-        if status == 0 {
-            self.check_halt()?;
-        }
-        let output = self.output.drain();
-        if !self.goals.halted(&mut self.link, status, &output) {
-            let is_shown = self.run.phase == Phase::Loading || status == 0 && !self.batch.is_fixed;
-            if is_shown && !output.is_empty() {
-                let effects = vec![Effect::Output { bytes: self.notation.program_output(&output) }];
-                self.link.send(&FromEngine::Effects { run: Run::Transaction, effects });
-            }
-            self.link.send(&FromEngine::Halted { status, warnings: self.loading.take_warnings() });
-        }
-        exit::success()
     }
 
-    /// Returns a term as the machine has it.
-    pub(super) fn native(&self, term: Term) -> Term {
-        if self.has_spellings { term } else { term.normalized() }
+    /// Whether the log may have the seeds of earlier goals. The numbers of a secret call must not follow from one of these.
+    fn are_seeds_recorded(&self) -> bool {
+        self.program.records_all() && self.group.is_transactional()
     }
 
-    pub(super) fn agent(&self) -> &str {
-        if let Some(alias) = &self.start.alias {
-            return &alias.agent;
-        }
-        match &self.start.role {
-            Role::Agent { name, .. } => synod_core::command::whole_name(name),
-            Role::Side { agent, .. } => agent,
-            Role::Check => "check",
-        }
+    /// Returns how the machine writes, unless a goal may have changed the operators.
+    fn plain_notation(&self) -> Option<&dyn Notation> {
+        let is_lasting = matches!(self.start.role, Role::Side { lasting: true, .. });
+        (!self.fork.is_child() && !is_lasting).then_some(&*self.notation)
     }
 }

@@ -47,6 +47,12 @@ impl Output {
     }
 }
 
+/// Adds to the output what was printed earlier or elsewhere.
+pub(super) fn put(bytes: &[u8]) -> io::Result<()> {
+    let mut stdout = io::stdout();
+    stdout.write_all(bytes).and_then(|()| stdout.flush())
+}
+
 /// Does something, and discards what it prints.
 pub(crate) fn discarded(action: impl FnOnce()) -> io::Result<()> {
     io::stdout().flush()?;

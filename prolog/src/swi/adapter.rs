@@ -123,7 +123,7 @@ impl Adapter {
                     if chars(severity) == "error" { Severity::Error } else { Severity::Warning };
                 let (file, line, column) = (chars(file), arity_of(line)?, arity_of(column)?);
                 let (text, culprit) = placed(what);
-                host.add_problem_about(Problem { severity, file, line, column, text }, culprit);
+                host.problems.add_about(Problem { severity, file, line, column, text }, culprit);
             }
             ("invariant", [name, goal, clauses, opaque, flagged]) => {
                 let source = source_of(host, [clauses, opaque, flagged]);
@@ -152,7 +152,7 @@ impl Adapter {
                 }
                 TextError::Binary => (Severity::Error, error.to_string(), String::new()),
             };
-            self.host.add_problem(Problem {
+            self.host.problems.add(Problem {
                 severity,
                 file: path.to_owned(),
                 line: 1,

@@ -1,58 +1,50 @@
 //! The goal of an activity. As a transaction it runs again after a conflict, which must not repeat its calls: a run gets
 //! the replies that earlier runs got to the same requests.
 
-use super::Host;
-use super::taking::MAX_ATTEMPT_CALLS;
-use crate::activity::answer_note;
+use super::taking::{MAX_ATTEMPT_CALLS, Taking};
 use crate::terms::errors::{self, Ball};
-use synod_term::Term;
 
-/// One attempt of an activity.
+/// The attempt of an activity, if the running goal is one.
 #[derive(Debug, Default)]
 pub(super) struct Attempt {
-    /// The origin of what it starts and broadcasts.
-    pub(super) origin: u64,
+    /// The origin of what it starts and broadcasts. `None` for any other goal.
+    origin: Option<u64>,
     /// How many events this run has broadcast.
-    pub(super) events: u32,
+    events: u32,
     /// Whether the goal runs as one transaction.
-    pub(super) is_atomic: bool,
+    is_atomic: bool,
 }
 
 impl Attempt {
     pub(super) fn new(origin: u64, is_atomic: bool) -> Self {
-        Self { origin, is_atomic, ..Self::default() }
+        Self { origin: Some(origin), events: 0, is_atomic }
     }
-}
 
-impl Host {
+    pub(super) fn origin(&self) -> Option<u64> {
+        self.origin
+    }
+
     /// Whether the running goal is that of an activity, and one transaction.
-    pub(super) fn is_atomic_attempt(&self) -> bool {
-        self.goals.attempt.as_ref().is_some_and(|it| it.is_atomic)
+    pub(super) fn is_atomic(&self) -> bool {
+        self.is_atomic
+    }
+
+    /// Counts an event that gets an origin, and returns its number.
+    pub(super) fn trace_event(&mut self) -> u32 {
+        self.events += 1;
+        self.events
     }
 
     /// Prepares the next run of a transaction that has conflicted. Fails if that would repeat calls of an activity.
-    pub(super) fn repeat_attempt(&mut self) -> Result<(), Ball> {
-        let Some(attempt) = self.goals.attempt.as_mut().filter(|it| it.is_atomic) else {
+    pub(super) fn repeat(&mut self, taking: &mut Taking) -> Result<(), Ball> {
+        if !self.is_atomic {
             return Ok(());
-        };
-        if self.taking.calls >= MAX_ATTEMPT_CALLS {
+        }
+        if taking.calls() >= MAX_ATTEMPT_CALLS {
             return Err(errors::resource("calls_of_conflicting_activity"));
         }
-        attempt.events = 0;
-        self.taking.rewind(false);
+        self.events = 0;
+        taking.rewind(false);
         Ok(())
-    }
-
-    /// Whether such a goal has called another agent or system in this run.
-    pub(super) fn has_attempt_called(&self) -> bool {
-        self.taking.calls > 0
-    }
-
-    /// Takes the answer of such a goal. If the goal has written, its result is committed with those writes.
-    pub(super) fn end_attempt(&mut self, answer: Term) -> Result<(), Ball> {
-        match self.facts.is_read_only() {
-            true => Ok(()),
-            false => self.write_facts(|facts| facts.note(&answer_note(answer.clone()))),
-        }
     }
 }

@@ -1,11 +1,11 @@
 //! What runs without the machine: handlers, and goals whose answers are sent from here.
 
-use super::calls::{Question, SomeAnswers, print};
 use super::fallback::Fallback;
-use super::{Host, Reply};
+use super::open_calls::{Question, SomeAnswers, print};
+use super::{Host, Reply, answers, calls, member, retract, role};
 use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
 use crate::engine::facts::Page;
-use crate::engine::run::Phase;
+use crate::engine::run::{Phase, RunState};
 use crate::terms::arguments::{arguments, encoded, parts};
 use bytes::Bytes;
 use synod_core::kb::End;
@@ -71,23 +71,26 @@ impl Host {
                     let plain = ball.filter(|it| it.predicate() != Some(("error", 2)));
                     match (ball, plain.and_then(|it| self.notation.write(it))) {
                         (Some(_), None) => break Fallback::Error,
-                        (Some(_), Some(text)) => self.goal_threw(text, ball),
+                        (Some(_), Some(text)) => {
+                            self.goals.stream.threw(&self.goals.secrets, text, ball)
+                        }
                         (None, _) => {}
                     }
                     print(output.as_bytes());
-                    self.end_goal();
+                    answers::end_goal(self);
                     return true;
                 }
             }
             let is_open = evaluator.is_open();
             // If the machine took the goal over after this answer, it would print the same again.
-            if is_open && !output.is_empty() && !self.group.is_transactional {
+            if is_open && !output.is_empty() && !self.group.is_transactional() {
                 break Fallback::Output;
             }
             print(output.as_bytes());
             let answer = evaluator.answer().map_err(|Beyond| Fallback::Answer);
             let reply = answer.and_then(|values| {
-                self.answered_values(is_open, arguments(&values)).map_err(|_| Fallback::Error)
+                answers::answered_values(self, is_open, arguments(&values))
+                    .map_err(|_| Fallback::Error)
             });
             let why = match reply {
                 Ok(Reply::Done) => {
@@ -103,35 +106,35 @@ impl Host {
             }
             break why;
         };
-        self.fallback = Some(why);
-        self.goals.repeated = sent;
+        self.fallbacks.blame(why);
+        self.goals.stream.repeat(sent);
         self.taking.rewind(true);
-        self.restart_goal();
+        member::restart_goal(&mut self.facts, &mut self.run, &self.group);
         false
     }
+}
 
-    /// Returns what a goal can take without the machine. It is not told what the machine asks for again.
-    fn taken(&mut self, found: SomeAnswers) -> Result<Answers, Beyond> {
-        if !found.is_plain() {
-            return Err(Beyond);
-        }
-        let goal = |answer: &Vec<u8>| match Term::decode(answer) {
-            Ok(Term::Compound(_, args)) => match <[Term; 2]>::try_from(args) {
-                Ok([goal, Term::List(residuals)]) if residuals.is_empty() => Ok(goal),
-                _ => Err(Beyond),
-            },
-            _ => Err(Beyond),
-        };
-        let goals = found.answers.iter().map(goal).collect::<Result<_, _>>()?;
-        Ok(Answers { goals, more: found.more.then_some(found.call) })
+/// Returns what a goal can take without the machine. It is not told what the machine asks for again.
+fn taken(found: SomeAnswers) -> Result<Answers, Beyond> {
+    if !found.is_plain() {
+        return Err(Beyond);
     }
-
-    /// Returns an error if what runs may not write.
-    fn may_write(&self) -> Result<(), Beyond> {
-        match self.run.phase {
-            Phase::Handler | Phase::Transaction => Ok(()),
+    let goal = |answer: &Vec<u8>| match Term::decode(answer) {
+        Ok(Term::Compound(_, args)) => match <[Term; 2]>::try_from(args) {
+            Ok([goal, Term::List(residuals)]) if residuals.is_empty() => Ok(goal),
             _ => Err(Beyond),
-        }
+        },
+        _ => Err(Beyond),
+    };
+    let goals = found.answers.iter().map(goal).collect::<Result<_, _>>()?;
+    Ok(Answers { goals, more: found.more.then_some(found.call) })
+}
+
+/// Returns an error if what runs may not write.
+fn may_write(run: &RunState) -> Result<(), Beyond> {
+    match run.phase {
+        Phase::Handler | Phase::Transaction => Ok(()),
+        _ => Err(Beyond),
     }
 }
 
@@ -149,7 +152,7 @@ impl World for Host {
     }
 
     fn assert(&mut self, end: synod_solver::End, fact: &Term) -> Result<(), Beyond> {
-        self.may_write()?;
+        may_write(&self.run)?;
         let end = match end {
             synod_solver::End::First => End::First,
             synod_solver::End::Last => End::Last,
@@ -158,41 +161,41 @@ impl World for Host {
     }
 
     fn retract(&mut self, goal: Term) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {
-        self.may_write()?;
+        may_write(&self.run)?;
         Ok(self.facts.retract_first(goal)?.map(|next| (next.found.fact, next.more)))
     }
 
     fn retract_next(&mut self, number: u64) -> Result<Option<(Bytes, Option<u64>)>, Beyond> {
-        let next = self.retract_found(number)?;
+        let next = retract::retract_found(self, number)?;
         Ok(next.map(|next| (next.found.fact, next.more)))
     }
 
     fn retract_all(&mut self, goal: Term) -> Result<(), Beyond> {
-        self.may_write()?;
+        may_write(&self.run)?;
         Ok(self.facts.retract_all(goal)?)
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
-        if !self.can_keep_call() || self.is_searching() {
+        if !self.taking.can_keep_call(&self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
-        self.check_call(false)?;
+        self.handler.check_call(&self.start, &self.program, &self.run, &self.batch, false)?;
         let (agent, goal) = (agent.to_owned(), encoded(goal)?.to_vec());
         let question = Question::Call { agent, goal, chunk: 0, timeout_ms: 0 };
-        let found = self.ask_agent(question);
-        self.taken(found)
+        let found = calls::ask_agent(self, question);
+        taken(found)
     }
 
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond> {
-        if !self.can_keep_call() || self.is_searching() {
+        if !self.taking.can_keep_call(&self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
-        let found = self.ask_agent(Question::More(call));
-        self.taken(found)
+        let found = calls::ask_agent(self, Question::More(call));
+        taken(found)
     }
 
     fn call_close(&mut self, call: u64) {
-        self.close_call(call);
+        calls::close_call(&mut self.link, &mut self.taking, &mut self.open_calls, call);
     }
 
     fn answer(&mut self, request: Term) -> Result<Term, Stop> {
@@ -202,13 +205,15 @@ impl World for Host {
             return Err(Stop::Beyond);
         }
         match self.request(&name, &mut arguments) {
-            Ok(Reply::Term(answer)) => Ok(self.native(answer)),
+            Ok(Reply::Term(answer)) => Ok(role::native(self.has_spellings, answer)),
             Ok(Reply::Facts(page)) => {
                 let facts = page.facts.iter().map(|found| Term::decode(&found.fact));
                 let facts = facts.collect::<Result<Vec<_>, _>>().map_err(|_| Beyond)?;
                 Ok(Term::partial(facts, page.more.map_or(Term::EMPTY, Term::integer)))
             }
-            Err(ball) if is_conversion => Err(Stop::Throw(Box::new(self.native(ball)))),
+            Err(ball) if is_conversion => {
+                Err(Stop::Throw(Box::new(role::native(self.has_spellings, ball))))
+            }
             _ => Err(Stop::Beyond),
         }
     }
@@ -219,7 +224,7 @@ impl World for Host {
             // In a query, these only check their argument.
             "refuse" | "reply" => {}
             "table" => {}
-            name if EFFECTS.contains(&name) => self.may_write()?,
+            name if EFFECTS.contains(&name) => may_write(&self.run)?,
             _ => return Err(Beyond),
         }
         self.request(&name, &mut arguments)?;
@@ -227,14 +232,14 @@ impl World for Host {
     }
 
     fn may_go_on(&mut self) -> bool {
-        self.may_search_on()
+        self.workflows.steps.may_search_on()
     }
 
     fn shows_output(&self) -> bool {
-        !self.is_searching()
+        !self.workflows.steps.is_searching()
     }
 
     fn is_goal_typed(&self) -> bool {
-        self.goals.signature.is_none() && !self.is_past_call()
+        !self.goals.form.is_typed() && !self.batch.is_past_call()
     }
 }

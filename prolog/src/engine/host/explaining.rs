@@ -1,13 +1,13 @@
 //! The engine's side of explanations: it has copies of itself run a goal or a handler ([`super::trial`]), and judges what they find.
 
-use super::trial::{Purpose, Trial};
-use super::{Host, Reply};
+use super::trial::{self, Purpose, Trial};
+use super::{Host, Reply, answers, role};
+use crate::engine::exit;
 use crate::engine::explain::copy::{self, Forked};
-use crate::engine::explain::parts::Parts;
-use crate::engine::{conversions, exit};
+use crate::engine::exports::{CallLimits, Exports};
 use crate::frame::{
-    Answer, Explanation, Finding, FromEngine, GoalKind, Place, Port, ProofReader, Step, StepKind,
-    Trigger, Verdict,
+    Answer, Explanation, Finding, FromEngine, GoalKind, Place, Port, ProofReader, Start, Step,
+    StepKind, Trigger, Verdict,
 };
 use crate::terms::errors::{self, Ball};
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -21,23 +21,6 @@ use synod_term::Term;
 const MAX_TIME: Duration = Duration::from_secs(5);
 /// How often a run begins anew, each time leaving another heavy call to the machine.
 const MAX_TRIALS: usize = 8;
-/// How long failed handlers or goals may be run again in a row. The node bears ten seconds of silence.
-const BURST: Duration = Duration::from_secs(8);
-/// What each such run counts for at least, and how many times as long it takes to earn that again.
-const MIN_COST: Duration = Duration::from_secs(1);
-const REST: u32 = 20;
-
-#[derive(Default)]
-pub(super) struct Explaining {
-    /// Whether the node wants the places of failures.
-    pub(super) locates: bool,
-    /// When all time that was spent on them is earned again.
-    rested_at: Option<Instant>,
-    /// Where the last handler of a test has failed.
-    tested: Option<Place>,
-    /// In the copy that makes a proof: its calls to other agents.
-    pub(super) parts: Parts,
-}
 
 /// What the last copy has found.
 #[derive(Default)]
@@ -68,283 +51,263 @@ impl Found {
 /// In the copy, this breaks with the reply that has the machine start the interpreter.
 type InEngine<T> = ControlFlow<Reply, T>;
 
-impl Host {
-    /// Carries out a request, whose arguments it may take.
-    pub(crate) fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        self.facts.tables.requested(name);
-        if self.has_spellings {
-            conversions::adapt_swi(name, args);
-        }
-        if self.trial.is_some() {
-            return self.request_in_trial(name, args);
-        }
-        if self.group.is_shared() {
-            return self.request_in_group(name, args);
-        }
-        self.carry_out(name, args)
-    }
-
-    fn try_out(&mut self, purpose: &Purpose, time: Duration) -> InEngine<Found> {
-        let (began, mut native, mut is_unsure) = (Instant::now(), Vec::new(), false);
-        let is_goal = !matches!(purpose, Purpose::Failure | Purpose::Overrun { .. });
-        let shared = if is_goal { self.link.descriptors().to_vec() } else { Vec::new() };
-        let mut found = Found::default();
-        for _ in 0..MAX_TRIALS {
-            let (mut heavy, mut new) = (None, Found::default());
-            let note = |finding| match finding {
-                Finding::Ended { verdict, goal, essence } => {
-                    new.ending = Some((verdict, goal, essence))
-                }
-                Finding::Step { step } => new.steps.push(step),
-                Finding::Proof { steps, incomplete } => {
-                    (new.steps, new.incomplete) = (steps, incomplete)
-                }
-                Finding::Omitted { why } => new.incomplete = Some(why),
-                Finding::At { place } => new.place = place,
-                Finding::Heavy { call, place } => heavy = Some((call as usize, place)),
-                Finding::Difference { text } => new.differences.push(text),
-                Finding::Unsure => is_unsure = true,
-            };
-            self.watchdog.stop_timer();
-            // Otherwise the copy might find it locked by a thread that it does not have.
-            let waiting = self.link.lock();
-            let (left, bytes) =
-                (time.saturating_sub(began.elapsed()), self.start.limits.memory_bytes);
-            let forked = copy::fork(
-                &self.watchdog,
-                left,
-                least(bytes, self.goals.limits.memory),
-                &shared,
-                note,
-            );
-            drop(waiting);
-            match forked {
-                Ok(Forked::Copy(findings)) => {
-                    self.begin_trial(Trial::new(purpose.clone(), findings, native));
-                    return Break(Reply::Term(Term::atom("explain")));
-                }
-                // Only the end of the engine tells the node of a damaged table.
-                Ok(Forked::Engine(status)) if status.code() == Some(exit::DAMAGED) => {
-                    exit::with(exit::DAMAGED)
-                }
-                Ok(Forked::Engine(status)) if status.signal() == Some(libc::SIGBUS) => {
-                    exit::by_signal(libc::SIGBUS)
-                }
-                // Of a handler without end, the first trace shows most.
-                Ok(Forked::Engine(status)) if new.ending.is_none() && !found.steps.is_empty() => {
-                    found.status = status
-                }
-                Ok(Forked::Engine(status)) => found = Found { status, ..new },
-                Err(_) => break,
+fn try_out(host: &mut Host, purpose: &Purpose, time: Duration) -> InEngine<Found> {
+    let (began, mut native, mut is_unsure) = (Instant::now(), Vec::new(), false);
+    let is_goal = !matches!(purpose, Purpose::Failure | Purpose::Overrun { .. });
+    let shared = if is_goal { host.link.descriptors().to_vec() } else { Vec::new() };
+    let mut found = Found::default();
+    for _ in 0..MAX_TRIALS {
+        let (mut heavy, mut new) = (None, Found::default());
+        let note = |finding| match finding {
+            Finding::Ended { verdict, goal, essence } => {
+                new.ending = Some((verdict, goal, essence))
             }
-            if is_goal {
-                // The node may still know the copy's calls.
-                self.next_call += 1 << 24;
+            Finding::Step { step } => new.steps.push(step),
+            Finding::Proof { steps, incomplete } => {
+                (new.steps, new.incomplete) = (steps, incomplete)
             }
-            let Some(heavy) = heavy else { break };
-            // The calls after it get other numbers.
-            native.retain(|(call, _)| *call < heavy.0);
-            native.push(heavy);
-        }
-        self.watchdog.start_timer();
-        if is_unsure {
-            // The same error vouches for the place, though not for the values. Another failure vouches for nothing.
-            let has_thrown = matches!(found.ending, Some((Verdict::Threw { .. }, ..)));
-            found.place = found.place.filter(|_| has_thrown).map(|it| Place { goal: None, ..it });
-        }
-        Continue(found)
-    }
-
-    /// Returns the time limit of what runs.
-    fn time_limit(&self) -> Option<Duration> {
-        let millis = least(self.start.limits.time_ms, self.goals.limits.time);
-        (millis > 0).then(|| Duration::from_millis(millis))
-    }
-
-    /// Runs a handler or a goal again to find a place, if there is time for that.
-    fn locate(&mut self, purpose: &Purpose) -> InEngine<Option<Place>> {
-        let began = Instant::now();
-        let rested_at = self.explaining.rested_at.unwrap_or(began).max(began);
-        let left = BURST.saturating_sub((rested_at - began) / REST);
-        if left < MIN_COST {
-            return Continue(None);
-        }
-        let found = self.try_out(purpose, left.min(MAX_TIME))?;
-        self.explaining.rested_at = Some(rested_at + began.elapsed().max(MIN_COST) * REST);
-        Continue(found.place)
-    }
-
-    /// Finds where the running handler has failed or thrown.
-    pub(super) fn locate_failure(&mut self) -> InEngine<Option<Place>> {
-        if !self.explaining.locates {
-            return Continue(None);
-        }
-        let place = self.locate(&Purpose::Failure)?;
-        // The answers of another agent may be about the subjects of its space.
-        let has_called = self.taking.has_called_agent;
-        Continue(place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
-    }
-
-    /// The same for the handler that a test has just rolled back.
-    pub(super) fn locate_tested(&mut self) -> Reply {
-        let found = self.try_out(&Purpose::Failure, MAX_TIME);
-        found
-            .map_continue(|it| self.explaining.tested = it.place)
-            .break_value()
-            .unwrap_or(Reply::Term(Term::EMPTY))
-    }
-
-    /// Replies that place as `at(Text)`, if it was found.
-    pub(super) fn tested_place(&mut self) -> Reply {
-        let at = |place: Place| Term::structure("at", [Term::string(place.to_string())]);
-        Reply::Term(self.explaining.tested.take().map_or(Term::EMPTY, at))
-    }
-
-    /// Tells the node where a handler is when it passes the limit at which another engine has died.
-    pub(super) fn locate_overrun(&mut self, trigger: Trigger, counts: bool) -> InEngine<()> {
-        let (inferences, status) =
-            if counts { (self.start.limits.inferences, exit::INFERENCES) } else { (0, exit::TIME) };
-        let time = self.time_limit().unwrap_or(MAX_TIME);
-        let found =
-            self.try_out(&Purpose::Overrun { trigger, inferences, time }, time + MAX_TIME)?;
-        let place = found.place.filter(|_| found.status.code() == Some(status));
-        self.link.send(&FromEngine::Located { place });
-        Continue(())
-    }
-
-    /// Answers the running goal with the place at which it throws this encoded error.
-    fn answer_with_place(&mut self, thrown: &[u8]) -> Result<Reply, Ball> {
-        let thrown = Term::decode_spelled(thrown).map_err(|e| errors::system(e.to_string()))?;
-        let place = match self.locate(&Purpose::Thrown(self.native(thrown))) {
-            Break(reply) => return Ok(reply),
-            Continue(place) => place,
+            Finding::Omitted { why } => new.incomplete = Some(why),
+            Finding::At { place } => new.place = place,
+            Finding::Heavy { call, place } => heavy = Some((call as usize, place)),
+            Finding::Difference { text } => new.differences.push(text),
+            Finding::Unsure => is_unsure = true,
         };
-        // The values of a second run may be others, and may be about subjects.
-        let text = place.map(|it| Place { goal: None, ..it }.to_string()).unwrap_or_default();
-        // The answer is not one of the typed export.
-        self.goals.signature = None;
-        self.send_answer(
-            false,
-            Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None },
-        )
+        host.watchdog.stop_timer();
+        // Otherwise the copy might find it locked by a thread that it does not have.
+        let waiting = host.link.lock();
+        let (left, bytes) = (time.saturating_sub(began.elapsed()), host.start.limits.memory_bytes);
+        let forked = copy::fork(
+            &host.watchdog,
+            left,
+            least(bytes, host.goals.limits().memory),
+            &shared,
+            note,
+        );
+        drop(waiting);
+        match forked {
+            Ok(Forked::Copy(findings)) => {
+                trial::begin_trial(host, Trial::new(purpose.clone(), findings, native));
+                return Break(Reply::Term(Term::atom("explain")));
+            }
+            // Only the end of the engine tells the node of a damaged table.
+            Ok(Forked::Engine(status)) if status.code() == Some(exit::DAMAGED) => {
+                exit::with(exit::DAMAGED)
+            }
+            Ok(Forked::Engine(status)) if status.signal() == Some(libc::SIGBUS) => {
+                exit::by_signal(libc::SIGBUS)
+            }
+            // Of a handler without end, the first trace shows most.
+            Ok(Forked::Engine(status)) if new.ending.is_none() && !found.steps.is_empty() => {
+                found.status = status
+            }
+            Ok(Forked::Engine(status)) => found = Found { status, ..new },
+            Err(_) => break,
+        }
+        if is_goal {
+            host.open_calls.skip_numbers_of_copy();
+        }
+        let Some(heavy) = heavy else { break };
+        // The calls after it get other numbers.
+        native.retain(|(call, _)| *call < heavy.0);
+        native.push(heavy);
     }
+    host.watchdog.start_timer();
+    if is_unsure {
+        // The same error vouches for the place, though not for the values. Another failure vouches for nothing.
+        let has_thrown = matches!(found.ending, Some((Verdict::Threw { .. }, ..)));
+        found.place = found.place.filter(|_| has_thrown).map(|it| Place { goal: None, ..it });
+    }
+    Continue(found)
+}
 
-    /// Answers the running goal with its proof, its trace, or the place of its error.
-    pub(super) fn explain_goal(&mut self) -> Result<Reply, Ball> {
-        let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
-        let mut residuals = Vec::new();
-        let explained = match (self.goals.to_explain.take(), self.goals.refusal.take()) {
-            (_, Some(ball)) => Continue(Err(ball)),
-            (Some(GoalKind::Why { max_steps }), _) => {
-                let has_caller = self.goals.caller.is_some();
-                let reader = if has_caller { ProofReader::Visitor } else { ProofReader::Owner };
-                self.prove(most(max_steps), reader)
-            }
-            (Some(GoalKind::Part { max_steps, reader }), _) => {
-                let proved = self.prove(most(max_steps), reader.clone());
-                proved.map_continue(|it| it.map(|proof| self.part_for(&reader, proof)))
-            }
-            (Some(GoalKind::Trace { mut triggers, later, logged, time, max_steps }), _) => {
-                self.batch.time = time;
-                // An engine for goals has run it after loading.
-                triggers.retain(|it| *it != Trigger::Engine);
-                let purpose =
-                    Purpose::Trace { triggers, later, logged, max_steps: most(max_steps) };
-                self.trace(&purpose, &mut residuals).map_continue(Ok)
-            }
-            (Some(GoalKind::Locate { thrown }), _) => return self.answer_with_place(&thrown),
-            _ => return Err(errors::system("there is nothing to explain")),
-        };
-        match explained {
-            Break(reply) => Ok(reply),
-            Continue(Ok(explanation)) => {
-                let (text, bindings) = Default::default();
-                self.send_answer(
-                    false,
-                    Answer { text, bindings, residuals, term: Some(explanation.encode()) },
-                )
-            }
-            Continue(Err(ball)) => {
-                self.goal_threw(ball.to_string(), Some(&ball));
-                Ok(Reply::Done)
-            }
+/// Returns the time limit of what runs.
+fn time_limit(start: &Start, goal_limits: CallLimits) -> Option<Duration> {
+    let millis = least(start.limits.time_ms, goal_limits.time);
+    (millis > 0).then(|| Duration::from_millis(millis))
+}
+
+/// Runs a handler or a goal again to find a place, if there is time for that.
+fn locate(host: &mut Host, purpose: &Purpose) -> InEngine<Option<Place>> {
+    let began = Instant::now();
+    let Some(left) = host.locating.time_left(began) else { return Continue(None) };
+    let found = try_out(host, purpose, left.min(MAX_TIME))?;
+    host.locating.spend(began, began.elapsed());
+    Continue(found.place)
+}
+
+/// Finds where the running handler has failed or thrown.
+pub(super) fn locate_failure(host: &mut Host) -> InEngine<Option<Place>> {
+    if !host.locating.is_wanted() {
+        return Continue(None);
+    }
+    let place = locate(host, &Purpose::Failure)?;
+    // The answers of another agent may be about the subjects of its space.
+    let has_called = host.taking.has_called_agent();
+    Continue(place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
+}
+
+/// The same for the handler that a test has just rolled back.
+pub(super) fn locate_tested(host: &mut Host) -> Reply {
+    let found = try_out(host, &Purpose::Failure, MAX_TIME);
+    found
+        .map_continue(|it| host.locating.keep_tested(it.place))
+        .break_value()
+        .unwrap_or(Reply::Term(Term::EMPTY))
+}
+
+/// Tells the node where a handler is when it passes the limit at which another engine has died.
+pub(super) fn locate_overrun(host: &mut Host, trigger: Trigger, counts: bool) -> InEngine<()> {
+    let (inferences, status) =
+        if counts { (host.start.limits.inferences, exit::INFERENCES) } else { (0, exit::TIME) };
+    let time = time_limit(&host.start, host.goals.limits()).unwrap_or(MAX_TIME);
+    let found = try_out(host, &Purpose::Overrun { trigger, inferences, time }, time + MAX_TIME)?;
+    let place = found.place.filter(|_| found.status.code() == Some(status));
+    host.link.send(&FromEngine::Located { place });
+    Continue(())
+}
+
+/// Answers the running goal with the place at which it throws this encoded error.
+fn answer_with_place(host: &mut Host, thrown: &[u8]) -> Result<Reply, Ball> {
+    let thrown = Term::decode_spelled(thrown).map_err(|e| errors::system(e.to_string()))?;
+    let place = match locate(host, &Purpose::Thrown(role::native(host.has_spellings, thrown))) {
+        Break(reply) => return Ok(reply),
+        Continue(place) => place,
+    };
+    // The values of a second run may be others, and may be about subjects.
+    let text = place.map(|it| Place { goal: None, ..it }.to_string()).unwrap_or_default();
+    // The answer is not one of the typed export.
+    host.goals.form.forget_types();
+    answers::send_answer(
+        host,
+        false,
+        Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None },
+    )
+}
+
+/// Answers the running goal with its proof, its trace, or the place of its error.
+pub(super) fn explain_goal(host: &mut Host) -> Result<Reply, Ball> {
+    let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
+    let mut residuals = Vec::new();
+    let explained = match host.goals.take_explanation() {
+        (_, Some(ball)) => Continue(Err(ball)),
+        (Some(GoalKind::Why { max_steps }), _) => {
+            let has_caller = host.goals.asker.caller().is_some();
+            let reader = if has_caller { ProofReader::Visitor } else { ProofReader::Owner };
+            prove(host, most(max_steps), reader)
+        }
+        (Some(GoalKind::Part { max_steps, reader }), _) => {
+            let proved = prove(host, most(max_steps), reader.clone());
+            proved.map_continue(|it| {
+                it.map(|proof| part_for(&host.start, &host.access, &reader, proof))
+            })
+        }
+        (Some(GoalKind::Trace { mut triggers, later, logged, time, max_steps }), _) => {
+            host.batch.set_time(time);
+            // An engine for goals has run it after loading.
+            triggers.retain(|it| *it != Trigger::Engine);
+            let purpose = Purpose::Trace { triggers, later, logged, max_steps: most(max_steps) };
+            trace(host, &purpose, &mut residuals).map_continue(Ok)
+        }
+        (Some(GoalKind::Locate { thrown }), _) => return answer_with_place(host, &thrown),
+        _ => return Err(errors::system("there is nothing to explain")),
+    };
+    match explained {
+        Break(reply) => Ok(reply),
+        Continue(Ok(explanation)) => {
+            let (text, bindings) = Default::default();
+            answers::send_answer(
+                host,
+                false,
+                Answer { text, bindings, residuals, term: Some(explanation.encode()) },
+            )
+        }
+        Continue(Err(ball)) => {
+            host.goals.stream.threw(&host.goals.secrets, ball.to_string(), Some(&ball));
+            Ok(Reply::Done)
         }
     }
+}
 
-    /// Returns what the caller gets of a proof.
-    fn part_for(&self, reader: &ProofReader, mut proof: Explanation) -> Explanation {
-        // The step that stands for a whole goal says no more than the caller knows.
-        proof.steps.retain(|it| !it.predicate.is_empty());
-        let is_hidden = match reader {
-            ProofReader::Owner => false,
-            ProofReader::Member => self.loading.access.hides_rules(),
-            ProofReader::Visitor => true,
-        };
-        if is_hidden && proof.steps.iter().any(|it| it.depth > 0 || it.line > 0) {
-            Step::hide_rules(&mut proof.steps);
-            let node = &self.start.node;
-            proof.incomplete =
-                Some(format!("only the administrator of node {node} sees its rules"));
-        }
-        let (program, modules) = (Path::new(&self.start.program), Path::new(&self.start.modules));
-        proof.steps.iter_mut().for_each(|it| it.file = it.short_file(program, modules));
-        proof
+/// Returns what the caller gets of a proof.
+fn part_for(
+    start: &Start,
+    access: &Exports,
+    reader: &ProofReader,
+    mut proof: Explanation,
+) -> Explanation {
+    // The step that stands for a whole goal says no more than the caller knows.
+    proof.steps.retain(|it| !it.predicate.is_empty());
+    let is_hidden = match reader {
+        ProofReader::Owner => false,
+        ProofReader::Member => access.hides_rules(),
+        ProofReader::Visitor => true,
+    };
+    if is_hidden && proof.steps.iter().any(|it| it.depth > 0 || it.line > 0) {
+        Step::hide_rules(&mut proof.steps);
+        let node = &start.node;
+        proof.incomplete = Some(format!("only the administrator of node {node} sees its rules"));
     }
+    let (program, modules) = (Path::new(&start.program), Path::new(&start.modules));
+    proof.steps.iter_mut().for_each(|it| it.file = it.short_file(program, modules));
+    proof
+}
 
-    /// The verdict is the machine's. The interpreter's steps count only if it comes to the same end.
-    fn prove(
-        &mut self,
-        max_steps: usize,
-        reader: ProofReader,
-    ) -> InEngine<Result<Explanation, Ball>> {
-        let time = self.time_limit().unwrap_or(Duration::from_secs(u32::MAX.into()));
-        let began = Instant::now();
-        let real = self.try_out(&Purpose::Verdict { time }, time + MAX_TIME)?;
-        let refused = |why| Continue(Err(errors::permission("explain", "goal", Term::string(why))));
-        let (verdict, goal, essence) = match (real.ending.clone(), real.status.code()) {
-            (Some((Verdict::Stopped { why }, ..)), _) => return refused(why),
-            (Some(ending), _) => ending,
-            (None, Some(status @ (exit::TIME | exit::MEMORY | exit::INFERENCES))) => {
-                exit::with(status)
+/// The verdict is the machine's. The interpreter's steps count only if it comes to the same end.
+fn prove(
+    host: &mut Host,
+    max_steps: usize,
+    reader: ProofReader,
+) -> InEngine<Result<Explanation, Ball>> {
+    let time = time_limit(&host.start, host.goals.limits())
+        .unwrap_or(Duration::from_secs(u32::MAX.into()));
+    let began = Instant::now();
+    let real = try_out(host, &Purpose::Verdict { time }, time + MAX_TIME)?;
+    let refused = |why| Continue(Err(errors::permission("explain", "goal", Term::string(why))));
+    let (verdict, goal, essence) = match (real.ending.clone(), real.status.code()) {
+        (Some((Verdict::Stopped { why }, ..)), _) => return refused(why),
+        (Some(ending), _) => ending,
+        (None, Some(status @ (exit::TIME | exit::MEMORY | exit::INFERENCES))) => exit::with(status),
+        (None, _) => return refused(real.why_stopped()),
+    };
+    let why = if reader == ProofReader::Visitor && host.access.hides_rules() {
+        "the program exports its answers, and not its rules".to_owned()
+    } else {
+        let left = time.min(4 * MAX_TIME + 2 * began.elapsed()).saturating_sub(began.elapsed());
+        let found = try_out(host, &Purpose::Proof { max_steps, reader }, left.max(MAX_TIME))?;
+        match &found.ending {
+            Some((_, _, same)) if *same == essence && !found.steps.is_empty() => {
+                let Found { steps, incomplete, .. } = found;
+                return Continue(Ok(Explanation { verdict, steps, incomplete }));
             }
-            (None, _) => return refused(real.why_stopped()),
-        };
-        let why = if reader == ProofReader::Visitor && self.loading.access.hides_rules() {
-            "the program exports its answers, and not its rules".to_owned()
-        } else {
-            let left = time.min(4 * MAX_TIME + 2 * began.elapsed()).saturating_sub(began.elapsed());
-            let found = self.try_out(&Purpose::Proof { max_steps, reader }, left.max(MAX_TIME))?;
-            match &found.ending {
-                Some((_, _, same)) if *same == essence && !found.steps.is_empty() => {
-                    let Found { steps, incomplete, .. } = found;
-                    return Continue(Ok(Explanation { verdict, steps, incomplete }));
-                }
-                Some(_) => "a second run, step by step, has ended otherwise".to_owned(),
-                None => {
-                    format!("a second run, step by step, was given up: {}", found.why_stopped())
-                }
+            Some(_) => "a second run, step by step, has ended otherwise".to_owned(),
+            None => {
+                format!("a second run, step by step, was given up: {}", found.why_stopped())
             }
-        };
-        let port = match verdict {
-            Verdict::True => Port::Exit,
-            Verdict::False => Port::Fail,
-            _ => Port::Throw,
-        };
-        let steps = vec![Step { is_cut: true, ..Step::new(StepKind::Rule, port, goal) }];
-        Continue(Ok(Explanation { verdict, steps, incomplete: Some(why) }))
-    }
-
-    fn trace(&mut self, purpose: &Purpose, differences: &mut Vec<String>) -> InEngine<Explanation> {
-        let time = self.time_limit().unwrap_or(12 * MAX_TIME);
-        let found = self.try_out(purpose, time + MAX_TIME)?;
-        let stopped = Verdict::Stopped { why: found.why_stopped() };
-        if found.ending.is_some() && !found.status.success() {
-            differences.push(format!("its writes were not compared with the log, because of a later handler of the same commit: {}", found.why_stopped()));
         }
-        differences.extend(found.differences);
-        let Found { ending, steps, incomplete, .. } = found;
-        Continue(Explanation { verdict: ending.map_or(stopped, |it| it.0), steps, incomplete })
+    };
+    let port = match verdict {
+        Verdict::True => Port::Exit,
+        Verdict::False => Port::Fail,
+        _ => Port::Throw,
+    };
+    let steps = vec![Step { is_cut: true, ..Step::new(StepKind::Rule, port, goal) }];
+    Continue(Ok(Explanation { verdict, steps, incomplete: Some(why) }))
+}
+
+fn trace(
+    host: &mut Host,
+    purpose: &Purpose,
+    differences: &mut Vec<String>,
+) -> InEngine<Explanation> {
+    let time = time_limit(&host.start, host.goals.limits()).unwrap_or(12 * MAX_TIME);
+    let found = try_out(host, purpose, time + MAX_TIME)?;
+    let stopped = Verdict::Stopped { why: found.why_stopped() };
+    if found.ending.is_some() && !found.status.success() {
+        differences.push(format!("its writes were not compared with the log, because of a later handler of the same commit: {}", found.why_stopped()));
     }
+    differences.extend(found.differences);
+    let Found { ending, steps, incomplete, .. } = found;
+    Continue(Explanation { verdict: ending.map_or(stopped, |it| it.0), steps, incomplete })
 }
 
 /// Returns the lower of two limits, where 0 is none.

@@ -1,33 +1,11 @@
 //! Checks the option `result(Name)` of exports, once all exports are declared.
 
-use super::Host;
-use crate::frame::{Export, Problem, Severity};
-use crate::lint::places::line_and_column;
+use crate::frame::Export;
 use std::sync::Arc;
 use synod_json::Signature;
 
-impl Host {
-    pub(super) fn check_export_results(&mut self) {
-        let (exports, signatures) = (&self.loading.exports, &self.loading.access.signatures);
-        let problems = exports.iter().filter_map(|export| {
-            let name = export.result.as_ref()?;
-            let why = check(exports, signatures, &export.predicate, name).err()?;
-            let option = format!("result({name})");
-            let place = self.loading.texts.all().find_map(|(file, text)| {
-                Some((file.to_owned(), line_and_column(text, offset_in(text, export, &option)?)))
-            });
-            let (file, (line, column)) = place.unwrap_or((self.start.program.clone(), (1, 1)));
-            let text = format!("{option} of {}: {why}", export.predicate);
-            Some(Problem { severity: Severity::Error, file, line, column, text })
-        });
-        for problem in problems.collect::<Vec<_>>() {
-            self.add_problem(problem);
-        }
-    }
-}
-
 /// Finds an option in the directive that declares an export. Several exports may have the same result.
-fn offset_in(text: &str, export: &Export, option: &str) -> Option<usize> {
+pub(super) fn offset_in(text: &str, export: &Export, option: &str) -> Option<usize> {
     let (name, _) = export.predicate.rsplit_once('/')?;
     text.match_indices(option).map(|(at, _)| at).find(|at| {
         let declared = text[..*at].rsplit("exported(").next().unwrap_or_default();
@@ -35,7 +13,7 @@ fn offset_in(text: &str, export: &Export, option: &str) -> Option<usize> {
     })
 }
 
-fn check(
+pub(super) fn check(
     exports: &[Export],
     signatures: &[Arc<Signature>],
     predicate: &str,

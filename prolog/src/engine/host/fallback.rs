@@ -1,6 +1,8 @@
 //! Why Scryer runs a handler or a goal in place of the evaluator. The node counts the reasons for the agent's status.
+//! The caller notes a reason whenever the evaluator gives up, and has the last one reported when the machine takes
+//! over.
 
-use super::Host;
+use crate::engine::link::Link;
 use crate::frame::FromEngine;
 
 #[derive(Debug)]
@@ -36,23 +38,21 @@ impl Fallback {
     }
 }
 
-impl Host {
-    /// Has the machine run all handlers and goals from now on.
-    pub(crate) fn drop_evaluator(&mut self, reason: &str) {
-        (self.evaluator, self.fallback) = (None, Some(Fallback::Program(reason.to_owned())));
-    }
+/// The reason for the handlers and goals that the machine gets next, if there is one.
+#[derive(Debug, Default)]
+pub(super) struct Fallbacks {
+    why: Option<Fallback>,
+}
 
-    /// Notes what is to blame unless the evaluator finds something else.
-    pub(super) fn note_fallback(&mut self, why: Fallback) {
-        if self.evaluator.is_some() {
-            self.fallback = Some(why);
-        }
+impl Fallbacks {
+    pub(super) fn blame(&mut self, why: Fallback) {
+        self.why = Some(why);
     }
 
     /// Tells the node that the machine gets so many handlers or goals.
-    pub(super) fn report_fallback(&mut self, count: usize) {
-        let Some(why) = &self.fallback else { return };
+    pub(super) fn report(&self, link: &mut Link, count: usize) {
+        let Some(why) = &self.why else { return };
         let frame = FromEngine::Fallback { reason: why.reason().to_owned() };
-        (0..count).for_each(|_| self.link.send_later(&frame));
+        (0..count).for_each(|_| link.send_later(&frame));
     }
 }

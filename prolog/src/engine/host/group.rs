@@ -1,14 +1,12 @@
-//! The life of a group of goals: its members run one after the other, and their transactions are committed as one. After a
-//! conflict all of them run again, in another *round*. A goal that runs alone is a group of one.
+//! The goals that the node has sent together, and their results. They share an engine and a commit, so none may hold
+//! the others up: a member that takes too much time or room is given up and runs alone later, and a round that is full
+//! leaves the remaining members for the next group. The caller adds a result for each member that it takes
+//! ([`super::rounds`]).
 
-use super::Host;
-use super::batch::thread_time;
-use super::notes::Kinds;
-use crate::engine::fork::{self, Ending};
-use crate::engine::run::{Mark, Proposed, conflict, unexpected};
-use crate::frame::{
-    Answer, End, FromEngine, GoalKind, GoalText, Member, MemberResult, Run, ToEngine,
-};
+use super::clock::thread_time;
+use super::notes::{Kinds, Note};
+use crate::engine::run::Mark;
+use crate::frame::{Answer, End, GoalKind, GoalText, Member, MemberResult};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
 use std::io::PipeWriter;
@@ -18,12 +16,10 @@ use std::time::{Duration, Instant};
 const MAX_ROUND_BYTES: usize = 1 << 20;
 /// The slices after which they are left for it.
 const SLICES_PER_ROUND: u32 = 2;
-/// About how many instructions the evaluator runs in a millisecond.
-const STEPS_PER_MILLI: u64 = 10_000;
 /// Bytes of the answers and the output of one of several members.
 pub(super) const MAX_MEMBER_BYTES: usize = 256 << 10;
 /// The slices after which the engine ends, if the member cannot be interrupted.
-pub(super) const MAX_SLICES: u32 = 10;
+const MAX_SLICES: u32 = 10;
 /// The machine is at least so many times slower than the evaluator.
 const MACHINE_FACTOR: u32 = 4;
 
@@ -32,19 +28,19 @@ const MACHINE_FACTOR: u32 = 4;
 pub(super) struct Group {
     members: Vec<Member>,
     /// Whether they are transactions of clients.
-    pub(super) is_transactional: bool,
+    is_transactional: bool,
     /// Whether the replica has all that was committed before they were sent.
-    pub(super) is_fresh: bool,
+    is_fresh: bool,
     /// The time that a member may take while others wait for it.
-    pub(super) slice: Option<Duration>,
+    slice: Option<Duration>,
     /// The members that an earlier round has found to need an engine of their own.
     left_out: BTreeSet<usize>,
     /// Whether the machine has got a goal, and so may have opened something.
-    pub(super) has_used_machine: bool,
+    has_used_machine: bool,
     round: Round,
     /// What the notes of the round say.
-    pub(super) kinds: Kinds,
-    pub(super) running: Option<Running>,
+    kinds: Kinds,
+    running: Option<Running>,
 }
 
 /// One run of all members.
@@ -66,10 +62,10 @@ pub(super) struct Running {
     pub(super) mark: Mark,
     pub(super) began: Instant,
     /// The processor time of this thread by then, if the member has a slice.
-    pub(super) earlier_time: Duration,
+    earlier_time: Duration,
     pub(super) is_read_only: bool,
     pub(super) answers: Vec<Answer>,
-    pub(super) bytes: usize,
+    bytes: usize,
     pub(super) end: End,
     pub(super) has_asked_node: bool,
     /// Whether it has to run alone. It may catch the error that says so, but all that it does is thrown away.
@@ -81,6 +77,123 @@ pub(super) struct Running {
 }
 
 impl Group {
+    /// Returns a group whose members may each take this `slice` of time, if others wait.
+    pub(super) fn new(members: Vec<Member>, is_fresh: bool, slice: Option<Duration>) -> Self {
+        Self {
+            is_transactional: members.iter().find_map(is_transaction).unwrap_or(false),
+            is_fresh: is_fresh || members.len() > 1 || slice.is_some(),
+            slice,
+            members,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn begin_round(&mut self) {
+        let ends_at = self.slice.map(|slice| Instant::now() + slice * SLICES_PER_ROUND);
+        self.round = Round { ends_at, ..Round::default() };
+        self.kinds = Kinds::default();
+    }
+
+    /// Returns the next member that is to run in this round. `has_room` if the command has room for another answer.
+    pub(super) fn next_in_round(&mut self, has_room: impl Fn() -> bool) -> Option<Member> {
+        loop {
+            let member = self.members.get(self.round.results.len())?;
+            match self.passed_over(member, has_room()) {
+                Some(result) => self.round.results.push(result),
+                None => return Some(member.clone()),
+            }
+        }
+    }
+
+    /// Takes the results of the round, the places of the transactions whose writes are kept, and whether the round is
+    /// proposed even if nothing was written.
+    pub(super) fn take_round(&mut self) -> (Vec<MemberResult>, Vec<u32>, bool) {
+        let Round { results, done, must_commit, .. } = std::mem::take(&mut self.round);
+        (results, done, must_commit)
+    }
+
+    /// Notes that a member begins to run, at this mark.
+    pub(super) fn begin_member(&mut self, mark: Mark, is_read_only: bool) {
+        self.running = Some(Running {
+            mark,
+            began: Instant::now(),
+            earlier_time: self.slice.map_or(Duration::ZERO, |_| thread_time()),
+            is_read_only,
+            answers: Vec::new(),
+            bytes: 0,
+            end: End::False,
+            has_asked_node: false,
+            is_unfit: false,
+            to_parent: None,
+            of_fork: None,
+        });
+    }
+
+    pub(super) fn take_running(&mut self) -> Option<Running> {
+        self.running.take()
+    }
+
+    /// Returns where the running member has begun.
+    pub(super) fn mark(&self) -> Option<Mark> {
+        self.running.as_ref().map(|it| it.mark)
+    }
+
+    /// Whether the running member may only read.
+    pub(super) fn is_read_only(&self) -> bool {
+        self.running.as_ref().is_some_and(|it| it.is_read_only)
+    }
+
+    /// Notes that this process is a fork, which tells the engine through a pipe what the running member does. Returns
+    /// false if none runs.
+    pub(super) fn enter_fork(&mut self, to_parent: PipeWriter) -> bool {
+        let Some(running) = &mut self.running else { return false };
+        running.to_parent = Some(to_parent);
+        // The processor time of a fork begins anew.
+        running.earlier_time = Duration::ZERO;
+        true
+    }
+
+    /// Keeps the result that the running member has had in a fork.
+    pub(super) fn keep_result_of_fork(&mut self, result: MemberResult) {
+        if let Some(running) = &mut self.running {
+            running.of_fork = Some(result);
+        }
+    }
+
+    /// Returns whether the round can take a member with this note, and counts it then.
+    pub(super) fn admit(&mut self, note: &Note) -> bool {
+        self.kinds.admit(note)
+    }
+
+    pub(super) fn note_fresh(&mut self) {
+        self.is_fresh = true;
+    }
+
+    pub(super) fn note_use_of_machine(&mut self) {
+        self.has_used_machine = true;
+    }
+
+    /// Returns the time after which the engine ends, if the running member cannot be interrupted.
+    pub(super) fn longest(&self) -> Option<Duration> {
+        self.slice.map(|slice| slice * MAX_SLICES)
+    }
+
+    pub(super) fn slice(&self) -> Option<Duration> {
+        self.slice
+    }
+
+    pub(super) fn is_transactional(&self) -> bool {
+        self.is_transactional
+    }
+
+    pub(super) fn is_fresh(&self) -> bool {
+        self.is_fresh
+    }
+
+    pub(super) fn has_used_machine(&self) -> bool {
+        self.has_used_machine
+    }
+
     /// Whether the running member has to leave the engine to others, in this group or in the next.
     pub(super) fn is_shared(&self) -> bool {
         self.members.len() > 1 || self.slice.is_some()
@@ -180,154 +293,12 @@ impl Group {
     }
 }
 
-impl Host {
-    /// Ends the running member, and returns the next one. That may be of another round, or of the node's next group.
-    pub(super) fn next_member(&mut self) -> Member {
-        self.end_member();
-        loop {
-            let Some(member) = self.group.members.get(self.group.round.results.len()) else {
-                if self.end_round() {
-                    self.receive_group();
-                }
-                self.begin_round();
-                continue;
-            };
-            match self.group.passed_over(member, self.run.has_room_for_answer()) {
-                Some(result) => self.group.round.results.push(result),
-                None => return member.clone(),
-            }
-        }
-    }
-
-    fn receive_group(&mut self) {
-        if self.goals.is_child {
-            self.end_fork();
-        }
-        let (members, is_fresh, slice_ms) = loop {
-            match self.link.receive() {
-                ToEngine::Group { members, is_fresh, slice_ms } if !members.is_empty() => {
-                    break (members, is_fresh, slice_ms);
-                }
-                // These are about a goal that has ended meanwhile.
-                ToEngine::Stop { .. } | ToEngine::More { .. } => {}
-                other => unexpected("goals", &other),
-            }
-        };
-        let is_shared = members.len() > 1 || slice_ms > 0;
-        let slice_ms = Some(u64::from(slice_ms)).filter(|millis| *millis > 0);
-        if let Some(evaluator) = &mut self.evaluator {
-            evaluator.limit(slice_ms.map(|millis| millis * STEPS_PER_MILLI));
-        }
-        self.run.end_conflicts();
-        self.watchdog.start_timer();
-        self.reach(members.iter().map(|it| it.context.at_least).max().unwrap_or(0));
-        self.group = Group {
-            is_transactional: members.iter().find_map(is_transaction).unwrap_or(false),
-            is_fresh: is_fresh || is_shared,
-            slice: slice_ms.map(Duration::from_millis),
-            members,
-            ..Group::default()
-        };
-    }
-
-    fn begin_round(&mut self) {
-        let ends_at = self.group.slice.map(|slice| Instant::now() + slice * SLICES_PER_ROUND);
-        self.group.round = Round { ends_at, ..Round::default() };
-        self.group.kinds = Kinds::default();
-        self.ids.begin();
-        self.run.clear();
-        // Transactions share one view. Each read gets its own.
-        if self.group.is_transactional {
-            self.facts.begin();
-        }
-    }
-
-    /// Commits what the members have written, and sends their results. Returns false if they have to run again.
-    fn end_round(&mut self) -> bool {
-        // The time until the outcome arrives is not the program's.
-        self.watchdog.stop_timer();
-        if !self.group.holds_results() {
-            return true;
-        }
-        let Round { mut results, done, must_commit, .. } = std::mem::take(&mut self.group.round);
-        let is_shared = self.group.is_shared();
-        let run = if is_shared { Run::Group { done } } else { Run::Transaction };
-        let proposed = if self.facts.is_read_only() && !must_commit {
-            self.send_effects(run);
-            Proposed::Committed
-        } else {
-            self.run.propose(&mut self.facts, &mut self.link, &self.watchdog, run)
-        };
-        // Output could give away the answer of an export with `writes`, or what another member has not committed.
-        let keeps_output = !must_commit && !is_shared;
-        match proposed {
-            Proposed::Committed => {}
-            Proposed::Conflict | Proposed::Reserved if self.goals.is_child => {
-                fork::end(Ending::Conflict { is_reserved: matches!(proposed, Proposed::Reserved) })
-            }
-            Proposed::Conflict | Proposed::Reserved => {
-                self.pull_if_behind();
-                return false;
-            }
-            // One member may be the only cause.
-            Proposed::ConflictTimeout(_) | Proposed::Refused(_) if is_shared => {
-                let ran = results.iter_mut().filter(|it| matches!(it, MemberResult::Ended { .. }));
-                ran.for_each(|result| *result = MemberResult::Alone);
-            }
-            Proposed::ConflictTimeout(keys) => end_all(&mut results, &conflict(keys), keeps_output),
-            Proposed::Refused(ball) | Proposed::Unknown(ball) => {
-                end_all(&mut results, &ball, keeps_output);
-            }
-        }
-        self.end_transaction();
-        if is_shared {
-            self.ask_for_renewal();
-            self.link.send(&FromEngine::Group { results, at: self.facts.replica.version() });
-        } else if let Some(MemberResult::Ended { answers, end, output, .. }) = results.pop() {
-            self.send_committed(answers, end, output);
-        }
-        true
-    }
-
-    /// Forgets the group, which a fork of this engine has taken to its end.
-    pub(super) fn drop_group(&mut self) {
-        self.group = Group::default();
-        self.facts.earlier_reads = None;
-    }
-
-    /// Begins another round after the conflict of a fork, which alone has got the changes that came with it.
-    pub(super) fn repeat_group(&mut self, is_reserved: bool) {
-        self.run.note_conflict(is_reserved);
-        self.group.running = None;
-        self.pull(0);
-        self.begin_round();
-    }
-
-    /// Returns the time that the running member may take, in milliseconds; 0 if nobody waits for it.
-    pub(crate) fn slice_millis(&self) -> u128 {
-        self.group.slice.map_or(0, |slice| slice.as_millis())
-    }
-}
-
 /// Returns whether a member is a client's transaction, or else a read. `None` if it is neither, as an explanation is.
 fn is_transaction(member: &Member) -> Option<bool> {
     match (&member.kind, &member.goal) {
         (GoalKind::Transact, GoalText::Text { .. } | GoalText::Typed { .. }) => Some(true),
         (GoalKind::Query | GoalKind::Terms | GoalKind::Call | GoalKind::Live, _) => Some(false),
         _ => None,
-    }
-}
-
-/// Has all members that ran end with the error of their commit.
-fn end_all(results: &mut [MemberResult], ball: &Ball, keeps_output: bool) {
-    for result in results {
-        if let MemberResult::Ended { answers, end, output, .. } = result {
-            answers.clear();
-            *end = End::Error { text: ball.to_string(), term: ball.encode().ok() };
-            if !keeps_output {
-                output.clear();
-            }
-        }
     }
 }
 

@@ -8,30 +8,28 @@ use crate::terms::errors::{self, Ball};
 use synod_http::{Failure, Request};
 use synod_term::Term;
 
-impl Host {
-    /// Replies with `Response-FinalUrl`. The log may record that, and a query may have a key, so the URL is `[]` unless it is
-    /// wanted.
-    pub(super) fn http_request(
-        &mut self,
-        url: &Term,
-        options: &Term,
-        wants_url: bool,
-    ) -> Result<Reply, Ball> {
-        Request::read(url, options).map_err(errors::error)?;
-        if self.run.recorded.is_some() {
-            return Err(Failure::not_allowed("a test cannot call external systems").thrown(url));
-        }
-        let (url, options) = (encoded(url)?.to_vec(), encoded(options)?.to_vec());
-        self.check_call(true)?;
-        self.batch.has_called = true;
-        self.goals.note_action(&self.link);
-        // An error can be caught in the time that remains. An engine that is ended would make the request again.
-        let max_micros = self.watchdog.micros_left(&self.start.limits).map(|left| left - left / 10);
-        self.link.send(&FromEngine::Http { url, options, max_micros });
-        let mut answer = receive_reply(&mut self.link);
-        let urls = answer.iter_mut().flat_map(Term::parts_mut).skip(1);
-        urls.filter(|_| !wants_url).for_each(|url| *url = Term::EMPTY);
-        self.batch.has_lost_call |= answer.is_err();
-        answer.map(Reply::Term)
+/// Replies with `Response-FinalUrl`. The log may record that, and a query may have a key, so the URL is `[]` unless it is
+/// wanted.
+pub(super) fn http_request(
+    host: &mut Host,
+    url: &Term,
+    options: &Term,
+    wants_url: bool,
+) -> Result<Reply, Ball> {
+    Request::read(url, options).map_err(errors::error)?;
+    if host.run.recorded.is_some() {
+        return Err(Failure::not_allowed("a test cannot call external systems").thrown(url));
     }
+    let (url, options) = (encoded(url)?.to_vec(), encoded(options)?.to_vec());
+    host.handler.check_call(&host.start, &host.program, &host.run, &host.batch, true)?;
+    host.batch.note_call();
+    host.goals.stream.note_action(&host.link);
+    // An error can be caught in the time that remains. An engine that is ended would make the request again.
+    let max_micros = host.watchdog.micros_left(&host.start.limits).map(|left| left - left / 10);
+    host.link.send(&FromEngine::Http { url, options, max_micros });
+    let mut answer = receive_reply(&mut host.link);
+    let urls = answer.iter_mut().flat_map(Term::parts_mut).skip(1);
+    urls.filter(|_| !wants_url).for_each(|url| *url = Term::EMPTY);
+    host.handler.note_lost_call(answer.is_err());
+    answer.map(Reply::Term)
 }

@@ -1,8 +1,11 @@
-//! `new_id/1`. The node hands out the ids, a few at a time. An engine keeps none beyond its next commit, so the ids of all
-//! engines of a node ascend together.
+//! `new_id/1`. The node hands out the ids, a few at a time. An engine keeps none beyond its next commit, so the ids of
+//! all engines of a node ascend together. Where nothing is committed, as in a test, ids are made up. The caller calls
+//! [`Ids::begin`] before each list, round and fork.
 
-use super::Host;
-use crate::engine::run::Phase;
+use super::{Host, asking};
+use crate::engine::link::Link;
+use crate::engine::run::{Phase, RunState};
+use crate::engine::watchdog::Watchdog;
 use crate::frame::Ask;
 use crate::terms::arguments::{arguments, encoded, indicator, number};
 use crate::terms::errors::Ball;
@@ -22,7 +25,7 @@ pub(super) struct Ids {
     used: u64,
     used_before: u64,
     /// The last id that was made up, if the engine commits nothing.
-    pub(super) made_up: Option<u64>,
+    made_up: Option<u64>,
 }
 
 impl Ids {
@@ -36,6 +39,36 @@ impl Ids {
         self.made_up = Some(id);
     }
 
+    pub(super) fn made_up(&self) -> Option<u64> {
+        self.made_up
+    }
+
+    /// Returns to an earlier state of a test.
+    pub(super) fn restore_made_up(&mut self, last: Option<u64>) {
+        self.made_up = last;
+    }
+
+    /// Returns an id that nobody has got. `lease` asks the node for so many.
+    fn next(
+        &mut self,
+        is_read_only: bool,
+        lease: impl FnOnce(u64) -> Result<Range<u64>, Ball>,
+    ) -> Result<u64, Ball> {
+        if let Some(last) = &mut self.made_up {
+            *last += 1;
+            return Ok(*last);
+        }
+        // Reserving ids is a write.
+        if is_read_only {
+            return Err(refusal("read_only"));
+        }
+        if self.left.is_empty() {
+            self.left = lease(self.used.max(self.used_before).max(1))?;
+        }
+        self.used += 1;
+        self.left.next().ok_or_else(|| refusal("read_only"))
+    }
+
     /// Makes up ids that no fact has.
     pub(super) fn make_up(&mut self) {
         self.made_up.get_or_insert(FIRST_UNSTORED_ID);
@@ -47,54 +80,44 @@ fn refusal(place: &str) -> Ball {
     Term::structure("error", [formal, indicator(("new_id", 1))])
 }
 
-impl Host {
-    pub(super) fn new_id(&mut self) -> Result<u64, Ball> {
-        match self.run.phase {
-            Phase::Loading => return Err(refusal("load")),
-            Phase::Engine => return Err(refusal("engine")),
-            _ => {}
-        }
-        let id = self.taking.tape.take_id().map_or_else(|| self.unused_id(), Ok)?;
-        if self.taking.keeps() {
-            self.taking.tape.keep_id(id);
-        }
-        Ok(id)
+pub(super) fn new_id(host: &mut Host) -> Result<u64, Ball> {
+    match host.run.phase {
+        Phase::Loading => return Err(refusal("load")),
+        Phase::Engine => return Err(refusal("engine")),
+        _ => {}
     }
+    let id = host.taking.take_id().map_or_else(|| unused_id(host), Ok)?;
+    host.taking.keep_id(id);
+    Ok(id)
+}
 
-    fn unused_id(&mut self) -> Result<u64, Ball> {
-        self.taking.lack(|| "new ids".to_owned());
-        if self.batch.is_fixed {
-            self.ids.make_up();
-        }
-        if let Some(last) = &mut self.ids.made_up {
-            *last += 1;
-            return Ok(*last);
-        }
-        // Reserving ids is a write.
-        if self.facts.is_past() || self.group.running.as_ref().is_some_and(|it| it.is_read_only) {
-            return Err(refusal("read_only"));
-        }
-        if self.ids.left.is_empty() {
-            self.ids.left = self.lease()?;
-        }
-        self.ids.used += 1;
-        self.ids.left.next().ok_or_else(|| refusal("read_only"))
+fn unused_id(host: &mut Host) -> Result<u64, Ball> {
+    host.taking.lack(|| "new ids".to_owned());
+    if host.batch.is_fixed() {
+        host.ids.make_up();
     }
+    let is_read_only = host.facts.is_past() || host.group.is_read_only();
+    host.ids.next(is_read_only, |count| lease(&host.run, &mut host.link, &host.watchdog, count))
+}
 
-    /// Asks the node for ids. There are none where there is no node.
-    fn lease(&mut self) -> Result<Range<u64>, Ball> {
-        let count = Term::integer(self.ids.used.max(self.ids.used_before).max(1));
-        let ask = Ask::About { what: encoded(&Term::structure("ids", [count]))?.into() };
-        let given = loop {
-            match self.ask_untimed(ask.clone()) {
-                // An error would cost the event, and the handler could not commit now anyway.
-                Err(_) if self.run.phase == Phase::Handler => {
-                    self.watchdog.without_timer(|| std::thread::sleep(RETRY_INTERVAL))
-                }
-                given => break given?,
+/// Asks the node for ids. There are none where there is no node.
+fn lease(
+    run: &RunState,
+    link: &mut Link,
+    watchdog: &Watchdog,
+    count: u64,
+) -> Result<Range<u64>, Ball> {
+    let count = Term::integer(count);
+    let ask = Ask::About { what: encoded(&Term::structure("ids", [count]))?.into() };
+    let given = loop {
+        match asking::ask_untimed(link, watchdog, ask.clone()) {
+            // An error would cost the event, and the handler could not commit now anyway.
+            Err(_) if run.phase == Phase::Handler => {
+                watchdog.without_timer(|| std::thread::sleep(RETRY_INTERVAL))
             }
-        };
-        let [first, end] = arguments(&given) else { return Ok(Range::default()) };
-        Ok(number(first)?..number(end)?)
-    }
+            given => break given?,
+        }
+    };
+    let [first, end] = arguments(&given) else { return Ok(Range::default()) };
+    Ok(number(first)?..number(end)?)
 }

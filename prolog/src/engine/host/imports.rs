@@ -1,6 +1,7 @@
 //! Which predicates an import from another agent brings, on any engine.
 
-use super::{Host, Reply};
+use super::{Reply, asking};
+use crate::engine::link::Link;
 use crate::frame::Ask;
 use crate::terms::arguments::{arguments, items};
 use crate::terms::errors::{self, Ball};
@@ -11,43 +12,39 @@ const MAX_ARITY: i64 = 255;
 /// What an import of all exports leaves out: the stand-in of `exported([])`, and the callee's handlers.
 const NEVER_IMPORTED: [(&str, i64); 2] = [("true", 0), ("on", 1)];
 
-impl Host {
-    /// Replies `stub(Name, Arity, NameAtAgent)` for each item of an import list, or else for each export of the agent.
-    pub(super) fn remote_imports(
-        &mut self,
-        agent: &Term,
-        list: Option<&Term>,
-    ) -> Result<Reply, Ball> {
-        let agent = name_in(agent)?.to_owned();
-        let exports;
-        let wanted = match list {
-            Some(Term::List(wanted)) => wanted,
-            Some(other) => return Err(wrong("list", other)),
-            None => {
-                exports = self.ask(Ask::Imports { agent })?;
-                items(&exports)
-            }
-        };
-        let mut stubs = Vec::new();
-        for item in wanted {
-            let (indicator, alias) = match (item.functor(), arguments(item)) {
-                // Scryer has no operator `as`, and reads `is` in its place.
-                (Some(("as" | "is", _)), [indicator, alias]) => (indicator, Some(name_in(alias)?)),
-                _ => (item, None),
-            };
-            let (name, arity) = predicate_in(indicator)?;
-            let stub = Term::structure(
-                "stub",
-                [Term::atom(alias.unwrap_or(name)), Term::Integer(arity), Term::atom(name)],
-            );
-            if !stubs.contains(&stub)
-                && (list.is_some() || !NEVER_IMPORTED.contains(&(name, arity)))
-            {
-                stubs.push(stub);
-            }
+/// Replies `stub(Name, Arity, NameAtAgent)` for each item of an import list, or else for each export of the agent.
+pub(super) fn remote_imports(
+    link: &mut Link,
+    agent: &Term,
+    list: Option<&Term>,
+) -> Result<Reply, Ball> {
+    let agent = name_in(agent)?.to_owned();
+    let exports;
+    let wanted = match list {
+        Some(Term::List(wanted)) => wanted,
+        Some(other) => return Err(wrong("list", other)),
+        None => {
+            exports = asking::ask(link, Ask::Imports { agent })?;
+            items(&exports)
         }
-        Ok(Reply::Term(Term::list(stubs)))
+    };
+    let mut stubs = Vec::new();
+    for item in wanted {
+        let (indicator, alias) = match (item.functor(), arguments(item)) {
+            // Scryer has no operator `as`, and reads `is` in its place.
+            (Some(("as" | "is", _)), [indicator, alias]) => (indicator, Some(name_in(alias)?)),
+            _ => (item, None),
+        };
+        let (name, arity) = predicate_in(indicator)?;
+        let stub = Term::structure(
+            "stub",
+            [Term::atom(alias.unwrap_or(name)), Term::Integer(arity), Term::atom(name)],
+        );
+        if !stubs.contains(&stub) && (list.is_some() || !NEVER_IMPORTED.contains(&(name, arity))) {
+            stubs.push(stub);
+        }
     }
+    Ok(Reply::Term(Term::list(stubs)))
 }
 
 /// Reads `Name/Arity` or `Name//Arity`.

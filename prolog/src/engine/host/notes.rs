@@ -1,8 +1,16 @@
-//! Writes the [`RunNote`] of each goal that has written, and of each handler that has something to record.
+//! Writes the [`RunNote`] of each goal that has written, and of each handler that has something to record. A rebuild
+//! runs them again from these notes. A record that is too large is cut down in steps, so that it never fails a run. The
+//! caller has a goal named before it runs, and adds each note to the facts itself, once it knows that the run stays in
+//! the command.
 
-use super::{Host, Reply};
+use super::lists::Batch;
+use super::program::Program;
+use super::taking::Taking;
+use super::{Host, Reply, role};
+use crate::engine::exports::Exports;
+use crate::engine::facts::Facts;
 use crate::engine::run::{Mark, Phase};
-use crate::frame::Trigger;
+use crate::frame::{Start, Trigger};
 use crate::terms::arguments::renumber_variables;
 use bytes::Bytes;
 use synod_core::kb::{Indicator, Position};
@@ -35,7 +43,7 @@ impl Note {
         Some(Self { bytes, kinds })
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+    fn decode(bytes: &[u8]) -> Option<Self> {
         Self::of(RunNote::decode(bytes)?)
     }
 }
@@ -51,7 +59,8 @@ pub(super) struct Kinds {
 impl Kinds {
     /// Adds a run, unless a rebuild would then have to run some calls again and carry the writes of others over, without a
     /// way to tell whose writes are whose.
-    fn admit(&mut self, run: Self) -> bool {
+    pub(super) fn admit(&mut self, note: &Note) -> bool {
+        let run = note.kinds;
         let recorded = self.recorded || run.recorded;
         let unrecorded = self.unrecorded || run.unrecorded;
         let entangled = self.entangled || run.entangled;
@@ -63,65 +72,78 @@ impl Kinds {
     }
 }
 
-impl Host {
+/// What the note of the running goal will say of it, and the note that its fork has made.
+#[derive(Debug, Default)]
+pub(super) struct GoalNote {
+    work: Option<(Work, Input)>,
+    note_of_fork: Option<Note>,
+}
+
+impl GoalNote {
     /// Takes the principal functor of the running goal. Replies whether the whole goal is needed, for its note or for its secrets.
-    pub(super) fn name_goal(&mut self, name: &str, arity: u32) -> Reply {
-        let access = &self.loading.access;
-        let is_call = self.group.is_transactional && access.is_of_program(name, arity);
-        let input = match is_call && self.loading.records_all {
+    pub(super) fn name_goal(
+        &mut self,
+        access: &Exports,
+        program: &Program,
+        taking: &mut Taking,
+        is_transactional: bool,
+        name: &str,
+        arity: u32,
+    ) -> Reply {
+        let is_call = is_transactional && access.is_of_program(name, arity);
+        let input = match is_call && program.records_all() {
             false => Input::Absent,
             true if access.has_secret(name, arity) => Input::Secret,
             // Until the goal arrives, which it does not if it is no term that can be stored.
             true => Input::TooLarge,
         };
-        self.taking.is_recorded = input == Input::TooLarge;
+        taking.set_recorded(input == Input::TooLarge);
         let of = Indicator::new(&name[..name.floor_char_boundary(MAX_NAME_BYTES)], arity);
-        self.goals.work = Some((if is_call { Work::Call(of) } else { Work::Goal(of) }, input));
-        (self.taking.is_recorded || access.has_any_secret()).into()
+        self.work = Some((if is_call { Work::Call(of) } else { Work::Goal(of) }, input));
+        (taking.is_recorded() || access.has_any_secret()).into()
     }
 
-    /// Takes the running goal, before it has bound anything.
-    pub(super) fn take_goal(&mut self, goal: &Term) {
-        let (name, arity) = goal.predicate().unwrap_or(("call", 1));
-        self.name_goal(name, arity as u32);
-        self.take_secrets(goal);
-        if let (Some((_, input)), true) = (&mut self.goals.work, self.taking.is_recorded) {
+    /// Takes the whole goal, for a run that is recorded.
+    pub(super) fn record_input(&mut self, goal: &Term) {
+        if let Some((_, input)) = &mut self.work {
             *input = Input::Recorded(renumber_variables(goal.clone(), INPUT_VARIABLES));
         }
     }
 
-    /// Returns the note of the running goal, if that has written since a point.
-    pub(super) fn goal_note(&mut self, since: Savepoint) -> Option<Note> {
-        if self.facts.savepoint() == since || self.repeats_runs() || self.run.recorded.is_some() {
-            return None;
-        }
-        // A call has one note, and a query one for each of its transactions.
-        let work = self.goals.work.take_if(|_| self.group.is_transactional);
-        let (work, input) = work.or_else(|| self.goals.work.clone())?;
-        let (caller, is_first) = (self.who_calls(), since == Savepoint::default());
-        self.note_of((work, input), caller.unwrap_or(Term::EMPTY), Some(since), is_first)
+    /// Returns what a note says of the goal. A call has one note, and a query one for each of its transactions.
+    fn next_work(&mut self, is_transactional: bool) -> Option<(Work, Input)> {
+        self.work.take_if(|_| is_transactional).or_else(|| self.work.clone())
     }
 
-    /// Writes the note of the member that has just ended. Returns false if the member has to wait for the next group.
-    pub(super) fn note_member(&mut self, mark: Mark) -> bool {
-        let note = self.goals.note_of_fork.take().or_else(|| self.goal_note(mark.savepoint));
-        let Some(note) = note else { return true };
-        let fits = (mark.savepoint == Savepoint::default() || self.has_room_for(&note))
-            && self.group.kinds.admit(note.kinds);
-        if fits {
-            self.facts.add_run_note(note.bytes);
-        }
-        fits
+    pub(super) fn keep_of_fork(&mut self, bytes: &[u8]) {
+        self.note_of_fork = Note::decode(bytes);
+    }
+}
+
+/// What a note is made of.
+pub(super) struct NoteWriter<'a> {
+    start: &'a Start,
+    facts: &'a Facts,
+    taking: &'a Taking,
+    batch: &'a Batch,
+    phase: Phase,
+    is_acted: bool,
+}
+
+impl<'a> NoteWriter<'a> {
+    pub(super) fn of(host: &'a Host) -> Self {
+        let Host { start, facts, taking, batch, run, goals, .. } = host;
+        Self { start, facts, taking, batch, phase: run.phase, is_acted: goals.asker.is_acted() }
     }
 
     /// Returns the note of the handler that has just ended. `writes` is where its writes begin, unless they are to be undone.
-    pub(super) fn handler_note(&self, writes: Option<Savepoint>, is_first: bool) -> Option<Note> {
-        let (trigger, tape) = (self.batch.handled_trigger()?, &self.taking.tape);
-        let is_change = self.taking.is_recorded && matches!(trigger, Trigger::Changed { .. });
-        let has_record = if self.taking.is_recorded { !tape.is_empty() } else { tape.has_ids() };
+    fn handler_note(&self, writes: Option<Savepoint>, is_first: bool) -> Option<Note> {
+        let (trigger, tape) = (self.batch.handled_trigger()?, self.taking.tape());
+        let is_change = self.taking.is_recorded() && matches!(trigger, Trigger::Changed { .. });
+        let has_record = if self.taking.is_recorded() { !tape.is_empty() } else { tape.has_ids() };
         let is_due =
             has_record || is_change && writes.is_some_and(|it| it != self.facts.savepoint());
-        if !is_due || self.taking.is_repeated || self.run.phase != Phase::Handler {
+        if !is_due || self.taking.is_repeated() || self.phase != Phase::Handler {
             return None;
         }
         let work = match trigger.has_position() {
@@ -132,10 +154,6 @@ impl Host {
         let change = is_change.then(|| trigger.value().decode()).flatten();
         let change = change.map(|it| Input::Recorded(renumber_variables(it, INPUT_VARIABLES)));
         self.note_of((work, change.unwrap_or(Input::Absent)), Term::EMPTY, writes, is_first)
-    }
-
-    pub(super) fn has_room_for(&self, note: &Note) -> bool {
-        self.facts.view().has_room_for(note.bytes.len())
     }
 
     /// Returns the trigger of the run and what it has written, whose subjects seal its record.
@@ -155,9 +173,8 @@ impl Host {
     ) -> Option<Note> {
         let is_entangled =
             !is_first && writes.is_some_and(|it| self.facts.view().undoes_before(it));
-        let is_acted = self.goals.acted.is_some();
         // The instances of an agent have one program.
-        let agent = self.agent().split('@').next().unwrap_or_default();
+        let agent = role::agent(&self.start).split('@').next().unwrap_or_default();
         let note = |input, taken| {
             let (agent, work, caller) = (agent.to_owned(), work.clone(), caller.clone());
             let mut note = RunNote {
@@ -165,19 +182,20 @@ impl Host {
                 work,
                 is_entangled,
                 caller,
-                is_acted,
+                is_acted: self.is_acted,
                 input,
                 taken: Term::list(taken),
             };
             self.facts.replica.subjects.list_in(&mut note, || self.touched(writes));
             Note::of(note)
         };
-        let fits =
-            |it: &Note| !is_first || it.bytes.len() <= MAX_EXCESS_BYTES || self.has_room_for(it);
-        let tape = &self.taking.tape;
+        let fits = |it: &Note| {
+            !is_first || it.bytes.len() <= MAX_EXCESS_BYTES || has_room_for(&self.facts, it)
+        };
+        let tape = self.taking.tape();
         let taken = match input {
             Input::Secret | Input::TooLarge => Some(Vec::new()),
-            _ if self.taking.is_recorded => tape.record(),
+            _ if self.taking.is_recorded() => tape.record(),
             _ => Some(tape.record_of_ids()),
         };
         let whole = taken.and_then(|taken| note(input, taken)).filter(fits);
@@ -185,4 +203,49 @@ impl Host {
             .or_else(|| note(Input::TooLarge, tape.record_of_ids()).filter(fits))
             .or_else(|| note(Input::TooLarge, Vec::new()))
     }
+
+    /// Returns the note of the running handler, and whether the handler has to begin the next list to have room for it.
+    pub(super) fn draft_note(&self, mark: Option<Mark>, has_failed: bool) -> (Option<Note>, bool) {
+        let writes = mark.filter(|_| !has_failed).map(|it| it.savepoint);
+        let is_first = self.batch.is_first();
+        let note = self.handler_note(writes, is_first);
+        let lacks_room =
+            !is_first && note.as_ref().is_some_and(|it| !has_room_for(&self.facts, it));
+        (note, lacks_room)
+    }
+}
+
+/// Returns the note of the running goal, if that has written since a point.
+pub(super) fn goal_note(host: &mut Host, since: Savepoint) -> Option<Note> {
+    if host.facts.savepoint() == since
+        || host.batch.repeats_runs(&host.start)
+        || host.run.recorded.is_some()
+    {
+        return None;
+    }
+    let (work, input) = host.goals.note.next_work(host.group.is_transactional())?;
+    let (caller, is_first) =
+        (host.goals.asker.who_calls(&host.run, &host.batch), since == Savepoint::default());
+    NoteWriter::of(host).note_of(
+        (work, input),
+        caller.unwrap_or(Term::EMPTY),
+        Some(since),
+        is_first,
+    )
+}
+
+/// Writes the note of the member that has just ended. Returns false if the member has to wait for the next group.
+pub(super) fn note_member(host: &mut Host, mark: Mark) -> bool {
+    let note = host.goals.note.note_of_fork.take().or_else(|| goal_note(host, mark.savepoint));
+    let Some(note) = note else { return true };
+    let fits = (mark.savepoint == Savepoint::default() || has_room_for(&host.facts, &note))
+        && host.group.admit(&note);
+    if fits {
+        host.facts.add_run_note(note.bytes);
+    }
+    fits
+}
+
+fn has_room_for(facts: &Facts, note: &Note) -> bool {
+    facts.view().has_room_for(note.bytes.len())
 }

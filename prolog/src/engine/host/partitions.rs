@@ -1,37 +1,57 @@
-//! Declaring partitions, and what the engine of one cannot do.
+//! Declaring partitions, and what the engine of one cannot do. The number and the rule for the keys arrive separately,
+//! and make sense only together, so they are kept until the caller has them checked at the end of the load.
 
-use super::Host;
-use crate::frame::{Effect, Problem, Role, Severity};
+use super::problems::Problems;
+use super::program::Program;
+use crate::frame::{Effect, Problem, Severity, Start};
 use crate::invariant::{KEY_RULE, Source};
 use crate::terms::errors::Ball;
 use synod_core::agenda::WORKFLOW;
-use synod_core::command::{MAX_PARTITIONS, split_name};
+use synod_core::command::MAX_PARTITIONS;
 use synod_term::Term;
 
-impl Host {
+/// What a program has declared about its partitions.
+#[derive(Debug, Default)]
+pub(super) struct Partitions {
+    /// The argument of `partitions/1`, and the rule for the keys or what is wrong with it.
+    count: Option<Term>,
+    key_rule: Option<Result<Vec<u8>, String>>,
+}
+
+impl Partitions {
+    pub(super) fn declare(&mut self, count: Term) {
+        self.count = Some(count);
+    }
+
     /// Takes the rule for the keys of events from a program's clauses.
-    pub(crate) fn declare_key_rule(&mut self, source: &Source<'_>) {
-        self.loading.key_rule = Some(source.key_rule());
+    pub(super) fn declare_key_rule(&mut self, source: &Source<'_>) {
+        self.key_rule = Some(source.key_rule());
     }
 
     /// Returns the number of partitions and the rule of a program with this text, and reports what is wrong with them.
-    pub(super) fn partitions(&mut self, text: &str) -> (u32, Vec<u8>) {
-        let Some(count) = self.loading.partitions.take() else { return Default::default() };
+    pub(super) fn take_checked(
+        &mut self,
+        start: &Start,
+        program: &Program,
+        problems: &mut Problems,
+        has_only_workflow_keys: bool,
+        text: &str,
+    ) -> (u32, Vec<u8>) {
+        let Some(count) = self.count.take() else { return Default::default() };
         let count = if let Term::Integer(n) = count { u32::try_from(n).unwrap_or(0) } else { 0 };
         let line_of = |word| text.lines().position(|it| !it.starts_with('%') && it.contains(word));
         let mut line = line_of("partitions(");
-        let workflows = self.workflows.compiled.as_ref();
-        let why = match self.loading.key_rule.take() {
+        let why = match self.key_rule.take() {
             _ if !(1..=MAX_PARTITIONS).contains(&count) => {
                 format!("an agent has 1 to {MAX_PARTITIONS} partitions")
             }
-            _ if self.loading.is_each => {
+            _ if program.is_each() => {
                 "partitions(N) cannot be combined with `each`, in which every node handles all \
                  events"
                     .to_owned()
             }
             Some(Ok(rule)) => return (count, rule),
-            Some(Err(_)) if workflows.is_some_and(|it| !it.source.has((KEY_RULE, 2))) => {
+            Some(Err(_)) if has_only_workflow_keys => {
                 return (count, rule_of_workflows());
             }
             Some(Err(why)) => {
@@ -42,14 +62,9 @@ impl Host {
                 "declare partitions in a separate directive: `:- agent(partitions(N)).`".to_owned()
             }
         };
-        let (file, line) = (self.start.program.clone(), line.map_or(1, |n| n as u32 + 1));
-        self.add_problem(Problem { severity: Severity::Error, file, line, column: 1, text: why });
+        let (file, line) = (start.program.clone(), line.map_or(1, |n| n as u32 + 1));
+        problems.add(Problem { severity: Severity::Error, file, line, column: 1, text: why });
         Default::default()
-    }
-
-    /// Whether this engine runs a partition, and not the agent's main engine or its goals.
-    pub(super) fn is_partition(&self) -> bool {
-        matches!(&self.start.role, Role::Agent { name, .. } if split_name(name).1 > 0)
     }
 }
 

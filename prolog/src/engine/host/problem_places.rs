@@ -1,6 +1,5 @@
 //! The texts of a loading program, by which a problem gets its exact place, or is dropped because the line is meant.
 
-use super::Host;
 use crate::frame::{Problem, Severity};
 use crate::lint::places::{Culprit, ignored_lines, line_and_column, offset_of};
 use crate::source::text_of;
@@ -56,7 +55,7 @@ impl Texts {
     }
 
     /// One loader reports lost changes at the declaration, and the other at a write. A comment on the first serves both.
-    fn ignores_declaration(&self, file: &str, culprit: &Culprit) -> bool {
+    pub(super) fn ignores_declaration(&self, file: &str, culprit: &Culprit) -> bool {
         self.read(file).is_some_and(|(text, ignored)| {
             text.lines()
                 .zip(1..)
@@ -64,27 +63,9 @@ impl Texts {
         })
     }
 
-    fn place(&self, problem: &Problem, culprit: &Culprit) -> Option<(u32, u32)> {
+    pub(super) fn place(&self, problem: &Problem, culprit: &Culprit) -> Option<(u32, u32)> {
         let (text, _) = self.read(&problem.file)?;
         let clause = offset_of(text, problem.line, problem.column)?;
         Some(line_and_column(text, clause + culprit.offset_in(&text[clause..])?))
-    }
-}
-
-impl Host {
-    /// Adds a problem that a loader has reported at the beginning of a clause, at the place of its culprit.
-    pub(crate) fn add_problem_about(&mut self, mut problem: Problem, culprit: Option<Culprit>) {
-        if let Some(culprit) = culprit.filter(|_| self.takes_problems()) {
-            let texts = &self.loading.texts;
-            if problem.severity == Severity::Warning
-                && texts.ignores_declaration(&problem.file, &culprit)
-            {
-                return;
-            }
-            if let Some(place) = texts.place(&problem, &culprit) {
-                (problem.line, problem.column) = place;
-            }
-        }
-        self.add_problem(problem);
     }
 }

@@ -1,21 +1,22 @@
 //! Declaring replicated predicates with columns.
 
-use super::Host;
-use crate::frame::{Problem, Severity};
+use super::problems::Problems;
+use crate::engine::invariants::Invariants;
+use crate::frame::{Problem, Severity, Start};
 use crate::invariant::relation;
+use crate::reading::Reading;
 use crate::terms::errors::Ball;
 use synod_core::kb::MAX_KEYS;
 use synod_json::Relation;
 use synod_term::Term;
 
-impl Host {
-    /// The typed declarations of the program so far.
-    pub(crate) fn relations(&self) -> &[Relation] {
-        &self.facts.invariants.relations
-    }
-
+impl Invariants {
     /// Takes a typed declaration. Returns `d(Name, Arity, Keys, Subjects)`, by which it is declared as any other.
-    pub(super) fn declare_relation(&mut self, declaration: &Term) -> Result<Term, Ball> {
+    pub(super) fn declare_relation(
+        &mut self,
+        reading: &mut Reading,
+        declaration: &Term,
+    ) -> Result<Term, Ball> {
         let new = Relation::of(declaration)?;
         let (name, arity) = (Term::atom(new.name()), Term::integer(new.arity()));
         let wrong = |why: &str| {
@@ -24,15 +25,15 @@ impl Host {
             Term::structure("error", [formal, Term::atom(why)])
         };
         let of = relation::predicate(&new);
-        match self.relations().iter().find(|it| relation::predicate(it) == of) {
+        match self.relations.iter().find(|it| relation::predicate(it) == of) {
             Some(known) if *known == new => {}
             Some(_) => {
                 return Err(wrong("it is declared differently before: keep one declaration"));
             }
             None => {
-                self.add_invariant(&relation::definition(&new)).map_err(|why| wrong(&why))?;
-                self.reading.add_record(new.record.clone());
-                self.facts.invariants.relations.push(new.clone());
+                self.add(&relation::definition(&new)).map_err(|why| wrong(&why))?;
+                reading.add_record(new.record.clone());
+                self.relations.push(new.clone());
             }
         }
         let number = |n: &usize| Term::integer(n + 1);
@@ -50,13 +51,18 @@ impl Host {
     }
 
     /// Adds the invariants for the references of a program with this text. They may name predicates that are declared later.
-    pub(super) fn declare_references(&mut self, text: &str) {
-        let all = self.relations().to_vec();
+    pub(super) fn declare_references(
+        &mut self,
+        start: &Start,
+        problems: &mut Problems,
+        text: &str,
+    ) {
+        let all = self.relations.clone();
         for (from, reference) in
             all.iter().flat_map(|it| it.references.iter().map(move |to| (it, to)))
         {
             let made = relation::of_reference(from, reference, &all);
-            let Err(why) = made.and_then(|it| self.add_invariant(&it)) else { continue };
+            let Err(why) = made.and_then(|it| self.add(&it)) else { continue };
             let (column, target) =
                 (&from.record.columns[reference.columns[0]].name, &reference.target);
             let names_both = |rest: &str| rest.contains(&**column) && rest.contains(&**target);
@@ -66,9 +72,9 @@ impl Host {
                     .then(|| (n, before.chars().count() as u32 + 1))
             };
             let (line, column) = text.lines().zip(1..).find_map(place).unwrap_or((1, 1));
-            let (file, of) = (self.start.program.clone(), relation::predicate(from));
+            let (file, of) = (start.program.clone(), relation::predicate(from));
             let text = format!("{of} cannot refer to {target}: {why}");
-            self.add_problem(Problem { severity: Severity::Error, file, line, column, text });
+            problems.add(Problem { severity: Severity::Error, file, line, column, text });
         }
     }
 }

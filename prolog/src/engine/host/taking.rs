@@ -1,17 +1,22 @@
-//! The requests whose replies do not follow from the facts. Each is served from the run's [`Tape`] if an earlier run has made
-//! it, and is carried out otherwise. A run that repeats a past one then says what its record lacks.
+//! The requests whose replies do not follow from the facts. Each is served from the run's [`Tape`] if an earlier run
+//! has made it, and is carried out otherwise. A run that repeats a past one then says what its record lacks. The caller
+//! looks here before it asks anybody, has each reply kept, and rewinds the tape before another run of the same handler
+//! or goal.
 
 mod calls;
 mod chance;
 mod outside;
 
+use super::lists::Batch;
+use super::program::Program;
 use super::tape::{Key, Tape, Value};
-use super::{Host, Reply};
-use crate::engine::run::Phase;
-use crate::frame::{Effect, Trigger};
-use crate::terms::arguments::{arguments, chars, items};
-use crate::terms::errors::{self, Ball};
-pub(super) use chance::seed;
+use crate::engine::run::RunState;
+use crate::frame::{Effect, Start, Trigger};
+use crate::terms::arguments::{arguments, chars, items, number};
+use crate::terms::errors::Ball;
+pub(super) use calls::AnswerSource;
+pub(super) use chance::{Seeds, seed};
+pub(super) use outside::outside_key;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
 
@@ -20,7 +25,7 @@ pub(super) const MAX_ATTEMPT_CALLS: usize = 4096;
 /// The most things that one run names as unrecorded.
 const MAX_LACKS: usize = 16;
 /// The requests without a key that take something from outside, or act there.
-const TAKES: [&str; 11] = [
+pub(super) const TAKES: [&str; 11] = [
     "call",
     "call_more",
     "http",
@@ -34,20 +39,20 @@ const TAKES: [&str; 11] = [
     "halt",
 ];
 /// The key of `event_time/1`.
-pub(super) const EVENT_TIME: Key = Key::named("event_time");
+const EVENT_TIME: Key = Key::named("event_time");
 
 /// What the running handler or goal takes from outside.
 #[derive(Debug, Default)]
 pub(super) struct Taking {
-    pub(super) tape: Tape,
+    tape: Tape,
     /// Whether the whole tape goes into the log.
-    pub(super) is_recorded: bool,
+    is_recorded: bool,
     /// Whether the run repeats a past one, and what it has then asked for beyond the record.
-    pub(super) is_repeated: bool,
-    pub(super) lacks: BTreeSet<String>,
+    is_repeated: bool,
+    lacks: BTreeSet<String>,
     /// How many replies other agents and systems have given, and whether an agent is among them.
-    pub(super) calls: usize,
-    pub(super) has_called_agent: bool,
+    calls: usize,
+    has_called_agent: bool,
     /// The calls with further answers, by the numbers that the program knows.
     open: BTreeMap<u64, calls::OpenCall>,
     /// The goals of `once_outside/2` that run. A later run passes them over, so nothing that they take is kept.
@@ -58,12 +63,42 @@ pub(super) struct Taking {
     is_seeded: bool,
 }
 
+/// What decides whether a reply is put on the tape.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Keeping {
+    /// Nothing is kept while the program loads.
+    pub(super) is_loading: bool,
+    /// The calls of an activity's transaction are kept even if the tape is full.
+    pub(super) is_atomic_attempt: bool,
+}
+
 impl Taking {
+    /// Begins the tape of the trigger whose handler is next.
+    pub(super) fn begin(&mut self, start: &Start, program: &Program, batch: &Batch) {
+        let trigger = batch.handled_trigger();
+        let record = trigger.and_then(Trigger::position).map(|it| &it.taken);
+        let record =
+            record.filter(|it| !it.is_empty()).and_then(|it| Term::decode_spelled(it).ok());
+        let is_repeated = batch.repeats_runs(start) || trigger.is_some_and(Trigger::is_past);
+        *self = Self {
+            tape: record.as_ref().map(Tape::of_record).unwrap_or_default(),
+            is_recorded: program.records_all() && !is_repeated,
+            is_repeated,
+            ..Self::default()
+        };
+    }
+
     /// Prepares another run of the same handler or goal.
     pub(super) fn rewind(&mut self, are_calls_open: bool) {
         self.tape.rewind(are_calls_open);
         self.outside.clear();
         (self.calls, self.is_seeded) = (0, false);
+    }
+
+    /// Returns the reply that an earlier run has got, and that this one gets in place of a new one.
+    pub(super) fn take_reply(&mut self, key: &Key) -> Option<Result<Term, Ball>> {
+        let Value::Reply(reply) = self.tape.take(key)? else { return None };
+        Some(reply)
     }
 
     /// Notes that the run takes something for which there is no record.
@@ -73,14 +108,115 @@ impl Taking {
         }
     }
 
+    /// Precedes the reply to a call of other agents.
+    pub(super) fn note_asked(&mut self, goals: impl FnOnce() -> Vec<Term>) {
+        self.has_called_agent = true;
+        if self.is_recorded && self.keeps() && !self.tape.is_full() {
+            self.tape.note_asked(goals());
+        }
+    }
+
+    /// Puts a reply on the tape. `is_call` if making its request again would repeat what another agent or system has done.
+    pub(super) fn keep(
+        &mut self,
+        keeping: Keeping,
+        key: Key,
+        is_call: bool,
+        value: impl FnOnce() -> Value,
+    ) {
+        self.calls += usize::from(is_call);
+        let is_needed = is_call && keeping.is_atomic_attempt && self.calls <= MAX_ATTEMPT_CALLS;
+        if self.keeps() && !keeping.is_loading {
+            self.tape.keep(key, is_needed, value);
+        }
+    }
+
+    /// Keeps the time that a goal or the handler of a change is told. The commit has a later one.
+    pub(super) fn keep_event_time(&mut self, keeping: Keeping, time: u64) {
+        if self.is_recorded && self.tape.first_taken(&EVENT_TIME).is_none() {
+            self.keep(keeping, EVENT_TIME, false, || Value::Reply(Ok(Term::integer(time))));
+        }
+    }
+
+    pub(super) fn take_id(&mut self) -> Option<u64> {
+        self.tape.take_id()
+    }
+
+    pub(super) fn keep_id(&mut self, id: u64) {
+        if self.keeps() {
+            self.tape.keep_id(id);
+        }
+    }
+
+    /// Drops the ids so far, which a committed transaction of the running goal has noted.
+    pub(super) fn drop_ids(&mut self) {
+        self.tape.drop_ids();
+    }
+
+    /// Tells the node what the handler that has just ended has taken beyond its record.
+    pub(super) fn report_lacks(&mut self, run: &mut RunState) {
+        let lacks = std::mem::take(&mut self.lacks);
+        // Past the limit of effects, too: without them a rebuild would pass for exact.
+        run.effects.extend(lacks.into_iter().map(|what| Effect::Unrecorded { what }));
+    }
+
+    /// Takes the names of what the run has asked for beyond its record.
+    pub(super) fn take_lacks(&mut self) -> BTreeSet<String> {
+        std::mem::take(&mut self.lacks)
+    }
+
+    /// Whether a request would be served from the tape.
+    pub(super) fn is_on_tape(&self, name: &str, args: &[Term]) -> bool {
+        let key = match (name, args) {
+            ("outside", [key]) => outside_key(key).ok(),
+            _ => key_of(name, args).or_else(|| self.key_of_call(name, args)),
+        };
+        key.is_some_and(|key| self.tape.peek(&key).is_some())
+    }
+
+    /// Returns the time that the past run was told, if its record has one.
+    pub(super) fn past_event_time(&self) -> Option<u64> {
+        let Value::Reply(Ok(time)) = self.tape.peek(&EVENT_TIME)? else { return None };
+        number(time).ok()
+    }
+
+    pub(super) fn set_recorded(&mut self, is_recorded: bool) {
+        self.is_recorded = is_recorded;
+    }
+
+    /// Notes that the run repeats a past one, although its trigger does not say so.
+    pub(super) fn note_repeated(&mut self) {
+        self.is_repeated = true;
+    }
+
+    pub(super) fn tape(&self) -> &Tape {
+        &self.tape
+    }
+
+    pub(super) fn is_recorded(&self) -> bool {
+        self.is_recorded
+    }
+
+    pub(super) fn is_repeated(&self) -> bool {
+        self.is_repeated
+    }
+
+    pub(super) fn calls(&self) -> usize {
+        self.calls
+    }
+
+    pub(super) fn has_called_agent(&self) -> bool {
+        self.has_called_agent
+    }
+
     /// Whether what the run takes now is of use to a later run.
-    pub(super) fn keeps(&self) -> bool {
+    fn keeps(&self) -> bool {
         self.outside.is_empty()
     }
 }
 
 /// Returns the key of a request that has one reply.
-fn key_of(name: &str, args: &[Term]) -> Option<Key> {
+pub(super) fn key_of(name: &str, args: &[Term]) -> Option<Key> {
     let parts: Vec<&Term> = match (name, args) {
         ("time", []) => return Some(Key::named("time")),
         ("node", []) => return Some(Key::named("node")),
@@ -103,7 +239,7 @@ fn key_of(name: &str, args: &[Term]) -> Option<Key> {
 }
 
 /// Says what such a request asks for, without any data of the run.
-fn described(name: &str, args: &[Term]) -> String {
+pub(super) fn described(name: &str, args: &[Term]) -> String {
     let first = args.first().unwrap_or(const { &Term::EMPTY });
     match (name, first.predicate().map_or("", |it| it.0)) {
         ("observed", "uuid" | "uuid_bytes") => "random UUIDs".to_owned(),
@@ -119,104 +255,5 @@ fn described(name: &str, args: &[Term]) -> String {
         ("fate", _) => "outcome/2".to_owned(),
         ("caller_claim", _) => "the caller's claims".to_owned(),
         (_, question) => format!("the node's answer to {question}"),
-    }
-}
-
-impl Host {
-    /// Begins the tape of the trigger whose handler is next.
-    pub(super) fn begin_taking(&mut self) {
-        let trigger = self.batch.handled_trigger();
-        let record = trigger.and_then(Trigger::position).map(|it| &it.taken);
-        let record =
-            record.filter(|it| !it.is_empty()).and_then(|it| Term::decode_spelled(it).ok());
-        let is_repeated = self.repeats_runs() || trigger.is_some_and(Trigger::is_past);
-        self.taking = Taking {
-            tape: record.as_ref().map(Tape::of_record).unwrap_or_default(),
-            is_recorded: self.loading.records_all && !is_repeated,
-            is_repeated,
-            ..Taking::default()
-        };
-    }
-
-    /// Whether this is the engine of a replay or a rebuild.
-    pub(super) fn repeats_runs(&self) -> bool {
-        self.batch.is_fixed || self.start.alias.is_some()
-    }
-
-    /// Tells the node what the handler that has just ended has taken beyond its record.
-    pub(super) fn report_lacks(&mut self) {
-        let lacks = std::mem::take(&mut self.taking.lacks);
-        // Past the limit of effects, too: without them a rebuild would pass for exact.
-        self.run.effects.extend(lacks.into_iter().map(|what| Effect::Unrecorded { what }));
-    }
-
-    /// Whether a request would be served from the tape.
-    pub(super) fn is_on_tape(&self, name: &str, args: &[Term]) -> bool {
-        let key = match (name, args) {
-            ("outside", [key]) => outside::key_of(key).ok(),
-            _ => key_of(name, args).or_else(|| self.key_of_call(name, args)),
-        };
-        key.is_some_and(|key| self.taking.tape.peek(&key).is_some())
-    }
-
-    /// Does the work of [`Host::request`].
-    pub(super) fn carry_out(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        self.check_unstored(name, args)?;
-        if self.is_searching() && (TAKES.contains(&name) || key_of(name, args).is_some()) {
-            return Err(errors::permission("call", "outside", Term::atom("search")));
-        }
-        // A handler never has claims.
-        let is_known = name == "caller_claim" && !self.has_claims();
-        let Some(key) = key_of(name, args).filter(|_| !is_known) else {
-            return self.carry_out_now(name, args);
-        };
-        let is_constant = matches!(name, "node" | "caller_claim");
-        if is_constant && let Some(Value::Reply(reply)) = self.taking.tape.first_taken(&key) {
-            return reply.clone().map(Reply::Term);
-        }
-        let reply = match self.taking.tape.take(&key) {
-            Some(Value::Reply(reply)) => reply,
-            _ => {
-                self.taking.lack(|| described(name, args));
-                match self.carry_out_now(name, args) {
-                    Ok(Reply::Term(term)) => Ok(term),
-                    Ok(other) => return Ok(other),
-                    Err(ball) => Err(ball),
-                }
-            }
-        };
-        let is_call = matches!(name, "http" | "call_all");
-        if let ("call_all", [calls, ..]) = (name, &*args) {
-            self.taking.has_called_agent = true;
-            self.note_asked(|| {
-                items(calls).iter().filter_map(|it| it.parts().nth(1).cloned()).collect()
-            });
-        }
-        self.keep_taken(key, is_call, || Value::Reply(reply.clone()));
-        reply.map(Reply::Term)
-    }
-
-    /// Precedes the reply to a call of other agents.
-    fn note_asked(&mut self, goals: impl FnOnce() -> Vec<Term>) {
-        if self.taking.is_recorded && self.taking.keeps() && !self.taking.tape.is_full() {
-            self.taking.tape.note_asked(goals());
-        }
-    }
-
-    /// Puts a reply on the tape. `is_call` if making its request again would repeat what another agent or system has done.
-    fn keep_taken(&mut self, key: Key, is_call: bool, value: impl FnOnce() -> Value) {
-        self.taking.calls += usize::from(is_call);
-        let is_needed =
-            is_call && self.is_atomic_attempt() && self.taking.calls <= MAX_ATTEMPT_CALLS;
-        if self.taking.keeps() && self.run.phase != Phase::Loading {
-            self.taking.tape.keep(key, is_needed, value);
-        }
-    }
-
-    /// Keeps the time that a goal or the handler of a change is told. The commit has a later one.
-    pub(super) fn keep_event_time(&mut self, time: u64) {
-        if self.taking.is_recorded && self.taking.tape.first_taken(&EVENT_TIME).is_none() {
-            self.keep_taken(EVENT_TIME, false, || Value::Reply(Ok(Term::integer(time))));
-        }
     }
 }

@@ -4,7 +4,7 @@
 //! place of a failure, or a replay's, which has the tape from the log. Requests are matched by their keys, and equal requests
 //! in their order, so a changed program may ask in another order.
 
-use super::calls::SomeAnswers;
+use super::open_calls::SomeAnswers;
 use crate::terms::arguments::{arguments, items, number};
 use crate::terms::errors::Ball;
 use std::borrow::Cow;

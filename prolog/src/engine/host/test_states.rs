@@ -1,9 +1,15 @@
 //! The states of a test between which `explore/2` moves. The search is in `lib/test`, and keeps its queue and its counts here,
 //! since Scryer frees memory only by backtracking.
 
-use super::{Host, Reply};
+use super::ids::Ids;
+use super::{Reply, role};
+use crate::engine::facts::Facts;
+use crate::engine::output::{self, Output};
+use crate::engine::run::RunState;
 use crate::engine::test_actors::{Actors, Thing};
 use crate::engine::test_agenda::TestAgenda;
+use crate::engine::watchdog::Watchdog;
+use crate::frame::Start;
 use crate::terms::arguments::{arguments, encoded, index, parts, take};
 use crate::terms::errors::{self, Ball};
 use crate::workflow::facts_of;
@@ -69,118 +75,37 @@ pub(super) struct Search {
     pub(super) final_authors: BTreeSet<usize>,
 }
 
-impl Host {
-    pub(super) fn test_states(&mut self, request: Term) -> Result<Reply, Ball> {
-        let (name, mut args) = parts(request)?;
-        let Some(mut search) = self.search.take() else {
-            if let ("begin", [max_states, seconds]) = (&*name, &*args) {
-                self.begin_search(index(max_states)?, Duration::from_secs(index(seconds)? as u64))?;
-            }
-            return Ok(Reply::Done);
-        };
-        let reply = self.continue_search(&mut search, &name, &mut args);
-        self.search = (&*name != "end").then_some(search);
-        reply
-    }
+/// The parts of the host that a step of a test can change.
+pub(super) struct Tested<'a> {
+    pub(super) start: &'a Start,
+    pub(super) facts: &'a mut Facts,
+    pub(super) run: &'a mut RunState,
+    pub(super) ids: &'a mut Ids,
+    pub(super) output: &'a mut Output,
+    pub(super) watchdog: &'a Watchdog,
+}
 
-    fn begin_search(&mut self, max_states: usize, budget: Duration) -> Result<(), Ball> {
-        if !self.run.is_in_test_body() || self.agent() != TESTED_AGENT {
-            return Err(misplaced());
+/// Carries out a request of the search, which begins or ends the one in `running`.
+pub(super) fn request(
+    running: &mut Option<Box<Search>>,
+    test: &mut Tested<'_>,
+    request: Term,
+) -> Result<Reply, Ball> {
+    let (name, mut args) = parts(request)?;
+    let Some(mut search) = running.take() else {
+        if let ("begin", [max_states, seconds]) = (&*name, &*args) {
+            let (max_states, budget) =
+                (index(max_states)?, Duration::from_secs(index(seconds)? as u64));
+            *running = Some(Box::new(Search::begin(test, max_states, budget)?));
         }
-        let first = Arc::new(self.test_state(None)?);
-        self.facts.allow_copies(false);
-        self.search = Some(Box::new(Search {
-            savepoint: self.facts.savepoint(),
-            current: Arc::clone(&first),
-            first,
-            max_states,
-            seen: BTreeSet::new(),
-            queue: VecDeque::new(),
-            counts: BTreeMap::new(),
-            read_effects: BTreeSet::new(),
-            is_outdated: false,
-            output: self.output.drain(),
-            begun: Instant::now(),
-            budget,
-            next_progress: PROGRESS_PERIOD,
-            actors: Actors::default(),
-            noted: self.facts.savepoint(),
-            has_read_effects: false,
-            final_reads: BTreeSet::new(),
-            fact_orders: Vec::new(),
-            final_authors: BTreeSet::new(),
-        }));
-        Ok(())
-    }
+        return Ok(Reply::Done);
+    };
+    let reply = search.continue_search(test, &name, &mut args);
+    *running = (&*name != "end").then_some(search);
+    reply
+}
 
-    fn continue_search(
-        &mut self,
-        search: &mut Search,
-        name: &str,
-        args: &mut [Term],
-    ) -> Result<Reply, Ball> {
-        let word = |it: &str| Ok(Reply::Term(Term::atom(it)));
-        match (name, args) {
-            ("begin", _) => return Err(misplaced()),
-            // `key` is what the search itself knows of the state.
-            ("visit", [key]) => {
-                let state = self.test_state(Some(&search.current))?;
-                self.take_uses(search);
-                let digest = search.digest(&state, key)?;
-                if search.seen.contains(&digest) {
-                    return word("seen");
-                }
-                if search.seen.len() >= search.max_states {
-                    return word("full");
-                }
-                search.seen.insert(digest);
-                search.queue.push_back((state, Bytes::new()));
-                return word("new");
-            }
-            ("describe", [term]) => {
-                if let Some((_, kept)) = search.queue.back_mut() {
-                    *kept = encoded(term)?;
-                }
-            }
-            ("next", []) if search.is_late() => return word("late"),
-            ("next", []) if search.is_outdated || search.actors.has_joined => {
-                search.actors.has_joined = false;
-                (search.seen, search.queue, search.counts, search.is_outdated) = Default::default();
-                search.current = Arc::clone(&search.first);
-                return word("again");
-            }
-            ("next", []) => {
-                let Some((state, kept)) = search.queue.pop_front() else { return word("none") };
-                search.current = Arc::new(state);
-                search.show_progress();
-                return spelled(&kept).map(Reply::Term);
-            }
-            ("restore", []) => self.restore_test_state(search, &Arc::clone(&search.current))?,
-            ("reads", [effect]) => {
-                search.has_read_effects = true;
-                search.is_outdated |=
-                    search.read_effects.insert(outline(&take(effect).normalized()));
-            }
-            ("count", [what]) => *search.counts.entry(encoded(what)?).or_default() += 1,
-            ("counts", []) => {
-                let pair = |(what, count): (&Bytes, &u64)| {
-                    Ok(Term::structure("-", [spelled(what)?, Term::integer(*count)]))
-                };
-                let all = search.counts.iter().map(pair).collect::<Result<_, Ball>>()?;
-                return Ok(Reply::Term(Term::List(all)));
-            }
-            ("end", []) => {
-                self.restore_test_state(search, &Arc::clone(&search.first))?;
-                self.facts.allow_copies(true);
-                let written =
-                    io::stdout().write_all(&search.output).and_then(|()| io::stdout().flush());
-                written.map_err(|why| errors::system(why.to_string()))?;
-            }
-            (name, args) => return self.use_actors(search, name, args).map(Reply::Term),
-        }
-        Ok(Reply::Done)
-    }
-
+impl Tested<'_> {
     fn test_state(&mut self, before: Option<&State>) -> Result<State, Ball> {
         // A test starts without facts.
         let written =
@@ -198,7 +123,7 @@ impl Host {
             effects.push(encoded(effect)?);
         }
         let (agenda, answers) = (self.run.test_agenda.snapshot(), self.run.test_answers.clone());
-        Ok(State { facts, agenda, effects, answers, last_id: self.ids.made_up })
+        Ok(State { facts, agenda, effects, answers, last_id: self.ids.made_up() })
     }
 
     fn tested_facts(&mut self, of: &Indicator) -> Result<Vec<Bytes>, Ball> {
@@ -209,7 +134,7 @@ impl Host {
             page = self.facts.more(more)?;
         }
         // No program sees the timelines of workflows, or the order among their slots.
-        if *of.name == *facts_of(self.agent()) {
+        if *of.name == *facts_of(role::agent(self.start)) {
             let is_timeline = |fact: &Bytes| {
                 let slot = shape::argument(fact, 1).and_then(|it| shape::argument(it, 2));
                 of.arity == 3 && slot.and_then(shape::predicate) == Some(("timeline", 0))
@@ -219,36 +144,134 @@ impl Host {
         }
         Ok(all)
     }
+}
+
+impl Search {
+    pub(super) fn begin(
+        test: &mut Tested<'_>,
+        max_states: usize,
+        budget: Duration,
+    ) -> Result<Self, Ball> {
+        if !test.run.is_in_test_body() || role::agent(test.start) != TESTED_AGENT {
+            return Err(misplaced());
+        }
+        let first = Arc::new(test.test_state(None)?);
+        test.facts.allow_copies(false);
+        Ok(Self {
+            savepoint: test.facts.savepoint(),
+            current: Arc::clone(&first),
+            first,
+            max_states,
+            seen: BTreeSet::new(),
+            queue: VecDeque::new(),
+            counts: BTreeMap::new(),
+            read_effects: BTreeSet::new(),
+            is_outdated: false,
+            output: test.output.drain(),
+            begun: Instant::now(),
+            budget,
+            next_progress: PROGRESS_PERIOD,
+            actors: Actors::default(),
+            noted: test.facts.savepoint(),
+            has_read_effects: false,
+            final_reads: BTreeSet::new(),
+            fact_orders: Vec::new(),
+            final_authors: BTreeSet::new(),
+        })
+    }
+
+    fn continue_search(
+        &mut self,
+        test: &mut Tested<'_>,
+        name: &str,
+        args: &mut [Term],
+    ) -> Result<Reply, Ball> {
+        let word = |it: &str| Ok(Reply::Term(Term::atom(it)));
+        match (name, args) {
+            ("begin", _) => return Err(misplaced()),
+            // `key` is what the search itself knows of the state.
+            ("visit", [key]) => {
+                let state = test.test_state(Some(&self.current))?;
+                self.take_uses(test);
+                let digest = self.digest(&state, key)?;
+                if self.seen.contains(&digest) {
+                    return word("seen");
+                }
+                if self.seen.len() >= self.max_states {
+                    return word("full");
+                }
+                self.seen.insert(digest);
+                self.queue.push_back((state, Bytes::new()));
+                return word("new");
+            }
+            ("describe", [term]) => {
+                if let Some((_, kept)) = self.queue.back_mut() {
+                    *kept = encoded(term)?;
+                }
+            }
+            ("next", []) if self.is_late() => return word("late"),
+            ("next", []) if self.is_outdated || self.actors.has_joined => {
+                self.actors.has_joined = false;
+                (self.seen, self.queue, self.counts, self.is_outdated) = Default::default();
+                self.current = Arc::clone(&self.first);
+                return word("again");
+            }
+            ("next", []) => {
+                let Some((state, kept)) = self.queue.pop_front() else { return word("none") };
+                self.current = Arc::new(state);
+                self.show_progress();
+                return spelled(&kept).map(Reply::Term);
+            }
+            ("restore", []) => self.restore_test_state(test, &Arc::clone(&self.current))?,
+            ("reads", [effect]) => {
+                self.has_read_effects = true;
+                self.is_outdated |= self.read_effects.insert(outline(&take(effect).normalized()));
+            }
+            ("count", [what]) => *self.counts.entry(encoded(what)?).or_default() += 1,
+            ("counts", []) => {
+                let pair = |(what, count): (&Bytes, &u64)| {
+                    Ok(Term::structure("-", [spelled(what)?, Term::integer(*count)]))
+                };
+                let all = self.counts.iter().map(pair).collect::<Result<_, Ball>>()?;
+                return Ok(Reply::Term(Term::List(all)));
+            }
+            ("end", []) => {
+                self.restore_test_state(test, &Arc::clone(&self.first))?;
+                test.facts.allow_copies(true);
+                output::put(&self.output).map_err(|why| errors::system(why.to_string()))?;
+            }
+            (name, args) => return self.use_actors(test, name, args).map(Reply::Term),
+        }
+        Ok(Reply::Done)
+    }
 
     /// Also starts the time limit anew, which so applies to each step as it does on a node.
     pub(super) fn restore_test_state(
         &mut self,
-        search: &mut Search,
+        test: &mut Tested<'_>,
         state: &State,
     ) -> Result<(), Ball> {
-        self.watchdog.start_timer();
-        self.output.drain();
-        self.facts.rollback(search.savepoint);
-        let first = &search.first.facts;
+        test.watchdog.start_timer();
+        test.output.drain();
+        test.facts.rollback(self.savepoint);
+        let first = &self.first.facts;
         for (of, _) in first.iter().filter(|(of, all)| state.facts.get(of) != Some(all)) {
-            self.facts.retract_all(any_fact(of))?;
+            test.facts.retract_all(any_fact(of))?;
         }
         for (_, all) in state.facts.iter().filter(|(of, all)| first.get(of) != Some(all)) {
-            all.iter().try_for_each(|fact| self.facts.add(End::Last, fact))?;
+            all.iter().try_for_each(|fact| test.facts.add(End::Last, fact))?;
         }
-        self.accept_test_writes();
-        self.run.recorded =
+        test.run.accept_test_writes(test.facts);
+        test.run.recorded =
             Some(state.effects.iter().map(|it| spelled(it)).collect::<Result<_, _>>()?);
-        self.run.recorded_earlier = state.effects.len();
-        self.run.test_agenda = state.agenda.snapshot();
-        self.run.test_answers.clone_from(&state.answers);
-        self.ids.made_up = state.last_id;
-        self.take_uses(search);
+        test.run.recorded_earlier = state.effects.len();
+        test.run.test_agenda = state.agenda.snapshot();
+        test.run.test_answers.clone_from(&state.answers);
+        test.ids.restore_made_up(state.last_id);
+        self.take_uses(test);
         Ok(())
     }
-}
 
-impl Search {
     fn is_late(&self) -> bool {
         let has_more = self.is_outdated || self.actors.has_joined || !self.queue.is_empty();
         has_more && self.begun.elapsed() > self.budget

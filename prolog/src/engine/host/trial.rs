@@ -4,7 +4,7 @@ mod comparing;
 mod proving;
 mod steps;
 
-use super::{Host, Reply};
+use super::{Host, Reply, invariants, past_writes, role};
 use crate::engine::exit;
 use crate::engine::explain::copy;
 use crate::engine::explain::place::{failed_call, place};
@@ -150,161 +150,83 @@ impl Trial {
             && self.triggers.is_empty()
             && self.root.is_none()
     }
-}
-
-impl Host {
-    /// Whether this is a copy for an explanation.
-    pub(crate) fn is_trial(&self) -> bool {
-        self.trial.is_some()
-    }
-
-    pub(super) fn begin_trial(&mut self, mut trial: Trial) {
-        match &trial.purpose {
-            Purpose::Verdict { .. } | Purpose::Proof { .. } | Purpose::Thrown(_) => {
-                self.run.phase = Phase::Transaction
-            }
-            Purpose::Failure => {
-                trial.first.1 = self.run.recorded.is_none().then(|| self.facts.savepoint());
-                trial.triggers.extend(self.batch.handled_trigger().cloned());
-                self.undo_handler();
-                // The tape of a test has all of its handlers.
-                if self.run.recorded.is_none() {
-                    self.taking.rewind(false);
-                }
-            }
-            Purpose::Overrun { trigger, .. } => {
-                trial.triggers.push_back(trigger.clone());
-                self.facts.begin();
-                self.run.phase = Phase::Handler;
-            }
-            Purpose::Trace { triggers, .. } => {
-                trial.triggers.extend(triggers.iter().cloned());
-                self.start.role =
-                    Role::Agent { name: self.agent().to_owned(), epoch: 0, first: false };
-                self.run.phase = Phase::Handler;
-            }
-        }
-        self.ids.make_up();
-        self.trial = Some(Box::new(trial));
-    }
-
-    pub(super) fn request_in_trial(
-        &mut self,
-        name: &str,
-        args: &mut [Term],
-    ) -> Result<Reply, Ball> {
-        let Some(mut trial) = self.trial.take() else { exit::success() };
-        let mut done = |finding: Option<Finding>| {
-            finding.iter().for_each(|it| trial.tell(it));
-            Ok(Reply::Done)
-        };
-        let reply = match (name, args) {
-            ("unsure", []) => done(Some(Finding::Unsure)),
-            ("step", [step, term @ ..]) => {
-                self.step(&mut trial, step, term.first_mut()).map(Reply::Term)
-            }
-            ("task", []) => Ok(Reply::Term(self.next_task(&mut trial))),
-            ("trigger", []) => Ok(Reply::Triggers(0..1)),
-            ("needs_clauses", []) => Ok((!matches!(trial.purpose, Purpose::Verdict { .. })).into()),
-            ("first", [outcome]) => {
-                trial.first.0 = ending(outcome).2;
-                Ok(Reply::Done)
-            }
-            ("ended", [outcome, point]) => {
-                self.end_run(&mut trial, outcome, index(point).unwrap_or(0));
-                Ok(Reply::Done)
-            }
-            ("opens", [path]) if std::fs::metadata(chars(path)).is_ok_and(|it| !it.is_file()) => {
-                trial.stop("take input from a pipe or a device")
-            }
-            ("opens", [_]) => Ok(Reply::Done),
-            ("give_up", []) => exit::success(),
-            ("undefined", []) => trial.stop("be neither true nor false, but undefined"),
-            ("halt", _) => trial.stop("halt"),
-            (_, args) => self.request_of_program(&mut trial, name, args),
-        };
-        trial.send_trace();
-        self.trial = Some(trial);
-        reply
-    }
 
     fn request_of_program(
         &mut self,
-        trial: &mut Trial,
+        host: &mut Host,
         name: &str,
         args: &mut [Term],
     ) -> Result<Reply, Ball> {
-        let is_for_caller =
-            matches!(trial.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
-        let is_goal = is_for_caller || matches!(trial.purpose, Purpose::Thrown(_));
-        match (name, &trial.purpose) {
+        let is_for_caller = matches!(self.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
+        let is_goal = is_for_caller || matches!(self.purpose, Purpose::Thrown(_));
+        match (name, &self.purpose) {
             // The node has brought the replica up to date, and both runs have to see the same.
             ("linearizable", _) if is_goal => return Ok(Reply::Done),
             // The handler of a test runs again here without its transaction.
             ("in_test_body", _) => return Ok(false.into()),
             ("call_close", _) if !is_goal => return Ok(Reply::Done),
             ("other_outside", _) if !is_goal => return Ok(Reply::Done),
-            _ if self.is_on_tape(name, args) => {}
+            _ if host.taking.is_on_tape(name, args) => {}
             (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => exit::success(),
-            ("http" | "udp_request", _) => trial.stop("call another system"),
+            ("http" | "udp_request", _) => self.stop("call another system"),
             ("call" | "call_more" | "call_all", Purpose::Trace { .. }) => {
-                trial.stop("call another agent")
+                self.stop("call another agent")
             }
-            ("capability", _) if args.len() > 1 => trial.stop("store a file"),
-            ("outside", _) if is_goal => trial.stop("call once_outside/2"),
-            ("as_of", _) if is_goal => self.run.phase = Phase::Goal,
+            ("capability", _) if args.len() > 1 => self.stop("store a file"),
+            ("outside", _) if is_goal => self.stop("call once_outside/2"),
+            ("as_of", _) if is_goal => host.run.phase = Phase::Goal,
             _ => {}
         }
-        let asked = trial.is_tracing().then(|| args.to_vec());
-        let before = self.run.mark(&self.facts);
-        let reply = copy::talking(|| self.carry_out(name, args));
-        let has_written = self.facts.savepoint() != before.savepoint;
+        let asked = self.is_tracing().then(|| args.to_vec());
+        let before = host.run.mark(&host.facts);
+        let reply = copy::talking(|| host.carry_out(name, args));
+        let has_written = host.facts.savepoint() != before.savepoint;
         if is_goal {
-            self.run.phase = Phase::Transaction;
+            host.run.phase = Phase::Transaction;
             // It would learn for free what comes of a write.
-            if has_written && is_for_caller && self.goals.caller.is_some() {
-                trial.stop("write");
+            if has_written && is_for_caller && host.goals.asker.caller().is_some() {
+                self.stop("write");
             }
         }
         if name == "outside" && !matches!(&reply, Ok(Reply::Term(it)) if *it != Term::atom("none"))
         {
-            trial.stop("call once_outside/2, whose answer is not kept");
+            self.stop("call once_outside/2, whose answer is not kept");
         }
         if let (Some(args), Ok(reply)) = (asked, &reply) {
-            let effect = self.run.effects_since(before).first();
+            let effect = host.run.effects_since(before).first();
             if has_written || effect.is_some() || matches!(name, "reply" | "rollback") {
                 let (kind, goal) = action(name, args, reply, effect);
-                trial.trace.act(&trial.tree, kind, shortened(goal.to_string()));
+                self.trace.act(&self.tree, kind, shortened(goal.to_string()));
             }
         }
         reply
     }
 
-    fn next_task(&mut self, trial: &mut Trial) -> Term {
-        let (is_trace, mut has_trigger) = (matches!(trial.purpose, Purpose::Trace { .. }), false);
-        while !has_trigger && let Some(mut trigger) = trial.triggers.pop_front() {
-            trigger.set_form(crate::frame::wants_details(&self.loading.datagram_forms));
-            self.batch.set_only(trigger);
-            has_trigger = copy::talking(|| self.carry_over()).is_none();
+    fn next_task(&mut self, host: &mut Host) -> Term {
+        let (is_trace, mut has_trigger) = (matches!(self.purpose, Purpose::Trace { .. }), false);
+        while !has_trigger && let Some(mut trigger) = self.triggers.pop_front() {
+            trigger.set_form(host.program.wants_details());
+            host.batch.set_only(trigger);
+            has_trigger = copy::talking(|| past_writes::carry_over(host)).is_none();
         }
         if is_trace {
-            self.begin_taking();
-            self.taking.is_repeated = true;
+            host.taking.begin(&host.start, &host.program, &host.batch);
+            host.taking.note_repeated();
             if !has_trigger {
-                self.compare_with_log(trial);
-            } else if trial.is_tracing() {
-                trial.writes = self.writes_so_far();
+                self.compare_with_log(&host.facts);
+            } else if self.is_tracing() {
+                self.writes = comparing::writes_so_far(&host.facts);
             }
         }
-        trial.mark = Some(self.run.mark(&self.facts));
-        self.output.drain();
+        self.mark = Some(host.run.mark(&host.facts));
+        host.output.drain();
         let handler = |purpose| Term::structure("handler", [purpose]);
-        match (&trial.purpose, trial.root) {
+        match (&self.purpose, self.root) {
             (Purpose::Proof { max_steps, reader }, Some(root)) => {
                 let (max_steps, reader) = (*max_steps, reader.clone());
-                self.complete_proof(trial, root, max_steps, &reader)
+                self.complete_proof(host, root, max_steps, &reader)
             }
-            _ if is_trace && has_trigger && !trial.is_tracing() => Term::atom("unseen"),
+            _ if is_trace && has_trigger && !self.is_tracing() => Term::atom("unseen"),
             (_, Some(_)) => exit::success(),
             (Purpose::Proof { .. }, _) => Term::atom("proof"),
             (Purpose::Trace { .. }, _) => handler(Term::atom("trace")),
@@ -321,39 +243,34 @@ impl Host {
         }
     }
 
-    fn end_run(&mut self, trial: &mut Trial, outcome: &Term, point: usize) {
-        let ((mut verdict, goal, essence), Some(mark)) = (ending(outcome), trial.mark) else {
+    fn end_run(&mut self, host: &mut Host, outcome: &Term, point: usize) {
+        let ((mut verdict, goal, essence), Some(mark)) = (ending(outcome), self.mark) else {
             exit::success()
         };
-        let root = match (&verdict, trial.tree.thrower) {
+        let root = match (&verdict, self.tree.thrower) {
             (Verdict::True, _) => Root::Held(point),
             (Verdict::Threw { .. }, Some(call)) => Root::Threw(call),
             // The interpreter itself has thrown.
-            (Verdict::Threw { .. }, None)
-                if !trial.tree.calls.is_empty() && trial.root.is_none() =>
-            {
+            (Verdict::Threw { .. }, None) if !self.tree.calls.is_empty() && self.root.is_none() => {
                 exit::success()
             }
             _ => Root::Failed,
         };
         let threw = |ball: Ball| Verdict::Threw { text: shortened(ball.to_string()) };
-        match (&trial.purpose, self.run.refusal.take()) {
+        match (&self.purpose, host.run.refusal.take()) {
             (Purpose::Failure, None)
-                if trial.first.0 == essence
-                    && trial.first.1.is_none_or(|it| it == self.facts.savepoint()) =>
+                if self.first.0 == essence
+                    && self.first.1.is_none_or(|it| it == host.facts.savepoint()) =>
             {
-                let call = if let Root::Threw(call) = root {
-                    Some(call)
-                } else {
-                    failed_call(&trial.tree)
-                };
-                let place = call.and_then(|it| place(&trial.tree, it, &self.start));
-                trial.tell(&Finding::At { place });
+                let call =
+                    if let Root::Threw(call) = root { Some(call) } else { failed_call(&self.tree) };
+                let place = call.and_then(|it| place(&self.tree, it, &host.start));
+                self.tell(&Finding::At { place });
             }
             (Purpose::Thrown(_), _) => {
-                if let (Root::Threw(call), true) = (root, trial.first.0 == essence) {
-                    let place = place(&trial.tree, call, &self.start);
-                    trial.tell(&Finding::At { place });
+                if let (Root::Threw(call), true) = (root, self.first.0 == essence) {
+                    let place = place(&self.tree, call, &host.start);
+                    self.tell(&Finding::At { place });
                 }
                 exit::success()
             }
@@ -363,32 +280,102 @@ impl Host {
                     .map_or_else(threw, |it| Verdict::Refused { text: shortened(it.to_string()) });
             }
             _ if verdict == Verdict::True => {
-                verdict = copy::talking(|| self.check_invariants(mark.savepoint))
+                verdict = copy::talking(|| invariants::check_invariants(host, mark.savepoint))
                     .map_or_else(threw, |()| verdict);
             }
             _ => {}
         }
-        if matches!(trial.purpose, Purpose::Trace { .. }) {
+        if matches!(self.purpose, Purpose::Trace { .. }) {
             if verdict != Verdict::True {
-                self.run.roll_back_all(&mut self.facts, mark);
+                host.run.roll_back_all(&mut host.facts, mark);
             }
-            if !trial.is_tracing() {
+            if !self.is_tracing() {
                 return;
             }
         }
-        trial.trace.return_to(&trial.tree, None);
-        let printed = self.output.drain();
-        if trial.is_tracing() && !printed.is_empty() {
+        self.trace.return_to(&self.tree, None);
+        let printed = host.output.drain();
+        if self.is_tracing() && !printed.is_empty() {
             let output =
                 Term::structure("output", [Term::string(String::from_utf8_lossy(&printed))]);
-            trial.trace.act(&trial.tree, StepKind::Effect, shortened(output.to_string()));
+            self.trace.act(&self.tree, StepKind::Effect, shortened(output.to_string()));
         }
-        if trial.is_tracing() {
-            self.end_traced(trial);
+        if self.is_tracing() {
+            self.end_traced(&host.facts, &mut host.taking);
         }
-        trial.root = Some(root);
-        trial.tell(&Finding::Ended { verdict, goal, essence });
+        self.root = Some(root);
+        self.tell(&Finding::Ended { verdict, goal, essence });
     }
+}
+
+pub(super) fn begin_trial(host: &mut Host, mut trial: Trial) {
+    match &trial.purpose {
+        Purpose::Verdict { .. } | Purpose::Proof { .. } | Purpose::Thrown(_) => {
+            host.run.phase = Phase::Transaction
+        }
+        Purpose::Failure => {
+            trial.first.1 = host.run.recorded.is_none().then(|| host.facts.savepoint());
+            trial.triggers.extend(host.batch.handled_trigger().cloned());
+            host.handler.undo(&mut host.run, &mut host.facts);
+            // The tape of a test has all of its handlers.
+            if host.run.recorded.is_none() {
+                host.taking.rewind(false);
+            }
+        }
+        Purpose::Overrun { trigger, .. } => {
+            trial.triggers.push_back(trigger.clone());
+            host.facts.begin();
+            host.run.phase = Phase::Handler;
+        }
+        Purpose::Trace { triggers, .. } => {
+            trial.triggers.extend(triggers.iter().cloned());
+            host.start.role =
+                Role::Agent { name: role::agent(&host.start).to_owned(), epoch: 0, first: false };
+            host.run.phase = Phase::Handler;
+        }
+    }
+    host.ids.make_up();
+    host.trial = Some(Box::new(trial));
+}
+
+pub(super) fn request_in_trial(
+    host: &mut Host,
+    name: &str,
+    args: &mut [Term],
+) -> Result<Reply, Ball> {
+    let Some(mut trial) = host.trial.take() else { exit::success() };
+    let mut done = |finding: Option<Finding>| {
+        finding.iter().for_each(|it| trial.tell(it));
+        Ok(Reply::Done)
+    };
+    let reply = match (name, args) {
+        ("unsure", []) => done(Some(Finding::Unsure)),
+        ("step", [step, term @ ..]) => trial
+            .step(&host.start, &mut host.facts, &mut host.proof_parts, step, term.first_mut())
+            .map(Reply::Term),
+        ("task", []) => Ok(Reply::Term(trial.next_task(host))),
+        ("trigger", []) => Ok(Reply::Triggers(0..1)),
+        ("needs_clauses", []) => Ok((!matches!(trial.purpose, Purpose::Verdict { .. })).into()),
+        ("first", [outcome]) => {
+            trial.first.0 = ending(outcome).2;
+            Ok(Reply::Done)
+        }
+        ("ended", [outcome, point]) => {
+            trial.end_run(host, outcome, index(point).unwrap_or(0));
+            Ok(Reply::Done)
+        }
+        ("opens", [path]) if std::fs::metadata(chars(path)).is_ok_and(|it| !it.is_file()) => {
+            trial.stop("take input from a pipe or a device")
+        }
+        ("opens", [_]) => Ok(Reply::Done),
+        ("give_up", []) => exit::success(),
+        ("undefined", []) => trial.stop("be neither true nor false, but undefined"),
+        ("halt", _) => trial.stop("halt"),
+        (_, args) => trial.request_of_program(host, name, args),
+    };
+    trial.send_trace();
+    host.trial = Some(trial);
+    reply
 }
 
 /// Returns the verdict of an outcome, the goal, and what has to be equal in two runs.

@@ -41,7 +41,7 @@ impl Adapter {
                 }
             };
             self.problem_in_goal(at, text);
-        } else if self.host.takes_problems() {
+        } else if self.host.problems.has_room() {
             let source = self.files.text(&file);
             let (at, text) = match &unknown {
                 Some((text, _)) => (from, text.clone()),
@@ -56,7 +56,7 @@ impl Adapter {
             let (file, line) = origin.unwrap_or((file, line));
             let severity = if is_error { Severity::Error } else { Severity::Warning };
             let problem = Problem { severity, file, line, column, text };
-            self.host.add_problem_about(problem, unknown.map(|it| it.1));
+            self.host.problems.add_about(problem, unknown.map(|it| it.1));
         }
     }
 
@@ -67,14 +67,14 @@ impl Adapter {
         let len = goal.trim_end_matches(['\n', '.']).len() as u64;
         let (line, column) = line_and_column(goal, offset.min(len) as usize);
         let (severity, file) = (Severity::Error, String::new());
-        self.host.add_problem(Problem { severity, file, line, column, text });
+        self.host.problems.add(Problem { severity, file, line, column, text });
     }
 
     /// Adds an error whose place is unknown.
     pub(super) fn refused(&mut self, what: &Term) {
         let (severity, file) = (Severity::Error, self.host.start.program.clone());
         let text = message(what);
-        self.host.add_problem(Problem { severity, file, line: 0, column: 0, text });
+        self.host.problems.add(Problem { severity, file, line: 0, column: 0, text });
     }
 
     /// Notes what the goal has thrown, and what may help.

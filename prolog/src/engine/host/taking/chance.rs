@@ -1,10 +1,12 @@
 //! Random numbers on the tape: a seed for each run that draws some.
 //!
-//! Scryer asks before each draw. SWI-Prolog draws within arithmetic, so it is seeded ahead of the run, and says afterwards
-//! whether the seed was used.
+//! Scryer asks before each draw. SWI-Prolog draws within arithmetic, so it is seeded ahead of the run, and says
+//! afterwards whether the seed was used. The caller begins anew with [`Seeds`] in a fork, which would otherwise draw
+//! the numbers of its engine.
 
-use crate::engine::host::Host;
+use super::{Keeping, Taking};
 use crate::engine::host::tape::{Key, Value};
+use crate::frame::Start;
 use crate::terms::errors::{self, Ball};
 use std::fs::File;
 use std::io::Read;
@@ -21,46 +23,65 @@ pub(in crate::engine::host) fn seed() -> Result<i64, Ball> {
     Ok((u64::from_ne_bytes(bytes) >> 10) as i64)
 }
 
-impl Host {
-    /// The generators of the two machines make different numbers of a seed.
-    fn seed_key(&self) -> Key {
-        Key::named(if self.start.swi.is_some() { "swi_seed" } else { "scryer_seed" })
-    }
+/// The source of seeds, which outlives the runs.
+#[derive(Debug, Default)]
+pub(in crate::engine::host) struct Seeds {
+    /// The seed for the next run that draws random numbers.
+    spare: Option<i64>,
+}
 
+impl Seeds {
     /// Returns the seed that the run gets if it draws, or `none` if the generator is to go on as it is. `is_spent` if
     /// something else has drawn from the seed that was returned last.
-    pub(in crate::engine::host) fn next_seed(&mut self, is_spent: bool) -> Result<Term, Ball> {
-        // The numbers of a secret call must not follow from a seed that the log has of an earlier call.
-        let follows_record = self.loading.records_all && self.group.is_transactional;
-        if !(self.taking.is_recorded || self.taking.is_repeated || follows_record) {
+    pub(in crate::engine::host) fn next(
+        &mut self,
+        start: &Start,
+        taking: &Taking,
+        follows_record: bool,
+        is_spent: bool,
+    ) -> Result<Term, Ball> {
+        if !(taking.is_recorded() || taking.is_repeated() || follows_record) {
             return Ok(Term::atom("none"));
         }
-        self.spare_seed.take_if(|_| is_spent);
-        if let Some(Value::Reply(recorded)) = self.taking.tape.peek(&self.seed_key()) {
+        self.spare.take_if(|_| is_spent);
+        if let Some(Value::Reply(recorded)) = taking.tape().peek(&seed_key(start)) {
             return recorded.clone();
         }
-        let spare = self.spare_seed.map_or_else(seed, Ok)?;
-        Ok(Term::Integer(*self.spare_seed.insert(spare)))
+        let spare = self.spare.map_or_else(seed, Ok)?;
+        Ok(Term::Integer(*self.spare.insert(spare)))
     }
 
     /// Notes that the run draws. Returns the seed if the generator needs it, or `none`.
-    pub(in crate::engine::host) fn take_seed(&mut self) -> Result<Term, Ball> {
-        if std::mem::replace(&mut self.taking.is_seeded, true) {
+    pub(in crate::engine::host) fn take(
+        &mut self,
+        start: &Start,
+        taking: &mut Taking,
+        keeping: Keeping,
+        follows_record: bool,
+    ) -> Result<Term, Ball> {
+        if std::mem::replace(&mut taking.is_seeded, true) {
             return Ok(Term::atom("none"));
         }
-        let (seed, key) = (self.next_seed(false)?, self.seed_key());
+        let (seed, key) = (self.next(start, taking, follows_record, false)?, seed_key(start));
         if matches!(seed, Term::Integer(_)) {
-            if self.taking.tape.take(&key).is_none() {
-                self.taking.lack(|| RANDOM_NUMBERS.to_owned());
-                self.spare_seed = None;
+            if taking.tape.take(&key).is_none() {
+                taking.lack(|| RANDOM_NUMBERS.to_owned());
+                self.spare = None;
             }
-            self.keep_taken(key, false, || Value::Reply(Ok(seed.clone())));
+            taking.keep(keeping, key, false, || Value::Reply(Ok(seed.clone())));
         }
         Ok(seed)
     }
+}
 
+impl Taking {
     /// Notes that the program has seeded the generator itself, as it will in any later run.
     pub(in crate::engine::host) fn note_own_seed(&mut self) {
-        self.taking.is_seeded = true;
+        self.is_seeded = true;
     }
+}
+
+/// The generators of the two machines make different numbers of a seed.
+fn seed_key(start: &Start) -> Key {
+    Key::named(if start.swi.is_some() { "swi_seed" } else { "scryer_seed" })
 }

@@ -1,11 +1,13 @@
 //! The interpreter's steps, and which calls it is to leave to the machine.
 
-use super::{Host, Purpose, Trial};
+use super::{Purpose, Trial};
 use crate::engine::exit;
 use crate::engine::explain::copy;
+use crate::engine::explain::parts::Parts;
 use crate::engine::explain::place::place;
 use crate::engine::explain::text::shortened;
 use crate::engine::explain::tree::{Attempt, Exit, Kind};
+use crate::engine::facts::Facts;
 use crate::frame::{Explanation, Finding, Start, StepKind};
 use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
 use crate::terms::errors::Ball;
@@ -21,89 +23,83 @@ const MAX_SIZE_WITH_TABLES: usize = 1_000_000;
 /// The time between two calls that counts as the interpreter's, and not against the limit of a handler.
 const OWN_TIME: Duration = Duration::from_millis(20);
 
-impl Host {
+impl Trial {
     pub(super) fn step(
         &mut self,
-        trial: &mut Trial,
+        start: &Start,
+        facts: &mut Facts,
+        parts: &mut Parts,
         step: &Term,
         term: Option<&mut Term>,
     ) -> Result<Term, Ball> {
-        let (term, is_tracing) = (term.map(take), trial.is_tracing());
-        let (start, parts) = (&self.start, &mut self.explaining.parts);
+        let (term, is_tracing) = (term.map(take), self.is_tracing());
         parts.set_calling(None);
         let number = |n: usize| Term::integer(n as u64);
         let (call, reply) = match (step.functor().map_or("", |it| it.0), arguments(step)) {
             ("call", [at, kind, goal, name, arity]) => {
                 let (kind, goal) = (Kind::named(&chars(kind)), shortened(chars(goal)));
                 let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
-                let call = trial.tree.call(index(at)?, kind, goal, predicate.into());
-                let how = if trial.begin_call(call, term) { "native" } else { "interpreted" };
-                trial.note_place(call, start);
+                let call = self.tree.call(index(at)?, kind, goal, predicate.into());
+                let how = if self.begin_call(call, term) { "native" } else { "interpreted" };
+                self.note_place(call, start);
                 parts.set_calling((kind == Kind::Remote).then_some(call));
                 (call, Term::structure("-", [number(call), Term::atom(how)]))
             }
             ("enter", [call, file, line]) => {
                 let (call, file, line) = (index(call)?, chars(file).into(), index(line)? as u32);
-                let point = trial.tree.enter(Attempt {
-                    call: Some(call),
-                    file,
-                    line,
-                    ..Attempt::default()
-                });
+                let point =
+                    self.tree.enter(Attempt { call: Some(call), file, line, ..Attempt::default() });
                 if is_tracing {
-                    trial.trace.enter(&trial.tree, call, point);
+                    self.trace.enter(&self.tree, call, point);
                 }
                 (call, number(point))
             }
             ("exit", [call, body, goal]) => {
                 let (call, body) = (index(call)?, Some(index(body)?).filter(|it| *it > 0));
                 let mut exit = Exit { call, goal: shortened(chars(goal)), body, ..Exit::default() };
-                match trial.tree.calls[call].kind {
+                match self.tree.calls[call].kind {
                     Kind::Fact => {
-                        let call = &mut trial.tree.calls[call];
+                        let call = &mut self.tree.calls[call];
                         let has_bound = call.goal != exit.goal;
-                        exit.fact = term
-                            .and_then(|it| self.facts.origin(it, has_bound, &mut call.last_fact));
+                        exit.fact =
+                            term.and_then(|it| facts.origin(it, has_bound, &mut call.last_fact));
                     }
                     Kind::Remote => exit.answer = parts.last_taken(call),
                     kind => {
-                        exit.tabled = term.and_then(|it| trial.tables.number(it));
-                        trial
-                            .tables
+                        exit.tabled = term.and_then(|it| self.tables.number(it));
+                        self.tables
                             .derivations
                             .extend(exit.tabled.zip(body).filter(|_| kind == Kind::Derived));
                     }
                 }
-                (call, number(trial.exit(exit)))
+                (call, number(self.exit(exit)))
             }
             // A negated goal or a condition has no further answer.
             ("none", [call]) => {
                 let call = index(call)?;
-                if trial.tree.calls[call].has_exited {
+                if self.tree.calls[call].has_exited {
                     return Ok(Term::atom("no"));
                 }
-                let goal = trial.tree.calls[call].goal.clone();
-                (call, number(trial.exit(Exit { call, goal, ..Exit::default() })))
+                let goal = self.tree.calls[call].goal.clone();
+                (call, number(self.exit(Exit { call, goal, ..Exit::default() })))
             }
             (name, [of]) => {
                 match (name, index(of)?) {
                     ("taken", call) => parts.take(call),
-                    ("answer", point) => trial.answer(point),
-                    ("redo", call) if is_tracing => trial.trace.redo(&trial.tree, call),
-                    ("redo", call) => trial.note_place(call, start),
-                    (_, call) => trial.tree.thrower = trial.tree.thrower.or(Some(call)),
+                    ("answer", point) => self.answer(point),
+                    ("redo", call) if is_tracing => self.trace.redo(&self.tree, call),
+                    ("redo", call) => self.note_place(call, start),
+                    (_, call) => self.tree.thrower = self.tree.thrower.or(Some(call)),
                 }
                 return Ok(Term::EMPTY);
             }
             _ => return Err(unknown("step")),
         };
-        trial.tree.thrower = None;
-        trial.check_size(call, start);
+        self.tree.thrower = None;
+        self.check_size(call, start);
         Ok(reply)
     }
-}
 
-impl Trial {
     /// Returns whether the machine is to run a call.
     fn begin_call(&mut self, id: usize, goal: Option<Term>) -> bool {
         let call = &mut self.tree.calls[id];

@@ -1,8 +1,9 @@
 //! Takes the declarations and the clauses of a program with workflows.
 
-use crate::engine::host::{Host, Reply};
+use super::layout::Slots;
+use crate::engine::host::{Host, Reply, role, versions};
 use crate::engine::run::Phase;
-use crate::frame::{Problem, Role, Severity};
+use crate::frame::Role;
 use crate::lint::places::directive_place;
 use crate::terms::arguments::{arity_of, chars, indicators, is_true, take};
 use crate::terms::errors::Ball;
@@ -10,107 +11,106 @@ use crate::workflow::{Clause, Source, facts_of};
 use synod_core::kb::Indicator;
 use synod_term::Term;
 
-impl Host {
-    pub(super) fn load_workflows(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-        if name == "declare" && self.run.phase == Phase::Loading {
-            self.workflows.source.get_or_insert_default();
-        }
-        let Some(source) = &mut self.workflows.source else {
-            return if name == "is_declared" { Ok(false.into()) } else { Err(undeclared()) };
-        };
-        match (name, args) {
-            ("is_declared", []) => return Ok(true.into()),
-            ("module", []) => return Ok(Reply::Term(Term::atom(&*source.main))),
-            ("declare", [module, predicates]) => {
-                source.main = chars(module);
-                source.declared.extend(indicators(predicates));
-            }
-            ("rule", [module, head, body, file, line]) => {
-                let (file, line) = (chars(file), arity_of(line)?);
-                let clause = Clause { head: head.clone(), body: take(body), file, line };
-                if let Some(key) = head.predicate().filter(|it| it.0 != ":") {
-                    source.define(&chars(module), key).clauses.push(clause);
-                }
-            }
-            ("defined" | "opaque" | "exports", [module, given]) => {
-                let list =
-                    if name == "exports" { take(given) } else { Term::List(vec![take(given)]) };
-                for (predicate, arity) in indicators(&list) {
-                    let it = source.define(&chars(module), (&predicate, arity as usize));
-                    it.is_opaque |= name == "opaque";
-                    it.is_exported |= name == "exports";
-                }
-            }
-            ("meta", [modes]) => source.modes.push(take(modes)),
-            ("compile", [module, is_test]) => {
-                let is_in_place = is_true(is_test) || source.main == chars(module);
-                let source = std::mem::take(source);
-                self.compile_workflows(source, is_in_place);
-                self.declare_workflow_facts()?;
-            }
-            _ => return Err(undeclared()),
-        }
-        Ok(Reply::Done)
+pub(super) fn load_workflows(
+    host: &mut Host,
+    name: &str,
+    args: &mut [Term],
+) -> Result<Reply, Ball> {
+    if name == "declare" && host.run.phase == Phase::Loading {
+        host.workflows.source.get_or_insert_default();
     }
-
-    fn compile_workflows(&mut self, mut source: Source, is_in_place: bool) {
-        let main = source.main.clone();
-        for of in self.facts.replica.predicates() {
-            source.define(&main, (&of.name, of.arity as usize)).is_replicated = true;
+    let Some(source) = &mut host.workflows.source else {
+        return if name == "is_declared" { Ok(false.into()) } else { Err(undeclared()) };
+    };
+    match (name, args) {
+        ("is_declared", []) => return Ok(true.into()),
+        ("module", []) => return Ok(Reply::Term(Term::atom(&*source.main))),
+        ("declare", [module, predicates]) => {
+            source.main = chars(module);
+            source.declared.extend(indicators(predicates));
         }
-        // The search for discarded choices has to see each call of facts.
-        if matches!(self.start.role, Role::Agent { .. }) {
-            self.facts.allow_copies(false);
-        }
-        source.analyse();
-        let missing = source.declared.iter().filter(|(name, n)| !source.has((name, *n as usize)));
-        let mut texts: Vec<_> =
-            missing.map(|(name, n)| format!("the workflow {name}/{n} has no clauses")).collect();
-        if !is_in_place || matches!(self.start.role, Role::Check) {
-            texts.push("declare workflows in the main file of the program that runs them".into());
-        }
-        if self.loading.is_each {
-            texts.push(
-                "workflows cannot be combined with agent(each): use agent(partitions(N))".into(),
-            );
-        }
-        for text in texts {
-            let mut files = self.loading.texts.all();
-            let place = files
-                .find_map(|(file, it)| Some((file.to_owned(), directive_place(it, "workflow")?)));
-            drop(files);
-            let (file, (line, column)) = place.unwrap_or((self.start.program.clone(), (1, 1)));
-            self.add_problem(Problem { severity: Severity::Error, file, line, column, text });
-        }
-        let exports: Vec<_> = self.loading.exports.iter().map(|it| &*it.predicate).collect();
-        for (problem, culprit) in source.problems(&exports) {
-            self.add_problem_about(problem, Some(culprit));
-        }
-        self.workflows.compiled = Some(source.compile(|file| self.loading.texts.text(file)));
-    }
-
-    /// Each agent has predicates of its own, so that a rebuild can replace them.
-    fn declare_workflow_facts(&mut self) -> Result<(), Ball> {
-        let prefix = self.start.alias.as_ref().map_or("", |it| &it.prefix);
-        let subjects = self.loading.subjects.iter().map(|it| {
-            let name = it.name.strip_prefix(prefix).unwrap_or(&it.name);
-            (Indicator::new(name, it.arity), it.keys.clone())
-        });
-        self.workflows.subjects = subjects.collect();
-        self.workflows.facts = facts_of(self.agent());
-        for (arity, keys) in [(3, vec![]), (4, vec![3])] {
-            let of = Indicator::new(&self.workflows.facts, arity);
-            self.facts.replica.declare(of.clone(), keys);
-            if !self.workflows.subjects.is_empty() {
-                self.declare_subjects(
-                    &Term::atom("fact"),
-                    of,
-                    &Term::List(vec![Term::Integer(2)]),
-                )?;
+        ("rule", [module, head, body, file, line]) => {
+            let (file, line) = (chars(file), arity_of(line)?);
+            let clause = Clause { head: head.clone(), body: take(body), file, line };
+            if let Some(key) = head.predicate().filter(|it| it.0 != ":") {
+                source.define(&chars(module), key).clauses.push(clause);
             }
         }
-        // SWI-Prolog fetches all facts after this.
-        if self.start.swi.is_some() { Ok(()) } else { self.fetch_facts() }
+        ("defined" | "opaque" | "exports", [module, given]) => {
+            let list = if name == "exports" { take(given) } else { Term::List(vec![take(given)]) };
+            for (predicate, arity) in indicators(&list) {
+                let it = source.define(&chars(module), (&predicate, arity as usize));
+                it.is_opaque |= name == "opaque";
+                it.is_exported |= name == "exports";
+            }
+        }
+        ("meta", [modes]) => source.modes.push(take(modes)),
+        ("compile", [module, is_test]) => {
+            let is_in_place = is_true(is_test) || source.main == chars(module);
+            let source = std::mem::take(source);
+            compile_workflows(host, source, is_in_place);
+            declare_workflow_facts(host)?;
+        }
+        _ => return Err(undeclared()),
+    }
+    Ok(Reply::Done)
+}
+
+fn compile_workflows(host: &mut Host, mut source: Source, is_in_place: bool) {
+    let main = source.main.clone();
+    for of in host.facts.replica.predicates() {
+        source.define(&main, (&of.name, of.arity as usize)).is_replicated = true;
+    }
+    // The search for discarded choices has to see each call of facts.
+    if matches!(host.start.role, Role::Agent { .. }) {
+        host.facts.allow_copies(false);
+    }
+    source.analyse();
+    let missing = source.declared.iter().filter(|(name, n)| !source.has((name, *n as usize)));
+    let mut texts: Vec<_> =
+        missing.map(|(name, n)| format!("the workflow {name}/{n} has no clauses")).collect();
+    if !is_in_place || matches!(host.start.role, Role::Check) {
+        texts.push("declare workflows in the main file of the program that runs them".into());
+    }
+    if host.program.is_each() {
+        texts
+            .push("workflows cannot be combined with agent(each): use agent(partitions(N))".into());
+    }
+    for text in texts {
+        host.problems.add_error_at(&host.start.program, text, |it| directive_place(it, "workflow"));
+    }
+    let exports = host.exports.predicates();
+    for (problem, culprit) in source.problems(&exports) {
+        host.problems.add_about(problem, Some(culprit));
+    }
+    host.workflows.compiled = Some(source.compile(|file| host.problems.texts().text(file)));
+}
+
+/// Each agent has predicates of its own, so that a rebuild can replace them.
+fn declare_workflow_facts(host: &mut Host) -> Result<(), Ball> {
+    let prefix = host.start.alias.as_ref().map_or("", |it| &it.prefix);
+    let subjects = host.program.subjects().iter().map(|it| {
+        let name = it.name.strip_prefix(prefix).unwrap_or(&it.name);
+        (Indicator::new(name, it.arity), it.keys.clone())
+    });
+    host.workflows.slots = Slots::new(facts_of(role::agent(&host.start)), subjects.collect());
+    for (arity, keys) in [(3, vec![]), (4, vec![3])] {
+        let of = host.workflows.slots.predicate(arity);
+        host.facts.replica.declare(of.clone(), keys);
+        if host.workflows.slots.has_subjects() {
+            host.program.declare_subjects(
+                &host.facts,
+                &Term::atom("fact"),
+                of,
+                &Term::List(vec![Term::Integer(2)]),
+            )?;
+        }
+    }
+    // SWI-Prolog fetches all facts after this.
+    if host.start.swi.is_some() {
+        Ok(())
+    } else {
+        versions::fetch_facts(&host.start, &mut host.facts, &mut host.link)
     }
 }
 

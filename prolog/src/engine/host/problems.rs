@@ -1,0 +1,100 @@
+//! What is wrong with a program or a goal. The machine's loader and the host's own checks both find problems, often
+//! many for one mistake. They are collected here up to a limit, moved to the place of their culprit, and dropped if a
+//! comment says that the line is meant. The caller notes each file's text before its problems, and takes a goal's
+//! problems when it ends.
+
+use super::problem_places::Texts;
+use crate::frame::{Problem, Severity};
+use crate::lint::places::Culprit;
+
+/// The most problems that are reported.
+const MAX_PROBLEMS: usize = 200;
+
+/// The problems that were found so far.
+#[derive(Debug, Default)]
+pub(crate) struct Problems {
+    of_program: Vec<Problem>,
+    of_goal: Vec<Problem>,
+    texts: Texts,
+}
+
+impl Problems {
+    /// Adds a problem of the program, or of the running goal if it has no file.
+    pub(crate) fn add(&mut self, problem: Problem) {
+        match problem.file.is_empty() {
+            true => self.of_goal.push(problem),
+            false if self.texts.is_ignored(&problem) => {}
+            // Warnings must not crowd out the error that fails the load.
+            false
+                if self.has_room() || problem.severity == Severity::Error && !self.has_errors() =>
+            {
+                self.of_program.push(problem)
+            }
+            false => {}
+        }
+    }
+
+    /// Adds a problem that a loader has reported at the beginning of a clause, at the place of its culprit.
+    pub(crate) fn add_about(&mut self, mut problem: Problem, culprit: Option<Culprit>) {
+        if let Some(culprit) = culprit.filter(|_| self.has_room()) {
+            let texts = &self.texts;
+            if problem.severity == Severity::Warning
+                && texts.ignores_declaration(&problem.file, &culprit)
+            {
+                return;
+            }
+            if let Some(place) = texts.place(&problem, &culprit) {
+                (problem.line, problem.column) = place;
+            }
+        }
+        self.add(problem);
+    }
+
+    /// Whether further problems of the program are reported.
+    pub(crate) fn has_room(&self) -> bool {
+        self.of_program.len() < MAX_PROBLEMS
+    }
+
+    /// Adds an error at the first place that `find` gives for a file's text, or else at the beginning of the program.
+    pub(super) fn add_error_at(
+        &mut self,
+        program: &str,
+        text: String,
+        find: impl Fn(&str) -> Option<(u32, u32)>,
+    ) {
+        let place = self.texts.all().find_map(|(file, text)| Some((file.to_owned(), find(text)?)));
+        let (file, (line, column)) = place.unwrap_or((program.to_owned(), (1, 1)));
+        self.add(Problem { severity: Severity::Error, file, line, column, text });
+    }
+
+    pub(super) fn has_errors(&self) -> bool {
+        self.of_program.iter().any(|problem| problem.severity == Severity::Error)
+    }
+
+    /// Takes the problems of a program without errors, in the order of the text, since unknown names are found last.
+    pub(super) fn take_warnings(&mut self) -> Vec<Problem> {
+        self.of_program.sort_by_cached_key(|p| (p.file.clone(), p.line, p.column));
+        self.take_of_program()
+    }
+
+    pub(super) fn take_of_program(&mut self) -> Vec<Problem> {
+        std::mem::take(&mut self.of_program)
+    }
+
+    pub(super) fn take_of_goal(&mut self) -> Vec<Problem> {
+        std::mem::take(&mut self.of_goal)
+    }
+
+    pub(super) fn texts(&self) -> &Texts {
+        &self.texts
+    }
+
+    pub(super) fn note_text(&mut self, path: &str, bytes: &[u8]) {
+        self.texts.note(path, bytes);
+    }
+
+    /// Frees the texts, once the program has loaded.
+    pub(super) fn forget_texts(&mut self) {
+        self.texts = Texts::default();
+    }
+}
