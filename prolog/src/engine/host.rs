@@ -61,7 +61,6 @@ mod secret_inputs;
 mod taking;
 mod tape;
 mod test_states;
-mod test_uses;
 mod transact;
 mod trial;
 mod versions;

@@ -1,6 +1,8 @@
 //! The states of a test between which `explore/2` moves. The search is in `lib/test`, and keeps its queue and its counts here,
 //! since Scryer frees memory only by backtracking.
 
+mod uses;
+
 use super::ids::Ids;
 use super::{Reply, role};
 use crate::engine::facts::Facts;

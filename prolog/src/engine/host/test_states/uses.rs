@@ -1,8 +1,8 @@
 //! The requests by which `explore/2` learns which of its actors are independent.
 
-use super::role;
-use super::test_states::{Search, State, Tested};
+use super::{Search, State, Tested};
 use crate::engine::facts::Facts;
+use crate::engine::host::role;
 use crate::engine::test_actors::{CONDITIONS, Thing, Uses, interleavings};
 use crate::terms::arguments::{index, unknown};
 use crate::terms::errors::Ball;
