@@ -29,17 +29,17 @@ const TESTED_AGENT: &str = "test";
 const PROGRESS_PERIOD: Duration = Duration::from_secs(2);
 
 /// All that a step of a test can change in the host.
-pub(super) struct State {
+struct State {
     /// A state shares the unchanged predicates with the state before.
-    pub(super) facts: BTreeMap<Indicator, Arc<Vec<Bytes>>>,
+    facts: BTreeMap<Indicator, Arc<Vec<Bytes>>>,
     agenda: TestAgenda,
-    pub(super) effects: Vec<Bytes>,
+    effects: Vec<Bytes>,
     answers: BTreeMap<Vec<u8>, Term>,
-    pub(super) last_id: Option<u64>,
+    last_id: Option<u64>,
 }
 
 impl State {
-    pub(super) fn copy(&self) -> Self {
+    fn copy(&self) -> Self {
         let (facts, effects, answers) =
             (self.facts.clone(), self.effects.clone(), self.answers.clone());
         Self { facts, agenda: self.agenda.snapshot(), effects, answers, last_id: self.last_id }
@@ -51,12 +51,12 @@ pub(super) struct Search {
     savepoint: Savepoint,
     first: Arc<State>,
     /// The state whose steps are being tried.
-    pub(super) current: Arc<State>,
+    current: Arc<State>,
     /// The bound of `seen`, and so of `queue`.
     max_states: usize,
     seen: BTreeSet<[u8; 32]>,
     /// Each state has the encoded term that the search keeps about it.
-    pub(super) queue: VecDeque<(State, Bytes)>,
+    queue: VecDeque<(State, Bytes)>,
     counts: BTreeMap<Bytes, u64>,
     /// The outlines of the effects that conditions have asked for. Other effects do not tell states apart.
     read_effects: BTreeSet<Vec<String>>,
@@ -67,14 +67,14 @@ pub(super) struct Search {
     begun: Instant,
     budget: Duration,
     next_progress: Duration,
-    pub(super) actors: Actors,
+    actors: Actors,
     /// The writes up to here have been put down to an actor.
-    pub(super) noted: Savepoint,
-    pub(super) has_read_effects: bool,
-    pub(super) final_reads: BTreeSet<Thing>,
+    noted: Savepoint,
+    has_read_effects: bool,
+    final_reads: BTreeSet<Thing>,
     /// The newest end with its facts in other orders, and the groups that have added these facts.
-    pub(super) fact_orders: Vec<State>,
-    pub(super) final_authors: BTreeSet<usize>,
+    fact_orders: Vec<State>,
+    final_authors: BTreeSet<usize>,
 }
 
 /// The parts of the host that a step of a test can change.
@@ -149,11 +149,7 @@ impl Tested<'_> {
 }
 
 impl Search {
-    pub(super) fn begin(
-        test: &mut Tested<'_>,
-        max_states: usize,
-        budget: Duration,
-    ) -> Result<Self, Ball> {
+    fn begin(test: &mut Tested<'_>, max_states: usize, budget: Duration) -> Result<Self, Ball> {
         if !test.run.is_in_test_body() || role::agent(test.start) != TESTED_AGENT {
             return Err(misplaced());
         }
@@ -248,11 +244,7 @@ impl Search {
     }
 
     /// Also starts the time limit anew, which so applies to each step as it does on a node.
-    pub(super) fn restore_test_state(
-        &mut self,
-        test: &mut Tested<'_>,
-        state: &State,
-    ) -> Result<(), Ball> {
+    fn restore_test_state(&mut self, test: &mut Tested<'_>, state: &State) -> Result<(), Ball> {
         test.watchdog.start_timer();
         test.output.drain();
         test.facts.rollback(self.savepoint);
