@@ -11,6 +11,7 @@
 mod turns;
 
 use super::callers::Turn;
+use super::fork_state::done_since;
 use super::handler::Handler;
 use super::lists::{
     Batch, UNHANDLED_ERROR, UNHANDLED_GAP, UNHANDLED_LETTER, UNHANDLED_WORK, is_of_client,
@@ -349,15 +350,8 @@ fn end_forked_call(host: &mut Host, failed: Option<&String>) {
         true => MemberResult::Later,
         false => MemberResult::Ended { answers, end, output, reads, has_asked_node },
     };
-    host.fork.tell_parent(
-        &mut host.facts,
-        &host.run,
-        &host.watchdog,
-        host.goals.must_commit(),
-        pipe,
-        result,
-        mark,
-    )
+    let told = done_since(&mut host.facts, &host.run, mark, result, host.goals.must_commit());
+    host.fork.tell_parent(&mut host.facts, &host.watchdog, pipe, &told)
 }
 
 /// Cuts a message at [`MAX_MESSAGE_BYTES`].

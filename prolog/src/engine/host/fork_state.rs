@@ -59,31 +59,38 @@ impl ForkState {
         fork::end(Ending::Solved)
     }
 
-    /// Tells the engine what the member that began at `mark` has done, and ends this fork.
+    /// Tells the engine what this fork has done, and ends it.
     pub(super) fn tell_parent(
         &mut self,
         facts: &mut Facts,
-        run: &RunState,
         watchdog: &Watchdog,
-        must_commit: bool,
         mut pipe: PipeWriter,
-        result: MemberResult,
-        mark: Mark,
+        told: &ForkedMember,
     ) -> ! {
-        let mut reads = Writer::new();
-        let mut draft = facts.finish();
-        draft.ops.retain(|op| matches!(op, Op::Note { note } if RangeRead::is_one(note)));
-        draft.write(&mut reads);
-        let told = ForkedMember {
-            result,
-            writes: facts.journal.take(),
-            reads: reads.into_vec(),
-            effects: run.effects_since(mark).to_vec(),
-            must_commit,
-        };
         if told.write_to(&mut pipe).is_err() {
             exit::with(exit::SETUP);
         }
         self.end(facts, watchdog)
+    }
+}
+
+/// Takes what the member that began at `mark` has done in this fork.
+pub(super) fn done_since(
+    facts: &mut Facts,
+    run: &RunState,
+    mark: Mark,
+    result: MemberResult,
+    must_commit: bool,
+) -> ForkedMember {
+    let mut reads = Writer::new();
+    let mut draft = facts.finish();
+    draft.ops.retain(|op| matches!(op, Op::Note { note } if RangeRead::is_one(note)));
+    draft.write(&mut reads);
+    ForkedMember {
+        result,
+        writes: facts.journal.take(),
+        reads: reads.into_vec(),
+        effects: run.effects_since(mark).to_vec(),
+        must_commit,
     }
 }

@@ -1,6 +1,7 @@
 //! The running member of a group, and what keeps it apart from the others: its writes and effects follow a savepoint, it
 //! may not act outside while others share its fate, and it has a slice of time.
 
+use super::fork_state::done_since;
 use super::group::{Group, MAX_MEMBER_BYTES, Running, size_of_result};
 use super::{Host, invariants, notes, role, versions};
 use crate::engine::exit;
@@ -82,15 +83,8 @@ pub(super) fn end_member(host: &mut Host) {
         notes::goal_note(host, mark.savepoint)
             .into_iter()
             .for_each(|it| host.facts.add_run_note(it.bytes));
-        host.fork.tell_parent(
-            &mut host.facts,
-            &host.run,
-            &host.watchdog,
-            host.goals.must_commit(),
-            pipe,
-            result,
-            mark,
-        );
+        let told = done_since(&mut host.facts, &host.run, mark, result, host.goals.must_commit());
+        host.fork.tell_parent(&mut host.facts, &host.watchdog, pipe, &told);
     }
     if is_read_only
         && is_transactional

@@ -174,7 +174,7 @@ impl<'a> NoteWriter<'a> {
         let is_entangled =
             !is_first && writes.is_some_and(|it| self.facts.view().undoes_before(it));
         // The instances of an agent have one program.
-        let agent = role::agent(&self.start).split('@').next().unwrap_or_default();
+        let agent = role::agent(self.start).split('@').next().unwrap_or_default();
         let note = |input, taken| {
             let (agent, work, caller) = (agent.to_owned(), work.clone(), caller.clone());
             let mut note = RunNote {
@@ -190,7 +190,7 @@ impl<'a> NoteWriter<'a> {
             Note::of(note)
         };
         let fits = |it: &Note| {
-            !is_first || it.bytes.len() <= MAX_EXCESS_BYTES || has_room_for(&self.facts, it)
+            !is_first || it.bytes.len() <= MAX_EXCESS_BYTES || has_room_for(self.facts, it)
         };
         let tape = self.taking.tape();
         let taken = match input {
@@ -209,8 +209,7 @@ impl<'a> NoteWriter<'a> {
         let writes = mark.filter(|_| !has_failed).map(|it| it.savepoint);
         let is_first = self.batch.is_first();
         let note = self.handler_note(writes, is_first);
-        let lacks_room =
-            !is_first && note.as_ref().is_some_and(|it| !has_room_for(&self.facts, it));
+        let lacks_room = !is_first && note.as_ref().is_some_and(|it| !has_room_for(self.facts, it));
         (note, lacks_room)
     }
 }
