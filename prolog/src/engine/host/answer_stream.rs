@@ -225,3 +225,33 @@ impl AnswerStream {
         self.gathers
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn count(stream: &mut AnswerStream, is_open: bool) -> End {
+        let (text, bindings, residuals, term) = Default::default();
+        stream.count(&Answer { text, bindings, residuals, term }, is_open).unwrap()
+    }
+
+    #[test]
+    fn answers_fill_a_chunk() {
+        let mut stream = AnswerStream::new(1, &GoalKind::Query, 2);
+        assert_eq!([true; 2].map(|it| count(&mut stream, it)), [End::Running, End::More]);
+    }
+
+    #[test]
+    fn the_last_permitted_answer_ends_the_goal() {
+        let mut stream = AnswerStream::new(1, &GoalKind::Query, 10);
+        stream.limit(2);
+        assert_eq!([true; 2].map(|it| count(&mut stream, it)), [End::Running, End::Done]);
+    }
+
+    #[test]
+    fn only_the_answers_that_were_sent_are_left_out() {
+        let mut stream = AnswerStream::new(1, &GoalKind::Query, 10);
+        stream.repeat(2);
+        assert_eq!([(); 4].map(|()| stream.skip_repeated()), [true, true, false, false]);
+    }
+}

@@ -138,3 +138,31 @@ impl Asker {
 fn is_called(run: &RunState) -> bool {
     matches!(run.phase, Phase::Goal | Phase::Transaction) && run.recorded.is_none()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shown(asker: &Asker) -> Option<Term> {
+        let mut run = RunState::default();
+        run.phase = Phase::Goal;
+        asker.who_calls(&run, &Batch::default())
+    }
+
+    #[test]
+    fn an_administrator_is_shown_as_a_user_only_while_acting_as_one() {
+        let admin = |is_acted| {
+            let (agent, claims) = Default::default();
+            Asker::new(Some(Caller {
+                agent,
+                node: "ann".into(),
+                claims,
+                role: Caller::ADMIN.into(),
+                is_acted,
+            }))
+        };
+        assert_eq!(shown(&admin(false)), Some(Term::atom("local")));
+        assert_eq!(shown(&admin(true)), Some(Term::structure("user", [Term::atom("ann")])));
+        assert!(admin(true).caller().is_none(), "the goal may still call anything");
+    }
+}

@@ -319,3 +319,55 @@ pub(super) fn size_of_result(result: &MemberResult) -> usize {
     let answers = answers.iter().map(size_of_answer);
     error + output.len() + keys + ranges.chain(answers).sum::<usize>()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::frame::GoalContext;
+
+    fn group_of(kinds: [GoalKind; 3]) -> Group {
+        let member = |(kind, id)| {
+            let goal = GoalText::Text { text: "true".into() };
+            Member { id, goal, kind, chunk: 1, context: GoalContext::at(0) }
+        };
+        Group::new(kinds.into_iter().zip(0..).map(member).collect(), false, None)
+    }
+
+    /// Runs a round in which the member `unfit` asks to run alone. Returns the members that have run.
+    fn round(group: &mut Group, has_room: bool, unfit: Option<u64>) -> Vec<u64> {
+        group.begin_round();
+        let mut ran = Vec::new();
+        while let Some(Member { id, .. }) = group.next_in_round(|| has_room) {
+            let (answers, output, reads, has_asked_node) = Default::default();
+            let ended =
+                MemberResult::Ended { answers, end: End::False, output, reads, has_asked_node };
+            group.add_result(
+                if unfit == Some(id) { MemberResult::Alone } else { ended },
+                Instant::now(),
+            );
+            ran.push(id);
+        }
+        ran
+    }
+
+    #[test]
+    fn a_read_does_not_run_among_transactions() {
+        let mut group = group_of([GoalKind::Transact, GoalKind::Query, GoalKind::Transact]);
+        assert_eq!(round(&mut group, true, None), [0, 2]);
+        assert_eq!(group.take_round().0[1], MemberResult::Alone);
+    }
+
+    #[test]
+    fn a_member_that_has_to_run_alone_is_left_out_of_later_rounds() {
+        let mut group = group_of([const { GoalKind::Transact }; 3]);
+        assert_eq!(round(&mut group, true, Some(1)), [0, 1, 2]);
+        assert_eq!(round(&mut group, true, None), [0, 2]);
+    }
+
+    #[test]
+    fn without_room_only_the_first_member_runs() {
+        let mut group = group_of([const { GoalKind::Transact }; 3]);
+        assert_eq!(round(&mut group, false, None), [0]);
+        assert_eq!(group.take_round().0[1..], [MemberResult::Later, MemberResult::Later]);
+    }
+}

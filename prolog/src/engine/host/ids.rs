@@ -121,3 +121,33 @@ fn lease(
     let [first, end] = arguments(&given) else { return Ok(Range::default()) };
     Ok(number(first)?..number(end)?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leases_grow_with_use_and_end_with_the_list() {
+        let (mut ids, mut asked) = (Ids::default(), Vec::new());
+        let mut next = |ids: &mut Ids| {
+            let lease = |count| {
+                asked.push(count);
+                let first = 100 * asked.len() as u64;
+                Ok(first..first + count)
+            };
+            ids.next(false, lease).unwrap()
+        };
+        assert_eq!([(); 3].map(|()| next(&mut ids)), [100, 200, 300]);
+        ids.begin();
+        assert_eq!(next(&mut ids), 400, "301 is dropped");
+        assert_eq!(asked, [1, 1, 2, 3]);
+    }
+
+    #[test]
+    fn a_reader_gets_only_ids_that_are_made_up() {
+        let (mut ids, lease) = (Ids::default(), |_| panic!("the node is not asked"));
+        assert_eq!(ids.next(true, lease), Err(refusal("read_only")));
+        ids.make_up_after(7);
+        assert_eq!(ids.next(true, lease), Ok(8));
+    }
+}

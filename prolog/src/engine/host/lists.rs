@@ -417,3 +417,68 @@ pub(super) fn is_of_client(trigger: &Trigger) -> bool {
 pub(super) fn is_for_host(trigger: &Trigger) -> bool {
     matches!(trigger, Trigger::PastWrites { .. })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::frame::Position;
+
+    fn event() -> Trigger {
+        let term = Term::atom("tick").encode().unwrap();
+        Trigger::Event { position: Position::new(1, 0, 0), from: String::new(), term }
+    }
+
+    fn batch_of(items: Vec<Trigger>) -> Batch {
+        let mut batch = Batch::default();
+        batch.receive(1, 0, items, false);
+        batch
+    }
+
+    fn next_len(batch: &mut Batch) -> usize {
+        batch.start_list(None, &Callers::default());
+        batch.list().len()
+    }
+
+    #[test]
+    fn a_list_halves_after_a_conflict_and_doubles_after_a_commit() {
+        let mut batch = batch_of(vec![event(); 16]);
+        assert_eq!(next_len(&mut batch), 16);
+        batch.rerun_half();
+        assert_eq!(next_len(&mut batch), 8);
+        batch.rerun_one();
+        for len in [1, 2, 4, 8, 1] {
+            assert!(!batch.is_finished());
+            assert_eq!(next_len(&mut batch), len);
+            batch.advance(&mut RunState::default());
+        }
+        assert!(batch.is_finished());
+    }
+
+    #[test]
+    fn a_trigger_that_runs_alone_is_a_list_by_itself() {
+        let mut batch = batch_of(vec![event(), event(), Trigger::Start, event()]);
+        for len in [2, 1, 1] {
+            assert_eq!(next_len(&mut batch), len);
+            batch.advance(&mut RunState::default());
+        }
+    }
+
+    #[test]
+    fn a_list_that_is_cut_reports_its_handlers_by_their_places_in_the_batch() {
+        let mut batch = batch_of(vec![event(); 6]);
+        batch.start_list(Some(2), &Callers::default());
+        batch.advance(&mut RunState::default());
+        assert_eq!(next_len(&mut batch), 4);
+        batch.end_handler();
+        batch.note_skipped();
+        batch.end_handler();
+        batch.note_failure("failed".into(), false, None);
+        batch.cut_list();
+        let Run::Batch { first, done, failed, skipped, .. } =
+            batch.take_run(&mut RenewalPolicy::default())
+        else {
+            panic!("a list is a run of a batch")
+        };
+        assert_eq!((first, done, failed[0].item, skipped), (2, 2, 3, vec![2]));
+    }
+}

@@ -57,3 +57,20 @@ impl Locating {
         Reply::Term(self.tested.take().map_or(Term::EMPTY, at))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_searches_use_the_budget_up_and_time_refills_it() {
+        let (mut locating, now) = (Locating::default(), Instant::now());
+        for _ in 0..BURST.as_secs() / MIN_COST.as_secs() {
+            assert!(locating.time_left(now).is_some());
+            locating.spend(now, Duration::ZERO);
+        }
+        assert_eq!(locating.time_left(now), None);
+        assert_eq!(locating.time_left(now + MIN_COST * REST), Some(MIN_COST));
+        assert_eq!(locating.time_left(now + BURST * REST * 2), Some(BURST));
+    }
+}

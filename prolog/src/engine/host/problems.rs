@@ -98,3 +98,40 @@ impl Problems {
         self.texts = Texts::default();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problem(severity: Severity, file: &str, line: u32) -> Problem {
+        Problem { severity, file: file.into(), line, column: 1, text: String::new() }
+    }
+
+    #[test]
+    fn warnings_do_not_crowd_out_the_first_error() {
+        let mut problems = Problems::default();
+        (0..=MAX_PROBLEMS).for_each(|_| problems.add(problem(Severity::Warning, "a.pl", 1)));
+        (0..2).for_each(|_| problems.add(problem(Severity::Error, "a.pl", 2)));
+        assert!(problems.has_errors());
+        assert_eq!(problems.take_of_program().len(), MAX_PROBLEMS + 1);
+    }
+
+    #[test]
+    fn a_comment_drops_the_warnings_of_its_line_but_no_error() {
+        let mut problems = Problems::default();
+        problems.note_text("a.pl", b"p(X). % synod:ignore\nq(X).\n");
+        problems.add(problem(Severity::Warning, "a.pl", 1));
+        problems.add(problem(Severity::Warning, "a.pl", 2));
+        problems.add(problem(Severity::Error, "a.pl", 1));
+        let kept = [problem(Severity::Warning, "a.pl", 2), problem(Severity::Error, "a.pl", 1)];
+        assert_eq!(problems.take_of_program(), kept);
+    }
+
+    #[test]
+    fn an_error_without_a_file_is_the_goals() {
+        let mut problems = Problems::default();
+        problems.add(problem(Severity::Error, "", 1));
+        assert!(!problems.has_errors());
+        assert_eq!(problems.take_of_goal().len(), 1);
+    }
+}

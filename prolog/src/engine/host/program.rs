@@ -273,3 +273,19 @@ pub(super) fn in_context(mut ball: Ball, name: &str, arity: usize) -> Ball {
     }
     ball
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_schedule_may_be_declared_twice_but_not_changed() {
+        let mut program = Program::default();
+        let mut declare = |seconds| {
+            let every = Term::structure("every", [Term::Integer(seconds)]);
+            program.declare("declare_schedule", &mut [every, Term::atom("tick")]).ok()
+        };
+        assert_eq!([60, 60, 30].map(&mut declare), [Some(true), Some(true), None]);
+        assert_eq!(program.schedules().len(), 1);
+    }
+}

@@ -118,3 +118,48 @@ impl OpenCall {
         if let Question::Call { goal, .. } = &self.first { Some(goal) } else { None }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn question() -> Question {
+        let goal = Term::atom("p").encode().unwrap();
+        Question::Call { agent: "a".into(), goal, chunk: 1, timeout_ms: 0 }
+    }
+
+    /// Returns a tape on which an earlier run has got one answer of the node's call 5, which has more.
+    fn rewound(are_calls_open: bool) -> Taking {
+        let mut taking = Taking::default();
+        let open = taking.call_of(&question()).unwrap();
+        assert!(matches!(taking.source_of(&open, question()), AnswerSource::Node(_)));
+        let found =
+            SomeAnswers { call: 5, answers: vec![vec![1]], more: true, ..SomeAnswers::default() };
+        taking.keep_answers(Keeping::default(), open, found, || 0);
+        taking.rewind(are_calls_open);
+        taking
+    }
+
+    /// Repeats the call, and returns where its second answer comes from.
+    fn source_of_second(taking: &mut Taking) -> AnswerSource {
+        let open = taking.call_of(&question()).unwrap();
+        let AnswerSource::Tape(found) = taking.source_of(&open, question()) else {
+            panic!("the call is made again")
+        };
+        let more = Question::More(taking.keep_answers(Keeping::default(), open, found, || 9).call);
+        let open = taking.call_of(&more).unwrap();
+        taking.source_of(&open, more)
+    }
+
+    #[test]
+    fn a_second_run_continues_a_call_that_is_still_open() {
+        let source = source_of_second(&mut rewound(true));
+        assert!(matches!(source, AnswerSource::Node(Question::More(5))));
+    }
+
+    #[test]
+    fn a_call_that_has_ended_is_made_again_behind_the_answers_on_the_tape() {
+        let source = source_of_second(&mut rewound(false));
+        assert!(matches!(source, AnswerSource::Again(first, 1) if first == question()));
+    }
+}

@@ -156,3 +156,18 @@ impl Steps {
         output::put(&before).map_err(|why| errors::system(why.to_string()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_trigger_has_its_own_budget_of_steps_and_bytes() {
+        let mut steps = Steps::default();
+        assert!((0..MAX_STEPS).all(|_| steps.spend(0)));
+        assert!(!steps.spend(0));
+        steps.begin_trigger(MAX_BYTES);
+        assert!(steps.spend(2 * MAX_BYTES - 1));
+        assert!(!steps.spend(2 * MAX_BYTES));
+    }
+}
