@@ -1,7 +1,9 @@
 //! What runs without the machine: handlers, and goals whose answers are sent from here.
 
 use super::fallback::Fallback;
+use super::group::Group;
 use super::open_calls::{Question, SomeAnswers, print};
+use super::taking::Taking;
 use super::{Host, Reply, answers, calls, member, retract, role};
 use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
 use crate::engine::facts::Page;
@@ -138,6 +140,12 @@ fn may_write(run: &RunState) -> Result<(), Beyond> {
     }
 }
 
+/// Whether the evaluator may call: the machine must not repeat the call if it takes the goal over. A member of a group is
+/// run again for the conflicts of others, or by another engine.
+fn can_keep_call(taking: &Taking, group: &Group) -> bool {
+    !taking.tape().is_full() && !group.is_shared()
+}
+
 impl World for Host {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond> {
         // On a busy machine the limit of steps comes long after the end of the slice.
@@ -176,7 +184,7 @@ impl World for Host {
     }
 
     fn call(&mut self, agent: &str, goal: &Term) -> Result<Answers, Beyond> {
-        if !self.taking.can_keep_call(&self.group) || self.workflows.steps.is_searching() {
+        if !can_keep_call(&self.taking, &self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
         self.handler.check_call(&self.start, &self.program, &self.run, &self.batch, false)?;
@@ -187,7 +195,7 @@ impl World for Host {
     }
 
     fn call_more(&mut self, call: u64) -> Result<Answers, Beyond> {
-        if !self.taking.can_keep_call(&self.group) || self.workflows.steps.is_searching() {
+        if !can_keep_call(&self.taking, &self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
         let found = calls::ask_agent(self, Question::More(call));

@@ -1,7 +1,6 @@
 //! Calls of other agents on the tape. Their answers come in chunks, under numbers that differ from run to run.
 
 use super::{Keeping, Taking};
-use crate::engine::host::group::Group;
 use crate::engine::host::open_calls::{Question, SomeAnswers};
 use crate::engine::host::tape::{Key, Value};
 use crate::terms::arguments::{chars, number};
@@ -98,12 +97,6 @@ impl Taking {
             ("call_more", [call]) => Some(self.open.get(&number(call).ok()?)?.key.clone()),
             _ => None,
         }
-    }
-
-    /// Whether the evaluator may call: the machine must not repeat the call if it takes the goal over. A member of a group is
-    /// run again for the conflicts of others, or by another engine.
-    pub(in crate::engine::host) fn can_keep_call(&self, group: &Group) -> bool {
-        !self.tape.is_full() && !group.is_shared()
     }
 
     /// Forgets a call, and returns the number by which the node may still know it.
