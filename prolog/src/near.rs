@@ -4,11 +4,11 @@ use crate::frame::Trigger;
 use synod_core::similar::similar;
 
 /// How the message about a call of an undefined predicate begins.
-pub const UNKNOWN_PROCEDURE: &str = "unknown procedure";
+pub(crate) const UNKNOWN_PROCEDURE: &str = "unknown procedure";
 /// How the message about an undefined export ends.
-pub const NO_CLAUSES: &str = "is exported, but has no clauses";
+pub(crate) const NO_CLAUSES: &str = "is exported, but has no clauses";
 /// What the message about an assertion of an undeclared predicate contains.
-pub const NOT_REPLICATED: &str = "is not replicated, so changes to it are lost at a restart";
+pub(crate) const NOT_REPLICATED: &str = "is not replicated, so changes to it are lost at a restart";
 
 /// The message for a write to a predicate that is not replicated. `names` are those that are.
 pub(crate) fn no_fact(name: &str, arity: u32, names: &[(String, u32)]) -> String {

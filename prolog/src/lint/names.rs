@@ -2,6 +2,7 @@
 
 use super::outline::compound;
 use super::program::{Finding, Program};
+use crate::frame::ProblemKind;
 use crate::near::UNKNOWN_PROCEDURE;
 use synod_core::similar::similar;
 
@@ -22,19 +23,23 @@ pub(super) fn check(program: &Program<'_>) -> Vec<Finding> {
     let warnings = calls.filter_map(|(rule, goal)| {
         let first = *goal.arguments.first()?;
         let (name, arity) = compound(first).map(|(name, all)| (name, all.len() as u32))?;
-        let text = match goal.key() {
+        let (kind, text) = match goal.key() {
             ("caller", 1) if !CALLERS.contains(&(name, arity)) => {
                 let meant = similar(name, arity, &callers).into_iter().next()?;
-                format!("no caller has the form {name}/{arity}; did you mean {meant}?")
+                (
+                    ProblemKind::Other,
+                    format!("no caller has the form {name}/{arity}; did you mean {meant}?"),
+                )
             }
             ("migration", 3) if !program.is_own((name, 2)) && program.expanded.is_empty() => {
-                format!(
+                let text = format!(
                     "{UNKNOWN_PROCEDURE} {name}/2: this migration needs a rule {name}(Old, New)"
-                )
+                );
+                (ProblemKind::UnknownProcedure, text)
             }
             _ => return None,
         };
-        rule.source.warn(first[0].at, text)
+        Some(rule.source.warn(first[0].at, text)?.of_kind(kind))
     });
     warnings.collect()
 }

@@ -3,6 +3,7 @@
 use super::goals::{Clause, Goal, Key};
 use super::outline::{self, Part, Token, clauses, indicator, tails, tokens};
 use super::places::{ignored_lines, line_and_column};
+use crate::frame::ProblemKind;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_json::{Relation, Signature};
@@ -48,8 +49,16 @@ pub struct Finding {
     pub line: u32,
     /// From 1, in characters.
     pub column: u32,
+    /// What tools decide by.
+    pub kind: ProblemKind,
     /// What is wrong.
     pub text: String,
+}
+
+impl Finding {
+    pub(super) fn of_kind(self, kind: ProblemKind) -> Self {
+        Self { kind, ..self }
+    }
 }
 
 /// A file of the program.
@@ -76,7 +85,7 @@ impl<'a> Source<'a> {
             (self.findings.get() < MAX_FINDINGS).then(|| line_and_column(self.text, at))?;
         (!self.ignored.contains(&line)).then(|| {
             self.findings.update(|n| n + 1);
-            Finding { file: self.path.to_owned(), line, column, text }
+            Finding { file: self.path.to_owned(), line, column, kind: ProblemKind::Other, text }
         })
     }
 }

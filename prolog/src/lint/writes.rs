@@ -3,6 +3,7 @@
 use super::goals::{Goal, Key, Use};
 use super::places::mention;
 use super::program::{Exported, Finding, Program, Rule};
+use crate::frame::ProblemKind;
 use crate::near;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_core::similar::similar;
@@ -44,7 +45,9 @@ pub(super) fn check_targets(program: &Program<'_>) -> Vec<Finding> {
                 )
             }
         };
-        rule.source.warn(goal.at, text)
+        let is_lost = goal.how == Use::Asserts;
+        let kind = if is_lost { ProblemKind::NotReplicated } else { ProblemKind::Other };
+        Some(rule.source.warn(goal.at, text)?.of_kind(kind))
     });
     warnings.collect()
 }
@@ -64,7 +67,7 @@ pub(super) fn check_dynamic(program: &Program<'_>) -> Vec<Finding> {
             .find_map(|it| Some((it.source, mention(it.clause.body, *key)?)))?;
         source.warn(at, near::undeclared(key.0, key.1 as u32, &program.declared.replicated))
     });
-    warnings.collect()
+    warnings.map(|it| it.of_kind(ProblemKind::NotReplicated)).collect()
 }
 
 /// Finds typed exports that write without the option `writes`.

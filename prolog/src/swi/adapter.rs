@@ -5,9 +5,11 @@ use super::problem_text::{message, placed};
 use crate::declaration_text::explained;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Role, Severity, Trigger};
 use crate::invariant::{Dialect, Meaning, Source};
 use crate::library::FOR_SWI;
+use crate::problem_kind::kind_of;
 use crate::reading::Native;
 use crate::source::{decoded, with_line_feeds};
 use crate::terms::arguments::{arity_of, chars, indicators, items, keys_of, predicate, take};
@@ -123,7 +125,9 @@ impl Adapter {
                     if chars(severity) == "error" { Severity::Error } else { Severity::Warning };
                 let (file, line, column) = (chars(file), arity_of(line)?, arity_of(column)?);
                 let (text, culprit) = placed(what);
-                host.problems.add_about(Problem { severity, file, line, column, text }, culprit);
+                let kind = kind_of(what, &text);
+                host.problems
+                    .add_about(Problem { severity, kind, file, line, column, text }, culprit);
             }
             ("invariant", [name, goal, clauses, opaque, flagged]) => {
                 let source = source_of(host, [clauses, opaque, flagged]);
@@ -154,6 +158,7 @@ impl Adapter {
             };
             self.host.problems.add(Problem {
                 severity,
+                kind: ProblemKind::Other,
                 file: path.to_owned(),
                 line: 1,
                 column: 1,

@@ -3,6 +3,7 @@
 use super::MAIN;
 use super::calls::Call;
 use super::source::{Clause, Predicate, Source, Waits};
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Severity};
 use crate::lint::places::Culprit;
 use crate::terms::arguments::arguments;
@@ -36,8 +37,14 @@ impl Source {
                 let warnings = warnings.map(|it| (it, Severity::Warning, LOST_CHOICE.to_owned()));
                 found.extend(errors.chain(warnings).filter_map(|(call, severity, text)| {
                     let (name, arity) = call.key()?;
-                    let problem =
-                        Problem { severity, file: file.clone(), line: *line, column: 1, text };
+                    let problem = Problem {
+                        severity,
+                        kind: ProblemKind::Other,
+                        file: file.clone(),
+                        line: *line,
+                        column: 1,
+                        text,
+                    };
                     Some((problem, Culprit::of("unknown", name.to_owned(), arity as u32)))
                 }));
             }

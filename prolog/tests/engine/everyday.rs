@@ -10,6 +10,7 @@ use generator::{Generator, HELPERS, IMPORTS};
 use std::fmt::Write;
 use synod_core::command::Command;
 use synod_core::level::Level;
+use synod_prolog::frame::Loaded;
 use synod_prolog::frame::{Effect, End, FromEngine, GoalKind};
 use synod_term::Term;
 
@@ -38,7 +39,7 @@ reset :-
 fn start(program: &str, options: Options) -> Node {
     let mut node = Node::launch(program, options);
     let declared = match node.next_frame() {
-        FromEngine::Loaded { declared, .. } => declared,
+        FromEngine::Loaded { program: Loaded { declared, .. } } => declared,
         other => panic!("not loaded: {other:?}"),
     };
     node.state.apply(0, &Command::Raise { level: Level::SECOND, last_id: 0 }.encode());

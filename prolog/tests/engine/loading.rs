@@ -2,6 +2,7 @@
 
 use super::node::{Node, Options, term};
 use synod_prolog::Death;
+use synod_prolog::frame::Loaded;
 use synod_prolog::frame::*;
 
 crate::tests! {
@@ -42,7 +43,7 @@ pub(crate) fn problems(program: &str) -> Vec<(u32, u32, String)> {
 
 pub(crate) fn warnings(program: &str) -> Vec<(u32, u32, String)> {
     match Node::launch(program, Options::agent()).next_frame() {
-        FromEngine::Loaded { warnings, .. } => {
+        FromEngine::Loaded { program: Loaded { warnings, .. } } => {
             warnings.into_iter().map(|p| (p.line, p.column, p.text)).collect()
         }
         other => panic!("{other:?}"),
@@ -254,7 +255,7 @@ all(X) :- transaction(( retract(account(X, _)), assertz(account(X, 1)) )), retra
 number_vars(X) :- ( var(X), ! ; nonvar(X) -> integer(X) ; atomic(X), compound(X), callable(X) ).
 ";
     match Node::launch(program, options).next_frame() {
-        FromEngine::Loaded { warnings, .. } => {
+        FromEngine::Loaded { program: Loaded { warnings, .. } } => {
             let text = |p: &Problem| format!("{}:{}: {}", p.line, p.column, p.text);
             let unknown: Vec<_> =
                 warnings.iter().map(text).filter(|text| text.contains("unknown")).collect();
@@ -293,7 +294,9 @@ user:term_expansion(make(X), m(X)).
 make(1).
 r :- m(1), nosuch.
 ";
-    let FromEngine::Loaded { warnings, .. } = Node::launch(program, options).next_frame() else {
+    let FromEngine::Loaded { program: Loaded { warnings, .. } } =
+        Node::launch(program, options).next_frame()
+    else {
         panic!()
     };
     let messages: Vec<_> = warnings.iter().map(|p| format!("{}:{}", p.line, p.text)).collect();
@@ -326,7 +329,9 @@ fn who_surely_has_no_clause_for_datagrams_that_are_events_says_so() {
     ] {
         let program = format!(":- use_module(library(synod)).\n{clauses}\n");
         let loaded = Node::launch(&program, Options::agent()).next_frame();
-        let FromEngine::Loaded { datagrams, .. } = loaded else { panic!("{loaded:?}") };
+        let FromEngine::Loaded { program: Loaded { datagrams, .. } } = loaded else {
+            panic!("{loaded:?}")
+        };
         assert_eq!(datagrams, may_handle, "{clauses}");
     }
 }
@@ -485,7 +490,7 @@ order(X) :- job(X, _, _).
 ";
     let mut options = Options::agent();
     options.facts = vec![term("job(7, a, b)")];
-    let FromEngine::Loaded { declared, mode, records, output, .. } =
+    let FromEngine::Loaded { program: Loaded { declared, mode, records, output, .. } } =
         Node::launch(program, options).next_frame()
     else {
         panic!()
@@ -522,7 +527,9 @@ fn a_module_that_does_not_declare_the_facts_that_it_uses_is_warned_of() {
         );
         let options = Options { files: vec![("kept.pl", module.into())], ..Options::side() };
         let mut node = Node::launch(program, options);
-        let FromEngine::Loaded { warnings, .. } = node.next_frame() else { panic!("not loaded") };
+        let FromEngine::Loaded { program: Loaded { warnings, .. } } = node.next_frame() else {
+            panic!("not loaded")
+        };
         if declaration == declared {
             assert_eq!(warnings, []);
             assert_eq!(node.query("put(1), has(X)").0, ["X = 1"]);

@@ -2,6 +2,7 @@
 
 use super::node::{Node, Options, error_of};
 use synod_prolog::frame::FromEngine;
+use synod_prolog::frame::Loaded;
 
 crate::tests! {
     a_program_keeps_each_name_however_it_has_it
@@ -35,7 +36,7 @@ fn head(name: &str, arity: usize, argument: &str) -> String {
 fn quiet(program: &str, options: Options) -> Node {
     let mut node = Node::launch(program, options);
     let frame = node.next_frame();
-    let is_quiet = matches!(&frame, FromEngine::Loaded { warnings, output, .. } if warnings.is_empty() && output.is_empty());
+    let is_quiet = matches!(&frame, FromEngine::Loaded { program: Loaded { warnings, output, .. } } if warnings.is_empty() && output.is_empty());
     assert!(is_quiet, "{frame:?} of {program}");
     node
 }

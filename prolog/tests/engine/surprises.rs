@@ -3,6 +3,7 @@
 use super::loading::warnings;
 use super::node::{Node, Options};
 use synod_prolog::frame::FromEngine;
+use synod_prolog::frame::Loaded;
 
 crate::tests! {
     where_a_string_is_told_from_a_list_there_is_a_warning
@@ -183,7 +184,9 @@ fn handlers_in_a_file_that_is_loaded_are_warned_of() {
         let other = format!("{first}\non(event(_, _, a)).\non(event(_, _, b)).\n");
         let options = Options { files: vec![("other.pl", other.into())], ..Options::agent() };
         let mut node = Node::launch(&program, options);
-        let FromEngine::Loaded { warnings, .. } = node.next_frame() else { panic!("not loaded") };
+        let FromEngine::Loaded { program: Loaded { warnings, .. } } = node.next_frame() else {
+            panic!("not loaded")
+        };
         let found = warnings.iter().map(|it| (it.line, it.text.contains("include(FILE)")));
         assert!(found.eq(is_warned.then_some((2, true))), "{directive} {first}: {warnings:?}");
     }

@@ -5,6 +5,7 @@
 use super::problems::Problems;
 use super::role;
 use crate::engine::run::RunState;
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Severity, Start};
 use std::collections::BTreeSet;
 use std::io::{Write, stdout};
@@ -39,7 +40,14 @@ impl CronWarnings {
             let last = text[..at].rsplit('\n').next().unwrap_or_default();
             let (file, column) = (file.to_owned(), last.chars().count() as u32 + 1);
             let severity = Severity::Warning;
-            problems.add(Problem { severity, file, line, column, text: warning });
+            problems.add(Problem {
+                severity,
+                kind: ProblemKind::Other,
+                file,
+                line,
+                column,
+                text: warning,
+            });
         }
     }
 

@@ -11,6 +11,7 @@ use crate::engine::link::Link;
 use crate::engine::output::Output;
 use crate::engine::run::{Phase, RunState};
 use crate::engine::{exit, sandbox};
+use crate::frame::ProblemKind;
 use crate::frame::{FromEngine, Problem, Role, Severity, Start};
 use crate::reading::{Reading, Rule, RuleError};
 use crate::terms::arguments::keys_of;
@@ -80,7 +81,14 @@ pub(super) fn start_program(host: &mut Host) -> Result<Reply, Ball> {
     if let Err(error) = sandbox::enter(&host.start, &host.watchdog) {
         let (file, text) =
             (host.start.program.clone(), format!("cannot set up the sandbox: {error}"));
-        host.problems.add(Problem { severity: Severity::Error, file, line: 0, column: 0, text });
+        host.problems.add(Problem {
+            severity: Severity::Error,
+            kind: ProblemKind::Other,
+            file,
+            line: 0,
+            column: 0,
+            text,
+        });
         report_not_loaded(host);
         exit::with(exit::SETUP);
     }

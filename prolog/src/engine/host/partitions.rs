@@ -3,6 +3,7 @@
 
 use super::problems::Problems;
 use super::program::Program;
+use crate::frame::ProblemKind;
 use crate::frame::{Effect, Problem, Severity, Start};
 use crate::invariant::{KEY_RULE, Source};
 use crate::terms::errors::Ball;
@@ -63,7 +64,14 @@ impl Partitions {
             }
         };
         let (file, line) = (start.program.clone(), line.map_or(1, |n| n as u32 + 1));
-        problems.add(Problem { severity: Severity::Error, file, line, column: 1, text: why });
+        problems.add(Problem {
+            severity: Severity::Error,
+            kind: ProblemKind::Other,
+            file,
+            line,
+            column: 1,
+            text: why,
+        });
         Default::default()
     }
 }

@@ -4,6 +4,7 @@
 //! problems when it ends.
 
 use super::problem_places::Texts;
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Severity};
 use crate::lint::places::Culprit;
 
@@ -64,7 +65,14 @@ impl Problems {
     ) {
         let place = self.texts.all().find_map(|(file, text)| Some((file.to_owned(), find(text)?)));
         let (file, (line, column)) = place.unwrap_or((program.to_owned(), (1, 1)));
-        self.add(Problem { severity: Severity::Error, file, line, column, text });
+        self.add(Problem {
+            severity: Severity::Error,
+            kind: ProblemKind::Other,
+            file,
+            line,
+            column,
+            text,
+        });
     }
 
     pub(super) fn has_errors(&self) -> bool {
@@ -104,7 +112,14 @@ mod tests {
     use super::*;
 
     fn problem(severity: Severity, file: &str, line: u32) -> Problem {
-        Problem { severity, file: file.into(), line, column: 1, text: String::new() }
+        Problem {
+            severity,
+            kind: ProblemKind::Other,
+            file: file.into(),
+            line,
+            column: 1,
+            text: String::new(),
+        }
     }
 
     #[test]

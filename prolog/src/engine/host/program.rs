@@ -5,6 +5,7 @@
 
 use super::{clock, handlers};
 use crate::engine::facts::Facts;
+use crate::frame::Loaded;
 use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, SourceFile, wants_details};
 use crate::reading::Reading;
 use crate::terms::arguments::{
@@ -186,29 +187,31 @@ impl Program {
         let schedules = self.schedules.iter().cloned();
         let schedules = schedules.filter_map(|it| Term::structure("schedule", it).encode().ok());
         FromEngine::Loaded {
-            declared: facts.replica.declarations(),
-            subjects: std::mem::take(&mut self.subjects),
-            invariants: facts.invariants.own.iter().map(|it| it.to_vec()).collect(),
-            partitions,
-            key_rule,
-            migrations: self.migrations.drain(..).map(|(_, encoded)| encoded).collect(),
-            read_as: reading.patterns().filter_map(|it| it.encode().ok()).collect(),
-            has_chars,
-            needs: self.needs.take(),
-            mode: if self.is_each { Mode::Each } else { Mode::One },
-            records: self.records,
-            letters: self.letters,
-            datagrams: self.datagrams,
-            datagram_forms: self.datagram_forms.clone(),
-            events: self.events.take(),
-            handlers: handlers::bounded(&std::mem::take(&mut self.handlers)),
-            schedules: schedules.collect(),
-            written: std::mem::take(&mut self.written),
-            outward: std::mem::take(&mut self.outward),
-            exports,
-            files,
-            warnings,
-            output,
+            program: Loaded {
+                declared: facts.replica.declarations(),
+                subjects: std::mem::take(&mut self.subjects),
+                invariants: facts.invariants.own.iter().map(|it| it.to_vec()).collect(),
+                partitions,
+                key_rule,
+                migrations: self.migrations.drain(..).map(|(_, encoded)| encoded).collect(),
+                read_as: reading.patterns().filter_map(|it| it.encode().ok()).collect(),
+                has_chars,
+                needs: self.needs.take(),
+                mode: if self.is_each { Mode::Each } else { Mode::One },
+                records: self.records,
+                letters: self.letters,
+                datagrams: self.datagrams,
+                datagram_forms: self.datagram_forms.clone(),
+                events: self.events.take(),
+                handlers: handlers::bounded(&std::mem::take(&mut self.handlers)),
+                schedules: schedules.collect(),
+                written: std::mem::take(&mut self.written),
+                outward: std::mem::take(&mut self.outward),
+                exports,
+                files,
+                warnings,
+                output,
+            },
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::problems::Problems;
 use crate::engine::invariants::Invariants;
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Severity, Start};
 use crate::invariant::relation;
 use crate::reading::Reading;
@@ -74,7 +75,14 @@ impl Invariants {
             let (line, column) = text.lines().zip(1..).find_map(place).unwrap_or((1, 1));
             let (file, of) = (start.program.clone(), relation::predicate(from));
             let text = format!("{of} cannot refer to {target}: {why}");
-            problems.add(Problem { severity: Severity::Error, file, line, column, text });
+            problems.add(Problem {
+                severity: Severity::Error,
+                kind: ProblemKind::Other,
+                file,
+                line,
+                column,
+                text,
+            });
         }
     }
 }

@@ -2,8 +2,10 @@
 
 use super::Adapter;
 use crate::declaration_text::explained;
+use crate::frame::ProblemKind;
 use crate::frame::{Problem, Role, Severity};
 use crate::lint::places::{Culprit, line_and_column};
+use crate::problem_kind::kind_of;
 use crate::scryer::problem_text::{is_syntax, message};
 use crate::scryer::source::syntax;
 use crate::scryer::{near, swi_hint};
@@ -55,7 +57,8 @@ impl Adapter {
             let origin = self.files.origins.get(&file).and_then(|origins| origins.of(line));
             let (file, line) = origin.unwrap_or((file, line));
             let severity = if is_error { Severity::Error } else { Severity::Warning };
-            let problem = Problem { severity, file, line, column, text };
+            let kind = kind_of(what, &text);
+            let problem = Problem { severity, kind, file, line, column, text };
             self.host.problems.add_about(problem, unknown.map(|it| it.1));
         }
     }
@@ -67,14 +70,28 @@ impl Adapter {
         let len = goal.trim_end_matches(['\n', '.']).len() as u64;
         let (line, column) = line_and_column(goal, offset.min(len) as usize);
         let (severity, file) = (Severity::Error, String::new());
-        self.host.problems.add(Problem { severity, file, line, column, text });
+        self.host.problems.add(Problem {
+            severity,
+            kind: ProblemKind::Other,
+            file,
+            line,
+            column,
+            text,
+        });
     }
 
     /// Adds an error whose place is unknown.
     pub(super) fn refused(&mut self, what: &Term) {
         let (severity, file) = (Severity::Error, self.host.start.program.clone());
         let text = message(what);
-        self.host.problems.add(Problem { severity, file, line: 0, column: 0, text });
+        self.host.problems.add(Problem {
+            severity,
+            kind: kind_of(what, &text),
+            file,
+            line: 0,
+            column: 0,
+            text,
+        });
     }
 
     /// Notes what the goal has thrown, and what may help.

@@ -4,6 +4,7 @@ use crate::node::{Node, Options, either, term};
 use synod_core::invariant::Definition;
 use synod_core::kb::{End, Fact, Indicator, Kb, Position};
 use synod_prolog::frame::FromEngine;
+use synod_prolog::frame::Loaded;
 use synod_prolog::invariant::{
     Checker, KeyRule, is_same_key_rule, legacy_invariant, legacy_key_rule,
 };
@@ -18,7 +19,7 @@ fn spelled(text: &str) -> Vec<u8> {
 fn reported(rest: &str) -> (Vec<Definition>, Vec<u8>) {
     let program = format!(":- use_module(library(synod)).\n{rest}\n");
     match Node::launch(&program, Options::side()).next_frame() {
-        FromEngine::Loaded { invariants, key_rule, .. } => {
+        FromEngine::Loaded { program: Loaded { invariants, key_rule, .. } } => {
             (invariants.iter().map(|it| Definition::of(it).unwrap()).collect(), key_rule)
         }
         other => panic!("{rest}: {other:?}"),

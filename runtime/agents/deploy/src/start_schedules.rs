@@ -10,6 +10,8 @@ use synod_api::ErrorBody;
 use synod_context::{AgentHandle, Context};
 use synod_core::agenda::{BY_START, Entry, ONCE, SCHEDULES, author_by, owner_in};
 use synod_core::command::{Draft, Op};
+use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::exchange::{self, Server, Stop};
 use synod_engines::ask;
 use synod_engines::in_flight::each_entry;
 use synod_engines::load::load_again;
@@ -104,7 +106,7 @@ async fn try_start(
     handle: &AgentHandle,
     loaded: &Loaded,
 ) -> Option<Vec<Entry>> {
-    let AgentHandle { space, definition, .. } = handle;
+    let definition = &handle.definition;
     // The node could not keep such a handler from reaching other systems.
     let options = &definition.options;
     if options.allow_net || !options.sandbox || !options.allow_write.is_empty() {
@@ -113,39 +115,62 @@ async fn try_start(
     let role = Role::Agent { name: definition.name.clone(), epoch: 0, first: false };
     let mut engine = load_again(context, handle, role, loaded).await.ok()?;
     let trial = async {
-        let mut triggers = vec![(2, Trigger::Start), (1, Trigger::Engine)];
-        loop {
-            match engine.receive().await.ok()? {
-                FromEngine::Next => {
-                    let ((batch, trigger), changes) = (triggers.pop()?, engine.changes().ok()?);
-                    let (items, watched, is_fixed, locates) =
-                        (vec![trigger], Vec::new(), true, false);
-                    let frame =
-                        ToEngine::Triggers { batch, changes, items, watched, is_fixed, locates };
-                    engine.send(&frame).await.ok()?;
-                }
-                FromEngine::Propose { run: Run::Batch { batch: 2, failed, .. }, draft, .. }
-                    if failed.is_empty() =>
-                {
-                    return Draft::read(&draft.into()).ok();
-                }
-                FromEngine::Effects { .. } | FromEngine::Renew { .. } => {}
-                frame @ (FromEngine::Pull { .. }
-                | FromEngine::Wants { .. }
-                | FromEngine::Ask {
-                    ask: Ask::About { .. } | Ask::ReadIndex | Ask::SubjectKeys { .. },
-                }) => {
-                    ask::answer(context, space, &definition.name, &mut engine, frame).await.ok()?
-                }
-                _ => return None,
-            }
+        let mut server = Trial { context, handle };
+        exchange::idle(&mut engine, &mut server).await?;
+        for (batch, trigger) in [(1, Trigger::Engine), (START_BATCH, Trigger::Start)] {
+            let (changes, items, watched) = (engine.changes()?, vec![trigger], Vec::new());
+            let frame = ToEngine::Triggers {
+                batch,
+                changes,
+                items,
+                watched,
+                is_fixed: true,
+                locates: false,
+            };
+            engine.send(&frame).await?;
+            exchange::idle(&mut engine, &mut server).await?;
         }
+        Ok(())
     };
-    let draft = timeout(TRIAL_TIMEOUT, trial).await.ok()??;
+    let ended: Result<(), Ending> = timeout(TRIAL_TIMEOUT, trial).await.ok()?;
+    let Err(Stop::Early(Some(draft))) = ended else { return None };
     let planned = draft.ops.iter().filter_map(|op| match op {
         Op::Note { note } => Entry::decode(note),
         _ => None,
     });
     let recurs = |it: &Entry| it.owner == SCHEDULES && it.rule.predicate() != Some((ONCE, 0));
     Some(planned.filter(recurs).collect())
+}
+
+/// The number of the batch with `on(start)`. That of `on(engine)` comes first.
+const START_BATCH: u64 = 2;
+
+/// A trial ends with what `on(start)` has written, or with nothing if it asks for more than facts.
+type Ending = Stop<Option<Draft>, EngineError>;
+
+struct Trial<'a> {
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+}
+
+impl Server<Engine> for Trial<'_> {
+    type Error = Ending;
+
+    async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), Ending> {
+        let AgentHandle { space, definition, .. } = self.handle;
+        match frame {
+            FromEngine::Propose {
+                run: Run::Batch { batch: START_BATCH, failed, .. },
+                draft,
+                ..
+            } if failed.is_empty() => Err(Stop::Early(Draft::read(&draft.into()).ok())),
+            FromEngine::Effects { .. } | FromEngine::Renew { .. } => Ok(()),
+            FromEngine::Pull { .. }
+            | FromEngine::Wants { .. }
+            | FromEngine::Ask {
+                ask: Ask::About { .. } | Ask::ReadIndex | Ask::SubjectKeys { .. },
+            } => Ok(ask::answer(self.context, space, &definition.name, engine, frame).await?),
+            _ => Err(Stop::Early(None)),
+        }
+    }
 }

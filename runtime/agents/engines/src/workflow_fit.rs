@@ -14,8 +14,9 @@ use synod_context::{AgentHandle, Context};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::exchange::{self, Server};
 use synod_programs::Loaded;
-use synod_prolog::frame::{End, FromEngine, GoalContext, GoalKind, GoalText, Member, ToEngine};
+use synod_prolog::frame::{End, FromEngine, GoalKind};
 use synod_prolog::workflow::MAIN;
 use synod_prolog::workflow::branch::{is_packed, unpack};
 use synod_prolog::workflow::calls::{Call, calls};
@@ -303,33 +304,33 @@ async fn origins(
         )
     });
     let call = Term::structure("workflow_origins", [Term::list(asked.collect()), Term::Var(0)]);
-    let term = Term::structure(":", [Term::atom("synod"), call]).encode().unwrap_or_default();
-    let member = Member {
-        id: 1,
-        goal: GoalText::Term { term },
-        kind: GoalKind::Call,
-        chunk: 2,
-        context: GoalContext::at(0),
-    };
-    engine.send(&ToEngine::alone(member)).await?;
-    loop {
-        match engine.receive().await? {
-            FromEngine::Answers { end: End::Error { text, .. }, .. } => return Ok(Err(text)),
-            FromEngine::Answers { answers, end: End::Running, .. } if answers.is_empty() => {}
-            FromEngine::Answers { answers, .. } => {
-                let answer = answers.first().and_then(|it| Term::decode(it.term.as_ref()?).ok());
-                // The answer is `answer(synod:Goal, Residuals)`.
-                let list = answer
-                    .and_then(|it| it.parts().next()?.parts().nth(1)?.parts().nth(1).cloned());
-                return Ok(list.ok_or_else(|| "its engine has not answered".to_owned()));
+    let mut server = Lookups { context, handle };
+    let (answers, end) = exchange::call(&mut engine, &mut server, call, GoalKind::Call, 0).await?;
+    if let End::Error { text, .. } = end {
+        return Ok(Err(text));
+    }
+    let answer = answers.first().and_then(|it| Term::decode(it.term.as_ref()?).ok());
+    // The answer is `answer(synod:Goal, Residuals)`.
+    let list = answer.and_then(|it| it.parts().next()?.parts().nth(1)?.parts().nth(1).cloned());
+    Ok(list.ok_or_else(|| "its engine has not answered".to_owned()))
+}
+
+/// Serves a goal of the library that only looks at the program.
+struct Lookups<'a> {
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+}
+
+impl Server<Engine> for Lookups<'_> {
+    type Error = EngineError;
+
+    async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), EngineError> {
+        let AgentHandle { space, definition, .. } = self.handle;
+        match frame {
+            FromEngine::Pull { .. } | FromEngine::Wants { .. } | FromEngine::Ask { .. } => {
+                ask::answer(self.context, space, &definition.name, engine, frame).await
             }
-            frame @ (FromEngine::Pull { .. }
-            | FromEngine::Wants { .. }
-            | FromEngine::Ask { .. }) => {
-                ask::answer(context, &handle.space, &handle.definition.name, &mut engine, frame)
-                    .await?;
-            }
-            _ => {}
+            _ => Ok(()),
         }
     }
 }

@@ -7,14 +7,16 @@ mod report;
 pub use load::Checked;
 pub use report::Report;
 
-use super::process::{EngineFailure, Process, plain_start};
 use super::scratch::{Files, PastGoalError};
-use super::{Answer, no_module, without};
+use super::{no_module, without};
+use crate::plain_start;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 use synod_api::{EngineKind, Problem};
+use synod_engine_client::blocking::{EngineFailure, Process};
+use synod_engine_client::exchange::{Loading, Stop};
 use synod_engine_client::goal::frames::problems;
 use synod_programs::choice::installation;
 use synod_programs::modules::write_files;
@@ -59,27 +61,23 @@ pub fn module(
     };
     let spawned = null.and_then(|null| template.spawn_for(&start, null.into()));
     let mut engine = Process::start(spawned, start, Some(READ_TIMEOUT))?;
-    loop {
-        match engine.receive()? {
-            FromEngine::NotLoaded { problems: found, .. } => {
-                let mut found = problems(found);
-                for problem in &mut found {
-                    problem.file = match Path::new(&problem.file) == program.as_path() {
-                        true => name.to_owned(),
-                        false => without(&problem.file, &[modules.as_path(), files.path()]),
-                    };
-                }
-                return Ok(found);
-            }
-            // The engine has read everything, and would load the program next.
-            FromEngine::Wants { .. } | FromEngine::Pull { .. } | FromEngine::Loaded { .. } => {
-                return Ok(Vec::new());
-            }
-            frame => {
-                if let Answer::Frame(answer) = super::answer(frame, 0, other) {
-                    engine.send(&answer)?;
-                }
-            }
+    let ended = engine.load(|engine, frame| match frame {
+        // The engine has read everything, and would load the program next.
+        FromEngine::Wants { .. } | FromEngine::Pull { .. } => {
+            Err(Stop::<(), EngineFailure>::Early(()))
         }
+        frame => Ok(super::answer(engine, frame, 0, other).map(drop)?),
+    });
+    let mut found = match ended {
+        Ok(Loading::Failed { problems: found, .. }) => problems(found),
+        Ok(Loading::Loaded(_) | Loading::Halted { .. }) | Err(Stop::Early(())) => Vec::new(),
+        Err(Stop::Failed(why)) => return Err(why.into()),
+    };
+    for problem in &mut found {
+        problem.file = match Path::new(&problem.file) == program.as_path() {
+            true => name.to_owned(),
+            false => without(&problem.file, &[modules.as_path(), files.path()]),
+        };
     }
+    Ok(found)
 }

@@ -5,35 +5,29 @@
 //! calls block, so an asynchronous caller makes them on a thread of their own.
 
 pub mod check;
-mod process;
 pub mod replay;
 pub mod scratch;
 
 use std::path::Path;
 use synod_core::subject::KeyRing;
+use synod_engine_client::blocking::{EngineFailure, Process};
 use synod_engine_client::goal::frames::{past_error, reply};
 use synod_engine_client::goal::open_call::no_answers;
 use synod_http::Failure;
 use synod_programs::errors::{existence_error, no_outside};
 use synod_prolog::frame::{Ask, CallResult, Called, Changes, FromEngine, Outcome, ToEngine};
+use synod_prolog::frame::{Limits, Role, Sandbox, Start, VERSION};
 use synod_term::Term;
 
-/// The answer to a frame of an engine.
-#[allow(clippy::large_enum_variant, reason = "frames are handled one at a time")]
-pub(crate) enum Answer {
-    Frame(ToEngine),
-    NotNeeded,
-    /// The caller has to handle the frame.
-    Unhandled(FromEngine),
-}
-
-/// Answers a frame for a space that stays at `index`. `module` returns the path of a module, or an error.
+/// Answers a frame for a space that stays at `index`. `module` returns the path of a module, or an error. Returns a frame that
+/// is no request.
 pub(crate) fn answer(
+    engine: &mut Process,
     frame: FromEngine,
     index: u64,
     module: impl FnOnce(&str) -> Result<Term, Term>,
-) -> Answer {
-    Answer::Frame(match frame {
+) -> Result<Option<FromEngine>, EngineFailure> {
+    let answer = match frame {
         FromEngine::Ask { ask } => {
             let result = match ask {
                 Ask::ReadIndex => Ok(Term::integer(index)),
@@ -76,10 +70,11 @@ pub(crate) fn answer(
         FromEngine::CallMore { call } => no_answers(call, None),
         // Effects outside the engine are ignored.
         FromEngine::CallClose { .. } | FromEngine::Wants { .. } | FromEngine::Effects { .. } => {
-            return Answer::NotNeeded;
+            return Ok(None);
         }
-        other => return Answer::Unhandled(other),
-    })
+        other => return Ok(Some(other)),
+    };
+    engine.send(&answer).map(|()| None)
 }
 
 /// Returns the error for a module that does not exist.
@@ -106,5 +101,28 @@ fn no_changes(to: u64) -> Changes {
         level: synod_core::level::Level::SUPPORTED.0,
         base: None,
         sequence: Vec::new(),
+    }
+}
+
+/// Returns the first frame for an engine without facts, limits or rights. `name` is that of its node and its space.
+fn plain_start(role: Role, name: &str, program: &Path, modules: &Path) -> Start {
+    Start {
+        version: VERSION,
+        role,
+        node: name.to_owned(),
+        space: name.to_owned(),
+        program: program.to_string_lossy().into_owned(),
+        files: Vec::new(),
+        modules: modules.to_string_lossy().into_owned(),
+        base: None,
+        at: 0,
+        limits: Limits { time_ms: 0, memory_bytes: 0, inferences: 0 },
+        sandbox: Sandbox { on: true, read: Vec::new(), write: Vec::new(), net: false },
+        copy_after: 0,
+        evaluates: true,
+        letters: false,
+        alias: None,
+        subjects: None,
+        swi: None,
     }
 }

@@ -1,8 +1,8 @@
 //! Solves goals on a past state. An engine answers them with a program that declares all predicates of the state.
 //! Nothing can be written.
 
-use super::process::{EngineFailure, Process, plain_start};
-use super::{Answer, no_module};
+use super::no_module;
+use crate::plain_start;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -16,7 +16,9 @@ use synod_core::kb::{Indicator, ORDERED};
 use synod_core::log::Position;
 use synod_core::snapshot::{Meta, SnapshotError, Writer};
 use synod_core::subject::{Declared, KeyId, Subjects};
+use synod_engine_client::blocking::{EngineFailure, Process};
 use synod_engine_client::engine::sealed::sealed_facts;
+use synod_engine_client::exchange::{Chunk, Loading, Stop};
 use synod_engine_client::goal::frames::{answer_of, problems, reply};
 use synod_programs::choice::installation;
 use synod_programs::marks::is_mark_of_work;
@@ -133,21 +135,27 @@ impl PastEngine {
             subjects: Some(sealed_facts(&declared, 0)),
             ..plain_start(role, NAME, &program, &files.0.join("modules"))
         };
-        let (engine, events) = (Process::start(spawned, start, None)?, VecDeque::new());
-        let mut scratch =
-            Self { engine, index, limits, answered: 0, events, subjects, _files: files };
-        loop {
-            match scratch.engine.receive()? {
-                FromEngine::Loaded { .. } => return Ok(scratch),
-                FromEngine::NotLoaded { problems: found, .. } => {
-                    let problems = problems(found);
-                    let first = problems.first().map_or("no reason was given", |first| &first.text);
-                    let text = format!("the facts cannot be declared in one program: {first}");
-                    return Err(PastGoalError::Told(error(Code::Program, text)));
+        let mut engine = Process::start(spawned, start, None)?;
+        let found =
+            match engine.load(|engine, frame| answer(engine, frame, index, subjects.as_deref()))? {
+                Loading::Loaded(_) => {
+                    let events = VecDeque::new();
+                    return Ok(Self {
+                        engine,
+                        index,
+                        limits,
+                        answered: 0,
+                        events,
+                        subjects,
+                        _files: files,
+                    });
                 }
-                frame => scratch.answer(frame)?,
-            }
-        }
+                Loading::Failed { problems: found, .. }
+                | Loading::Halted { warnings: found, .. } => problems(found),
+            };
+        let first = found.first().map_or("no reason was given", |first| &first.text);
+        let text = format!("the facts cannot be declared in one program: {first}");
+        Err(PastGoalError::Told(error(Code::Program, text)))
     }
 
     /// Starts a goal.
@@ -165,22 +173,19 @@ impl PastEngine {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            match self.engine.receive()? {
-                FromEngine::Answers { answers, end, output, .. } => {
-                    self.add_answers(answers, end, output)?
-                }
-                FromEngine::Halted { status, .. } => return Ok(GoalEvent::Error(halted(status))),
-                frame => self.answer(frame)?,
+            let chunk = self.engine.chunk(|engine, frame| match frame {
+                FromEngine::Halted { status, .. } => Err(Stop::<i64, EngineFailure>::Early(status)),
+                frame => Ok(answer(engine, frame, self.index, self.subjects.as_deref())?),
+            });
+            match chunk {
+                Ok(chunk) => self.add_answers(chunk)?,
+                Err(Stop::Early(status)) => return Ok(GoalEvent::Error(halted(status))),
+                Err(Stop::Failed(why)) => return Err(why.into()),
             }
         }
     }
 
-    fn add_answers(
-        &mut self,
-        answers: Vec<frame::Answer>,
-        end: End,
-        output: Vec<u8>,
-    ) -> Result<(), EngineFailure> {
+    fn add_answers(&mut self, Chunk { answers, end, output }: Chunk) -> Result<(), EngineFailure> {
         if !output.is_empty() {
             let text = String::from_utf8_lossy(&output).into_owned();
             self.events.push_back(GoalEvent::Output { text });
@@ -223,21 +228,21 @@ impl PastEngine {
         self.events.push_back(event);
         Ok(())
     }
+}
 
-    /// Answers a frame as a node would whose space does not change.
-    fn answer(&mut self, frame: FromEngine) -> Result<(), EngineFailure> {
-        match frame {
-            FromEngine::Ask { ask: Ask::SubjectKeys { ids } } if self.subjects.is_some() => {
-                let subjects = self.subjects.iter();
-                let keys =
-                    subjects.map(|of| of.keys.only(ids.iter().copied().map(KeyId)).to_text());
-                self.engine.send(&reply(Ok(Term::string(keys.collect::<String>()))))
-            }
-            frame => match super::answer(frame, self.index, no_module) {
-                Answer::Frame(answer) => self.engine.send(&answer),
-                Answer::NotNeeded | Answer::Unhandled(_) => Ok(()),
-            },
+/// Answers a frame as a node would whose space stays at `index`.
+fn answer(
+    engine: &mut Process,
+    frame: FromEngine,
+    index: u64,
+    subjects: Option<&Subjects>,
+) -> Result<(), EngineFailure> {
+    match (frame, subjects) {
+        (FromEngine::Ask { ask: Ask::SubjectKeys { ids } }, Some(subjects)) => {
+            let keys = subjects.keys.only(ids.into_iter().map(KeyId)).to_text();
+            engine.send(&reply(Ok(Term::string(keys))))
         }
+        (frame, _) => super::answer(engine, frame, index, no_module).map(drop),
     }
 }
 

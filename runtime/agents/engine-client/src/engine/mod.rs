@@ -5,6 +5,7 @@ pub mod outside_lock;
 pub mod sealed;
 pub mod side_engines;
 
+use crate::exchange::Link;
 use crate::goal::open_call::OpenCall;
 use crate::goal::{Goal, GoalContext, Reports};
 use crate::log::AgentLog;
@@ -443,6 +444,18 @@ impl Engine {
             return EngineError::Damaged;
         }
         EngineError::Dead(death)
+    }
+}
+
+impl Link for Engine {
+    type Error = EngineError;
+
+    fn send(&mut self, frame: &ToEngine) -> impl Future<Output = Result<(), EngineError>> {
+        Self::send(self, frame)
+    }
+
+    fn receive(&mut self) -> impl Future<Output = Result<FromEngine, EngineError>> {
+        Self::receive(self)
     }
 }
 

@@ -6,44 +6,37 @@ mod fit;
 pub mod fitness;
 pub mod left_behind;
 mod regroup;
+mod reported;
 mod source;
 
 use crate::ask;
 use crate::reading::{self, Scope};
+use reported::{Started, loaded};
 pub use source::hash_of;
 pub use source::next_hash;
 use source::{deployed, first_changed, saved_hash};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_agent_core::agenda::in_flight::Head;
 use synod_api::hex::hex;
-use synod_api::{AgentOptions, Code, Letters, Problem, error};
+use synod_api::{AgentOptions, Code, Letters, error};
 use synod_bulk::subjects;
 use synod_bulk::subjects::subjects_of;
-use synod_context::agent::webhooks::secrets_of;
 use synod_context::{AgentHandle, Context};
-use synod_core::command::{Declaration, Layout, Mode, partition_name};
-use synod_core::kb::Indicator;
-use synod_core::migration::Migration;
+use synod_core::command::{Mode, partition_name};
 use synod_engine_client::engine::sealed::sealed_of;
 use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::exchange::{self, Loading, Server};
 use synod_engine_client::goal::frames::problems;
 use synod_programs::alias::alias;
-use synod_programs::choice::{engine_in, installation_for, overruled};
-use synod_programs::columns::Columns;
+use synod_programs::choice::{engine_in, installation_for};
 use synod_programs::definition::{COPY_AFTER, Definition};
 use synod_programs::deployment::give_up;
-use synod_programs::dialects::{check_datagram_forms, has_dialects, key_rule_of};
 use synod_programs::errors::resource_error;
-use synod_programs::marks::native;
-use synod_programs::needs::Needs;
 use synod_programs::shapes;
-use synod_programs::{LoadError, Loaded, warning, with_printed};
+use synod_programs::{LoadError, Loaded, with_printed};
 use synod_prolog::frame::{self, FromEngine, Limits, Outcome, Role, Sandbox, SourceFile, Start};
-use synod_prolog::reading::Reading;
 use synod_space::Space;
-use synod_term::Term;
 use tokio::time::{sleep, timeout};
 
 /// How long loading may take beyond the program's own time limit.
@@ -343,130 +336,24 @@ async fn load_once(
     (engine.begins_at, engine.program) = (begins_at, program);
     let limit = Duration::from_millis(definition.options.max_time_ms) + LOAD_TIMEOUT;
     let exchange = async {
-        let mut printed = Vec::new();
-        loop {
-            match engine.receive().await? {
-                FromEngine::Loaded {
-                    declared,
-                    invariants,
-                    partitions,
-                    key_rule,
-                    migrations,
-                    read_as,
-                    has_chars,
-                    needs,
-                    mode,
-                    records,
-                    letters,
-                    datagrams,
-                    datagram_forms,
-                    subjects,
-                    events,
-                    mut handlers,
-                    mut schedules,
-                    written,
-                    outward,
-                    exports,
-                    files,
-                    warnings,
-                    output,
-                } => {
-                    handle.log.output(&output);
-                    let needs = match Needs::of(needs.as_deref(), options) {
-                        Ok(needs) => needs.with_secrets(secrets_of(&exports)),
-                        Err(why) => {
-                            let problem = warning(&definition.program.display().to_string(), why);
-                            let problem = Problem { severity: "error".to_owned(), ..problem };
-                            return Ok(Err(LoadError::Program(vec![problem])));
-                        }
-                    };
-                    if let Err(why) = check_datagram_forms(space, &datagram_forms).await {
-                        return Ok(Err(LoadError::Invariants(why.into())));
-                    }
-                    let declared = declared.into_iter().map(declaration).collect();
-                    let (mode, mut warnings) = (mode_of(mode), problems(warnings));
-                    warnings.extend(overruled(kind, options, &definition.program));
-                    // A rebuild has to stop at one place, and a toplevel is for goals.
-                    let layout = match options.rebuild.is_some() || options.toplevel {
-                        true => Layout::default(),
-                        false => {
-                            match key_rule_of(space, &definition.name, program, key_rule).await {
-                                Ok(rule) => Layout { count: partitions, rule, ..Layout::default() },
-                                Err(why) => return Ok(Err(LoadError::Invariants(why.into()))),
-                            }
-                        }
-                    };
-                    if !definition.has_shapes() {
-                        (handlers, schedules) = Default::default();
-                    }
-                    let lacks_dialects = !invariants.is_empty() && !has_dialects(space).await;
-                    let columns = Columns::of(definition, &invariants, is_deployed);
-                    let mut migrations: Vec<_> =
-                        migrations.iter().filter_map(|it| Migration::of(it)).collect();
-                    if options.rebuild.is_some() {
-                        let (columns, own) = (columns.clone(), migrations.clone());
-                        let look = space.read_state(move |it| columns.history(it.kb(), &own));
-                        migrations = look.await.unwrap_or(migrations);
-                    }
-                    let patterns = read_as.iter().filter_map(|it| Term::decode(it).ok());
-                    return Ok(Ok(Loaded {
-                        layout,
-                        declared,
-                        invariants: invariants.into(),
-                        lacks_dialects,
-                        migrations,
-                        columns,
-                        needs,
-                        mode,
-                        records,
-                        letters,
-                        datagrams,
-                        datagram_forms,
-                        subjects,
-                        events,
-                        handlers: handlers.iter().filter_map(|it| Head::read(it)).collect(),
-                        schedules: schedules.into(),
-                        written,
-                        outward,
-                        exports,
-                        program,
-                        files: files.into(),
-                        has_spellings,
-                        reading: Reading::new(native(kind, has_chars), patterns),
-                        imports: engine.imports.clone(),
-                        modules: engine.modules().clone(),
-                        warnings,
-                    }));
-                }
-                FromEngine::NotLoaded { problems: found, output } => {
-                    handle.log.output(&output);
-                    handle.log.end_line();
-                    let found = with_printed(problems(found), &definition.program, &output);
-                    return Ok(Err(LoadError::Program(found)));
-                }
-                FromEngine::Propose { proposal, .. } => {
-                    let why = "a program cannot write facts while it loads: use on(start)";
-                    let outcome = Outcome::Refused { error: resource_error(why) };
-                    engine.send_outcome(proposal, outcome).await?;
-                }
-                FromEngine::Effects { effects, .. } => {
-                    if let Some(frame::Effect::Output { bytes }) = effects.last() {
-                        printed.clone_from(bytes);
-                    }
-                    handle.log_output(effects);
-                }
-                FromEngine::Halted { status: 0, warnings } => {
-                    return Ok(Err(LoadError::Halted(problems(warnings))));
-                }
-                FromEngine::Halted { status, warnings } => {
-                    let found = with_printed(problems(warnings), &definition.program, &printed);
-                    return Ok(Err(LoadError::HaltedWith(status, found)));
-                }
-                frame => {
-                    ask::answer(context, space, &definition.name, &mut engine, frame).await?;
-                }
+        let mut server = Directives { context, handle, printed: Vec::new() };
+        let failed =
+            |found, output: &[u8]| with_printed(problems(found), &definition.program, output);
+        Ok(match exchange::load(&mut engine, &mut server).await? {
+            Loading::Loaded(reported) => {
+                let how = Started { options, is_deployed, has_spellings };
+                loaded(handle, &engine, how, *reported).await
             }
-        }
+            Loading::Failed { problems: found, output } => {
+                handle.log.output(&output);
+                handle.log.end_line();
+                Err(LoadError::Program(failed(found, &output)))
+            }
+            Loading::Halted { status: 0, warnings } => Err(LoadError::Halted(problems(warnings))),
+            Loading::Halted { status, warnings } => {
+                Err(LoadError::HaltedWith(status, failed(warnings, &server.printed)))
+            }
+        })
     };
     match timeout(limit, exchange).await {
         Err(_) => Err(LoadFailure::Other(LoadError::TooSlow(limit))),
@@ -479,6 +366,36 @@ async fn load_once(
         }
         Ok(Ok(Err(e))) => Err(LoadFailure::Other(e)),
         Ok(Ok(Ok(loaded))) => Ok((engine, loaded)),
+    }
+}
+
+/// Serves the directives of a program while it loads.
+struct Directives<'a> {
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+    /// What they have printed last.
+    printed: Vec<u8>,
+}
+
+impl Server<Engine> for Directives<'_> {
+    type Error = EngineError;
+
+    async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), EngineError> {
+        let AgentHandle { space, definition, .. } = self.handle;
+        match frame {
+            FromEngine::Propose { proposal, .. } => {
+                let why = "a program cannot write facts while it loads: use on(start)";
+                engine.send_outcome(proposal, Outcome::Refused { error: resource_error(why) }).await
+            }
+            FromEngine::Effects { effects, .. } => {
+                if let Some(frame::Effect::Output { bytes }) = effects.last() {
+                    self.printed.clone_from(bytes);
+                }
+                self.handle.log_output(effects);
+                Ok(())
+            }
+            frame => ask::answer(self.context, space, &definition.name, engine, frame).await,
+        }
     }
 }
 
@@ -495,18 +412,6 @@ impl From<LoadFailure> for LoadError {
             }
             LoadFailure::Other(e) => e,
         }
-    }
-}
-
-fn declaration(declared: frame::Declaration) -> Declaration {
-    let predicate = Indicator::new(&declared.name, declared.arity);
-    Declaration { predicate, keys: declared.keys }
-}
-
-fn mode_of(mode: frame::Mode) -> Mode {
-    match mode {
-        frame::Mode::One => Mode::One,
-        frame::Mode::Each => Mode::Each,
     }
 }
 

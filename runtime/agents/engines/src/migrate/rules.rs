@@ -10,13 +10,12 @@ use synod_context::{AgentHandle, Context};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::exchange::{self, Server};
 use synod_engine_client::goal::frames::reply;
 use synod_json::Relation;
 use synod_programs::Loaded;
 use synod_programs::schema;
-use synod_prolog::frame::{
-    Ask, Effect, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Role, ToEngine,
-};
+use synod_prolog::frame::{Ask, Effect, End, FromEngine, GoalKind, Role};
 use synod_term::Term;
 
 /// By how much a batch shrinks that does not succeed. That finds the fact at fault, or a size within the engine's limits.
@@ -167,70 +166,28 @@ impl<'a> Rules<'a> {
         step: &Migration,
         batch: &[Item],
     ) -> Result<Result<Vec<Term>, Fault>, EngineError> {
-        let AgentHandle { space, definition, .. } = self.handle;
         let call = Term::structure(
             "migrate_batch",
             [&step.module, &step.name].map(|it| Term::atom(&**it)),
         );
-        let term = Term::structure(":", [Term::atom("synod"), call]).encode().unwrap_or_default();
-        let (goal, kind, at_least) =
-            (GoalText::Term { term }, GoalKind::Live, space.feed().applied());
-        engine
-            .send(&ToEngine::alone(Member {
-                id: 1,
-                goal,
-                kind,
-                chunk: 2,
-                context: GoalContext::at(at_least),
-            }))
-            .await?;
-        let (mut all, mut is_reusable) = (Vec::new(), true);
-        let is_told = |it: &Effect| matches!(it, Effect::Output { .. } | Effect::Log { .. });
-        let end = loop {
-            let frame = engine.receive().await?;
-            if let FromEngine::Ask { ask: Ask::About { what } } = &frame {
-                match Term::decode_spelled(what) {
-                    Ok(Term::Atom(name)) if &*name == "old_facts" => {
-                        let columns = self.columns_of(&step.from).await;
-                        let facts = batch.iter().map(|it| {
-                            let mut fact = it.fact.clone();
-                            columns.iter().for_each(|it| it.record.spell(&mut fact));
-                            Term::structure("f", [fact])
-                        });
-                        engine.send(&reply(Ok(Term::List(facts.collect())))).await?;
-                        continue;
-                    }
-                    Ok(Term::Compound(name, mut args)) if &*name == "new_facts" => {
-                        if let Some(Term::List(found)) = args.pop() {
-                            all = found;
-                        }
-                        engine.send(&reply(Ok(Term::EMPTY))).await?;
-                        continue;
-                    }
-                    _ => {}
-                }
-            }
-            match frame {
-                FromEngine::Answers { end: End::Running, .. } => {}
-                FromEngine::Answers { end, .. } => break end,
-                FromEngine::Reads { reads, .. } => {
-                    self.read.extend(reads.iter().map(|it| Indicator::new(&it.name, it.arity)));
-                }
-                FromEngine::Renew { .. } => is_reusable = false,
-                FromEngine::Effects { effects, .. } if effects.iter().all(is_told) => {}
-                FromEngine::Pull { .. }
-                | FromEngine::Wants { .. }
-                | FromEngine::Ask {
-                    ask:
-                        Ask::About { .. } | Ask::ReadIndex | Ask::AsOf { .. } | Ask::SubjectKeys { .. },
-                } => {
-                    ask::answer(self.context, space, &definition.name, &mut engine, frame).await?;
-                }
-                _ => {
-                    return Ok(Err(Fault::plain("tries to write, send or call others")));
-                }
-            }
+        let at_least = self.handle.space.feed().applied();
+        let columns = self.columns_of(&step.from).await;
+        let mut server = Conversion {
+            context: self.context,
+            handle: self.handle,
+            old: batch,
+            columns,
+            new: Vec::new(),
+            read: &mut self.read,
+            is_reusable: true,
         };
+        let end =
+            match exchange::call(&mut engine, &mut server, call, GoalKind::Live, at_least).await {
+                Ok((_, end)) => end,
+                Err(exchange::Stop::Early(fault)) => return Ok(Err(fault)),
+                Err(exchange::Stop::Failed(why)) => return Err(why),
+            };
+        let Conversion { new: all, is_reusable, .. } = server;
         let result = match end {
             End::Done | End::False if all.len() == batch.len() => Ok(all),
             End::Done | End::False => Err(Fault::plain("exceeds the limits of a term")),
@@ -268,6 +225,66 @@ impl<'a> Rules<'a> {
             step.name
         );
         error(Code::Refused, text)
+    }
+}
+
+/// Serves the rule of a migration: hands it a batch of facts, takes its solutions, and lets it do nothing but read.
+struct Conversion<'a> {
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+    old: &'a [Item],
+    columns: Option<Relation>,
+    /// The list of solutions for each old fact.
+    new: Vec<Term>,
+    read: &'a mut BTreeSet<Indicator>,
+    is_reusable: bool,
+}
+
+impl Server<Engine> for Conversion<'_> {
+    type Error = exchange::Stop<Fault, EngineError>;
+
+    async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), Self::Error> {
+        if let FromEngine::Ask { ask: Ask::About { what } } = &frame {
+            match Term::decode_spelled(what) {
+                Ok(Term::Atom(name)) if &*name == "old_facts" => {
+                    let facts = self.old.iter().map(|it| {
+                        let mut fact = it.fact.clone();
+                        self.columns.iter().for_each(|it| it.record.spell(&mut fact));
+                        Term::structure("f", [fact])
+                    });
+                    return Ok(engine.send(&reply(Ok(Term::List(facts.collect())))).await?);
+                }
+                Ok(Term::Compound(name, mut args)) if &*name == "new_facts" => {
+                    if let Some(Term::List(found)) = args.pop() {
+                        self.new = found;
+                    }
+                    return Ok(engine.send(&reply(Ok(Term::EMPTY))).await?);
+                }
+                _ => {}
+            }
+        }
+        let is_told = |it: &Effect| matches!(it, Effect::Output { .. } | Effect::Log { .. });
+        match frame {
+            FromEngine::Reads { reads, .. } => {
+                self.read.extend(reads.iter().map(|it| Indicator::new(&it.name, it.arity)));
+            }
+            FromEngine::Renew { .. } => self.is_reusable = false,
+            FromEngine::Effects { effects, .. } if effects.iter().all(is_told) => {}
+            FromEngine::Pull { .. }
+            | FromEngine::Wants { .. }
+            | FromEngine::Ask {
+                ask: Ask::About { .. } | Ask::ReadIndex | Ask::AsOf { .. } | Ask::SubjectKeys { .. },
+            } => {
+                let AgentHandle { space, definition, .. } = self.handle;
+                ask::answer(self.context, space, &definition.name, engine, frame).await?;
+            }
+            _ => {
+                return Err(exchange::Stop::Early(Fault::plain(
+                    "tries to write, send or call others",
+                )));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,21 +1,24 @@
 //! Loads a program for a check: in the sandbox, without facts, and without any handler.
 
-use crate::process::{EngineFailure, Process, plain_start};
+use crate::plain_start;
 use crate::scratch::{Files, PastGoalError};
-use crate::{Answer, answer, no_module};
+use crate::{answer, no_module};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
-use synod_api::{AgentOptions, Problem};
+use synod_api::AgentOptions;
 use synod_core::kb::ORDERED;
-use synod_engine_client::goal::frames::{problems, reply};
+use synod_engine_client::blocking::{EngineFailure, Process};
+use synod_engine_client::exchange::Loading;
+use synod_engine_client::goal::frames::reply;
 use synod_json::Signature;
 use synod_programs::choice::{engine_of, installation};
 use synod_programs::modules::write_files;
 use synod_programs::needs::Needs;
-use synod_programs::{program_text, sources, warning};
+use synod_programs::{program_text, sources};
 use synod_prolog::frame::{Ask, Declaration, Export, FromEngine, Limits, Role, SourceFile};
+use synod_prolog::frame::{Loaded, Problem, ProblemKind, Severity};
 use synod_prolog::invariant::relation;
 use synod_prolog::lint::{Declared, Exported, variants};
 use synod_term::Term;
@@ -104,62 +107,49 @@ impl Checked<'_> {
     ) -> Result<Load, PastGoalError> {
         let modules = Files::create()?;
         let (mut engine, mut load) = (self.start(texts, modules.path())?, Load::default());
-        loop {
-            match engine.receive()? {
-                FromEngine::Loaded {
-                    declared,
-                    invariants,
-                    exports,
-                    handlers,
-                    needs,
-                    files,
-                    warnings,
-                    ..
-                } => {
-                    load.problems = problems(warnings);
-                    if let Err(why) = Needs::of(needs.as_deref(), self.options) {
-                        let problem = warning(&self.program.display().to_string(), why);
-                        load.problems.push(Problem { severity: "error".to_owned(), ..problem });
-                    }
-                    let read =
-                        files.into_iter().map(|it| (it.path, synod_prolog::source_text(&it.bytes)));
-                    load.files = read.chain(texts.iter().cloned()).collect();
-                    load.files.sort_by_key(|(path, _)| Path::new(path) != self.program);
-                    load.declared = Some(Declared {
-                        ordered: declared.iter().flat_map(ordered_keys).collect(),
-                        replicated: declared.into_iter().map(|it| (it.name, it.arity)).collect(),
-                        relations: relation::among(&invariants),
-                        exports: exports.iter().filter_map(typed).collect(),
-                        handlers,
-                        is_partial: load.unknown.iter().any(|it| it.starts_with("net(")),
-                    });
-                    return Ok(Load { exports, ..load });
-                }
-                FromEngine::NotLoaded { problems: found, .. } => {
-                    return Ok(Load { problems: problems(found), ..load });
-                }
-                FromEngine::Halted { warnings, .. } => {
-                    return Ok(Load { problems: problems(warnings), is_script: true, ..load });
-                }
-                FromEngine::Ask { ask: Ask::Imports { agent } } => {
-                    let exports = exports_of(&agent);
-                    load.unknown.extend(exports.is_none().then(|| format!("remote({agent})")));
-                    engine.send(&reply(Ok(exports.unwrap_or(Term::EMPTY))))?;
-                }
-                frame => {
-                    load.is_script |= matches!(
-                        frame,
-                        FromEngine::Call { .. }
-                            | FromEngine::CallAll { .. }
-                            | FromEngine::Http { .. }
-                    );
-                    let module = |name: &str| self.module(name, modules.path(), &mut load.unknown);
-                    if let Answer::Frame(answer) = answer(frame, 0, module) {
-                        engine.send(&answer)?;
-                    }
-                }
+        let ended = engine.load(|engine, frame| {
+            if let FromEngine::Ask { ask: Ask::Imports { agent } } = &frame {
+                let exports = exports_of(agent);
+                load.unknown.extend(exports.is_none().then(|| format!("remote({agent})")));
+                return engine.send(&reply(Ok(exports.unwrap_or(Term::EMPTY))));
             }
+            load.is_script |= matches!(
+                frame,
+                FromEngine::Call { .. } | FromEngine::CallAll { .. } | FromEngine::Http { .. }
+            );
+            let module = |name: &str| self.module(name, modules.path(), &mut load.unknown);
+            answer(engine, frame, 0, module).map(drop)
+        });
+        let Loaded { declared, invariants, exports, handlers, needs, files, warnings, .. } =
+            match ended? {
+                Loading::Loaded(program) => *program,
+                Loading::Failed { problems, .. } => return Ok(Load { problems, ..load }),
+                Loading::Halted { warnings, .. } => {
+                    return Ok(Load { problems: warnings, is_script: true, ..load });
+                }
+            };
+        load.problems = warnings;
+        if let Err(why) = Needs::of(needs.as_deref(), self.options) {
+            load.problems.push(self.problem(Severity::Error, why));
         }
+        let read = files.into_iter().map(|it| (it.path, synod_prolog::source_text(&it.bytes)));
+        load.files = read.chain(texts.iter().cloned()).collect();
+        load.files.sort_by_key(|(path, _)| Path::new(path) != self.program);
+        load.declared = Some(Declared {
+            ordered: declared.iter().flat_map(ordered_keys).collect(),
+            replicated: declared.into_iter().map(|it| (it.name, it.arity)).collect(),
+            relations: relation::among(&invariants),
+            exports: exports.iter().filter_map(typed).collect(),
+            handlers,
+            is_partial: load.unknown.iter().any(|it| it.starts_with("net(")),
+        });
+        Ok(Load { exports, ..load })
+    }
+
+    /// Returns a problem of the whole program.
+    pub(super) fn problem(&self, severity: Severity, text: String) -> Problem {
+        let (file, kind) = (self.program.display().to_string(), ProblemKind::Other);
+        Problem { severity, kind, file, line: 0, column: 0, text }
     }
 
     /// Returns the path of a module beside the program, or else that of a stand-in.

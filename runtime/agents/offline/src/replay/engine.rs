@@ -3,10 +3,9 @@
 use super::modules::Modules;
 use super::run::{Line, NewRun};
 use crate as offline;
-use crate::Answer;
-use crate::process::{EngineFailure, Process, plain_start};
+use crate::plain_start;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
@@ -18,6 +17,8 @@ use synod_core::invariant::STORED;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::subject::Subjects;
 use synod_core::transaction::Draft;
+use synod_engine_client::blocking::{EngineFailure, Process};
+use synod_engine_client::exchange::{Loading, Stop};
 use synod_engine_client::goal::frames::reply;
 use synod_programs::choice::{engine_of, identity, installation};
 use synod_programs::definition::COPY_AFTER;
@@ -26,8 +27,7 @@ use synod_programs::marks::indicator_list;
 use synod_programs::modules::write_files;
 use synod_programs::program_text;
 use synod_prolog::frame::{
-    Ask, Changes, Declaration, Effect, Failed, FromEngine, Limits, Outcome, Role, Run, Start,
-    ToEngine, Trigger,
+    Ask, Changes, Effect, Failed, FromEngine, Limits, Outcome, Role, Run, Start, ToEngine, Trigger,
 };
 use synod_prolog::spawn;
 use synod_term::Term;
@@ -89,10 +89,16 @@ pub(super) struct Engine {
     batches: u64,
     /// Whether it has asked for triggers.
     is_idle: bool,
-    /// The space's modules that it has loaded, each with the index at which it was published.
+    imported: Imported,
+}
+
+/// What a program has loaded from its space.
+#[derive(Default)]
+struct Imported {
+    /// The modules, each with the index at which it was published.
     modules: BTreeMap<String, u64>,
     /// The agents of which it has imported all exports, each with these if they were known.
-    imports: BTreeMap<String, Option<Vec<String>>>,
+    agents: BTreeMap<String, Option<Vec<String>>>,
 }
 
 impl Engine {
@@ -133,8 +139,7 @@ impl Engine {
             has_old_invariants: false,
             batches: 0,
             is_idle: false,
-            modules: BTreeMap::new(),
-            imports: BTreeMap::new(),
+            imported: Imported::default(),
         };
         engine.load(program, modules, kb, version)?;
         // Every fresh engine handles this first.
@@ -156,8 +161,12 @@ impl Engine {
     /// Whether one of the engine's modules has another text now, or an agent that it imports has other exports.
     pub(super) fn has_other_modules(&self, modules: &Modules) -> bool {
         let published = |name: &str| modules.get(name).map_or(0, |(index, _)| index);
-        self.modules.iter().any(|(name, loaded)| published(name) != *loaded)
-            || self.imports.iter().any(|(of, loaded)| modules.remote.get(of) != loaded.as_ref())
+        self.imported.modules.iter().any(|(name, loaded)| published(name) != *loaded)
+            || self
+                .imported
+                .agents
+                .iter()
+                .any(|(of, loaded)| modules.remote.get(of) != loaded.as_ref())
     }
 
     /// Adds a change to those that are sent with the next triggers.
@@ -174,30 +183,40 @@ impl Engine {
         kb: &Kb,
         version: u64,
     ) -> Result<(), EngineFailure> {
-        loop {
-            match self.process.receive()? {
-                FromEngine::Wants { predicates } => self.set_declared(&predicates),
-                FromEngine::Pull { .. } => self.send_facts(kb, version)?,
-                FromEngine::Loaded { records, files, .. } => {
-                    let is_known =
-                        |path: &Path| path == program.file || path.starts_with(&program.modules);
-                    self.whole_hash.take_if(|_| !files.iter().all(|it| is_known(it.path.as_ref())));
-                    self.records = records;
-                    return Ok(());
+        // The engine asks for each frame of facts after the first.
+        let mut facts = VecDeque::new();
+        let ended = self.process.load(|process, frame| match frame {
+            FromEngine::Wants { predicates } => {
+                self.declared =
+                    predicates.iter().map(|d| Indicator::new(&d.name, d.arity)).collect();
+                Ok(())
+            }
+            FromEngine::Pull { .. } => {
+                if facts.is_empty() {
+                    facts = all_facts(kb, &self.declared);
                 }
-                FromEngine::NotLoaded { mut problems, .. } => {
-                    for problem in &mut problems {
-                        problem.file =
-                            offline::without(&problem.file, &[program.modules.as_path()]);
-                    }
-                    return Err(EngineFailure::Program(problems));
+                let effects = facts.pop_front().unwrap_or_default();
+                process.send(&frame_of(effects, version, !facts.is_empty()))
+            }
+            other => self.imported.answer(process, other, (modules, Some(program)), version),
+        });
+        match ended? {
+            Loading::Loaded(loaded) => {
+                let is_known =
+                    |path: &Path| path == program.file || path.starts_with(&program.modules);
+                self.whole_hash
+                    .take_if(|_| !loaded.files.iter().all(|it| is_known(it.path.as_ref())));
+                self.records = loaded.records;
+                Ok(())
+            }
+            Loading::Failed { mut problems, .. } => {
+                for problem in &mut problems {
+                    problem.file = offline::without(&problem.file, &[program.modules.as_path()]);
                 }
-                FromEngine::Halted { .. } => {
-                    return Err(EngineFailure::Died(
-                        "called halt while loading the program".to_owned(),
-                    ));
-                }
-                other => self.answer(other, modules, version, Some(program))?,
+                Err(EngineFailure::Program(problems))
+            }
+            Loading::Halted { .. } => {
+                Err(EngineFailure::Died("called halt while loading the program".to_owned()))
             }
         }
     }
@@ -211,14 +230,10 @@ impl Engine {
         modules: &Modules,
         outside: Outside<'_>,
     ) -> Result<Handled, EngineFailure> {
-        let new = || Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
-        let mut before = new();
         while !self.is_idle {
-            let frame = self.process.receive()?;
-            self.handle_frame(frame, version, (kb, modules), outside, &mut before)?;
+            self.run(version, (kb, modules), outside)?;
         }
         self.is_idle = false;
-        let mut handled = new();
         self.batches += 1;
         let sequence = std::mem::take(&mut self.pending).into_vec();
         let changes = Changes { time, sequence, ..offline::no_changes(version) };
@@ -231,52 +246,59 @@ impl Engine {
             is_fixed: true,
             locates: false,
         })?;
-        while !self.is_idle && !handled.is_over {
-            let frame = self.process.receive()?;
-            self.handle_frame(frame, version, (kb, modules), outside, &mut handled)?;
-        }
-        Ok(handled)
+        self.run(version, (kb, modules), outside)
     }
 
-    fn handle_frame(
+    /// Takes the engine's frames until it asks for triggers, or has to be replaced.
+    fn run(
         &mut self,
-        frame: FromEngine,
         version: u64,
         (kb, modules): (&Kb, &Modules),
         outside: Outside<'_>,
-        handled: &mut Handled,
-    ) -> Result<(), EngineFailure> {
-        match frame {
-            FromEngine::Next => self.is_idle = true,
-            FromEngine::Renew { .. } => handled.is_over = true,
-            FromEngine::Halted { status, .. } => {
-                handled.would.notes.push(format!("the program called halt({status})"));
-                handled.is_over = true;
+    ) -> Result<Handled, EngineFailure> {
+        let mut handled = Handled { would: NewRun::default(), own: Vec::new(), is_over: false };
+        let ended = self.process.idle(|process, frame| {
+            match frame {
+                FromEngine::Renew { .. } => return Err(Stop::<(), EngineFailure>::Early(())),
+                FromEngine::Halted { status, .. } => {
+                    handled.would.notes.push(format!("the program called halt({status})"));
+                    return Err(Stop::Early(()));
+                }
+                FromEngine::Propose { proposal, run, draft, effects, .. } => {
+                    let draft = Draft::read(&Bytes::from(draft));
+                    let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
+                    draft.ops.iter().for_each(|op| handled.would.add(op, kb));
+                    handled.add_run(&run, effects);
+                    // The program sees its writes as committed, but the facts stay those of the log.
+                    let (outcome, changes) =
+                        (Outcome::Committed { index: version }, offline::no_changes(version));
+                    process.send(&ToEngine::Outcome { proposal, outcome, changes })?;
+                }
+                FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
+                FromEngine::Ask { ask: Ask::Outside { key } } => {
+                    process.send(&reply(outside(&key)))?
+                }
+                other => self.imported.answer(process, other, (modules, None), version)?,
             }
-            FromEngine::Propose { proposal, run, draft, effects, .. } => {
-                let draft = Draft::read(&Bytes::from(draft));
-                let draft = draft.map_err(|e| EngineFailure::Frame(e.to_string()))?;
-                draft.ops.iter().for_each(|op| handled.would.add(op, kb));
-                handled.add_run(&run, effects);
-                // The program sees its writes as committed, but the facts stay those of the log.
-                self.outcome(proposal, Outcome::Committed { index: version }, version)?;
-            }
-            FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
-            FromEngine::Ask { ask: Ask::Outside { key } } => {
-                self.process.send(&reply(outside(&key)))?;
-            }
-            other => self.answer(other, modules, version, None)?,
+            Ok(())
+        });
+        match ended {
+            Ok(()) => self.is_idle = true,
+            Err(Stop::Early(())) => handled.is_over = true,
+            Err(Stop::Failed(why)) => return Err(why),
         }
-        Ok(())
+        Ok(handled)
     }
+}
 
-    /// Answers a frame as far as that is possible without a node.
+impl Imported {
+    /// Answers a frame as far as that is possible without a node. Modules can be loaded only together with the program.
     fn answer(
         &mut self,
+        process: &mut Process,
         frame: FromEngine,
-        modules: &Modules,
+        (modules, program): (&Modules, Option<&Program>),
         version: u64,
-        program: Option<&Program>,
     ) -> Result<(), EngineFailure> {
         if let FromEngine::Ask { ask: Ask::Module { name } } = &frame {
             let published = modules.get(name).map_or(0, |(index, _)| index);
@@ -284,82 +306,44 @@ impl Engine {
         }
         if let FromEngine::Ask { ask: Ask::Imports { agent } } = &frame {
             let known =
-                self.imports.entry(agent.clone()).or_insert(modules.remote.get(agent).cloned());
-            return self
-                .process
-                .send(&reply(Ok(indicator_list(known.as_deref().unwrap_or_default()))));
+                self.agents.entry(agent.clone()).or_insert(modules.remote.get(agent).cloned());
+            return process.send(&reply(Ok(indicator_list(known.as_deref().unwrap_or_default()))));
         }
-        let module = |name: &str| module(modules, program, name);
-        match offline::answer(frame, version, module) {
-            Answer::Frame(answer) => self.process.send(&answer),
-            Answer::NotNeeded => Ok(()),
-            Answer::Unhandled(other) => {
+        match offline::answer(process, frame, version, |name| module(modules, program, name))? {
+            None => Ok(()),
+            Some(other) => {
                 Err(EngineFailure::Frame(format!("unexpected frame {}", other.variant())))
             }
         }
     }
+}
 
-    fn outcome(
-        &mut self,
-        proposal: u64,
-        outcome: Outcome,
-        version: u64,
-    ) -> Result<(), EngineFailure> {
-        let changes = offline::no_changes(version);
-        self.process.send(&ToEngine::Outcome { proposal, outcome, changes })
-    }
-
-    fn set_declared(&mut self, declared: &[Declaration]) {
-        self.declared = declared.iter().map(|d| Indicator::new(&d.name, d.arity)).collect();
-    }
-
-    /// Sends all facts of the predicates that the program declares, as one change in several frames.
-    fn send_facts(&mut self, kb: &Kb, version: u64) -> Result<(), EngineFailure> {
-        let mut effects = Vec::new();
-        let mut bytes = 0;
-        let mut frames = Vec::new();
-        for (predicate, facts) in kb.predicates().filter(|(name, _)| self.declared.contains(*name))
-        {
-            for (order, fact) in facts.facts_after(None) {
-                bytes += fact.bytes.len();
-                let (predicate, fact) = (predicate.clone(), fact.bytes.clone());
-                let n = u32::try_from(effects.len()).unwrap_or(u32::MAX);
-                effects.push((n, Changed::Asserted { predicate, order, fact }));
-                if bytes > MAX_FACTS_BYTES {
-                    frames.push(std::mem::take(&mut effects));
-                    bytes = 0;
-                }
+/// Returns all facts of the declared predicates as one change, in parts that each fit into a frame.
+fn all_facts(kb: &Kb, declared: &BTreeSet<Indicator>) -> VecDeque<Vec<(u32, Changed)>> {
+    let (mut parts, mut effects, mut bytes) = (VecDeque::new(), Vec::new(), 0);
+    for (predicate, facts) in kb.predicates().filter(|(name, _)| declared.contains(*name)) {
+        for (order, fact) in facts.facts_after(None) {
+            bytes += fact.bytes.len();
+            let (predicate, fact) = (predicate.clone(), fact.bytes.clone());
+            let n = u32::try_from(effects.len()).unwrap_or(u32::MAX);
+            effects.push((n, Changed::Asserted { predicate, order, fact }));
+            if bytes > MAX_FACTS_BYTES {
+                parts.push_back(std::mem::take(&mut effects));
+                bytes = 0;
             }
         }
-        frames.push(effects);
-        let last = frames.len() - 1;
-        for (n, effects) in frames.into_iter().enumerate() {
-            let mut w = Writer::new();
-            Change {
-                index: version.max(1),
-                by: String::new(),
-                is_by_agent: false,
-                effects,
-                time: 0,
-            }
-            .write(&mut w);
-            let (more, to) = (n < last, if n < last { 0 } else { version });
-            let changes =
-                Changes { more, time: 0, sequence: w.into_vec(), ..offline::no_changes(to) };
-            self.process.send(&ToEngine::Changes { changes })?;
-            if more {
-                self.expect_pull()?;
-            }
-        }
-        Ok(())
     }
+    parts.push_back(effects);
+    parts
+}
 
-    fn expect_pull(&mut self) -> Result<(), EngineFailure> {
-        match self.process.receive()? {
-            FromEngine::Pull { .. } => Ok(()),
-            _ => Err(EngineFailure::Frame("expected a request for facts".to_owned())),
-        }
-    }
+/// Returns the frame with one such part. The replica gets its version with the last.
+fn frame_of(effects: Vec<(u32, Changed)>, version: u64, more: bool) -> ToEngine {
+    let mut w = Writer::new();
+    Change { index: version.max(1), by: String::new(), is_by_agent: false, effects, time: 0 }
+        .write(&mut w);
+    let none = offline::no_changes(if more { 0 } else { version });
+    ToEngine::Changes { changes: Changes { more, time: 0, sequence: w.into_vec(), ..none } }
 }
 
 impl Handled {

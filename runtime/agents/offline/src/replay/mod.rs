@@ -7,7 +7,6 @@ mod engine;
 mod modules;
 mod run;
 
-pub use super::process::EngineFailure;
 use bytes::Bytes;
 use engine::Engine;
 pub use engine::Program;
@@ -23,6 +22,7 @@ use synod_core::apply::{Change, Effect, State};
 use synod_core::command::{Command, Exchange, Origin, Transaction};
 use synod_core::invariant;
 use synod_core::kb::{Fact, Indicator, Kb};
+pub use synod_engine_client::blocking::EngineFailure;
 use synod_programs::choice::engine_in;
 use synod_programs::marks::importable;
 use synod_programs::outside_answers::known_in;

@@ -1,6 +1,7 @@
 //! Frames from an engine to the node.
 
 use super::effect::Effect;
+use super::problem::Problem;
 use super::wire::{wire_enum, wire_struct};
 use synod_core::kb::{Range, Sorting};
 
@@ -10,52 +11,8 @@ wire_enum! {
     pub enum FromEngine {
         /// The program is loaded.
         0 => Loaded {
-            /// Its replicated predicates.
-            declared: Vec<Declaration>,
-            /// The facts and events whose arguments name subjects. The keys are these arguments.
-            subjects: Vec<Declaration>,
-            /// Its invariants, as encoded facts without an owner.
-            invariants: Vec<Vec<u8>>,
-            /// The number of its partitions, or 0.
-            partitions: u32,
-            /// The clauses for the keys of events, as an encoded list.
-            key_rule: Vec<u8>,
-            /// Its migrations, as encoded terms.
-            migrations: Vec<Vec<u8>>,
-            /// The patterns of its `read_as` rules, as encoded terms.
-            read_as: Vec<Vec<u8>>,
-            /// Whether it gets all text as lists of characters.
-            has_chars: bool,
-            /// The permissions that it needs, each as `KIND:ARGUMENT`; none if it does not say.
-            needs: Option<Vec<String>>,
-            /// Whether one node or each node runs an instance.
-            mode: Mode,
-            /// Whether the log records all that the agent handles and sends.
-            records: bool,
-            /// Whether an event becomes a letter if its handler throws or fails.
-            letters: bool,
-            /// Whether there may be a clause for datagrams that are events.
-            datagrams: bool,
-            /// The forms of datagrams that its clauses name, each as `name/arity`.
-            datagram_forms: Vec<String>,
-            /// The events that it has clauses for, each as `name/arity`; none if there may be others.
-            events: Option<Vec<String>>,
-            /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`.
-            handlers: Vec<Vec<u8>>,
-            /// Its declared schedules, each an encoded `schedule(When, Event)`.
-            schedules: Vec<Vec<u8>>,
-            /// The predicates that its text asserts or retracts, each as `name/arity`.
-            written: Vec<String>,
-            /// The predicates that it calls to act outside of its space, or to watch changes.
-            outward: Vec<String>,
-            /// The predicates that can be called from elsewhere; none if all can be.
-            exports: Vec<Export>,
-            /// The files that an agent's engine has read.
-            files: Vec<super::SourceFile>,
-            /// Warnings of the check pass and the loader.
-            warnings: Vec<Problem>,
-            /// What the program has printed meanwhile.
-            output: Vec<u8>,
+            /// What it declares.
+            program: Loaded,
         },
         /// The program cannot be loaded. The engine ends.
         1 => NotLoaded {
@@ -221,6 +178,58 @@ wire_enum! {
     }
 }
 
+wire_struct! {
+    /// What an engine knows of the program that it has loaded.
+    pub struct Loaded {
+        /// Its replicated predicates.
+        pub declared: Vec<Declaration>,
+        /// The facts and events whose arguments name subjects. The keys are these arguments.
+        pub subjects: Vec<Declaration>,
+        /// Its invariants, as encoded facts without an owner.
+        pub invariants: Vec<Vec<u8>>,
+        /// The number of its partitions, or 0.
+        pub partitions: u32,
+        /// The clauses for the keys of events, as an encoded list.
+        pub key_rule: Vec<u8>,
+        /// Its migrations, as encoded terms.
+        pub migrations: Vec<Vec<u8>>,
+        /// The patterns of its `read_as` rules, as encoded terms.
+        pub read_as: Vec<Vec<u8>>,
+        /// Whether it gets all text as lists of characters.
+        pub has_chars: bool,
+        /// The permissions that it needs, each as `KIND:ARGUMENT`; none if it does not say.
+        pub needs: Option<Vec<String>>,
+        /// Whether one node or each node runs an instance.
+        pub mode: Mode,
+        /// Whether the log records all that the agent handles and sends.
+        pub records: bool,
+        /// Whether an event becomes a letter if its handler throws or fails.
+        pub letters: bool,
+        /// Whether there may be a clause for datagrams that are events.
+        pub datagrams: bool,
+        /// The forms of datagrams that its clauses name, each as `name/arity`.
+        pub datagram_forms: Vec<String>,
+        /// The events that it has clauses for, each as `name/arity`; none if there may be others.
+        pub events: Option<Vec<String>>,
+        /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`.
+        pub handlers: Vec<Vec<u8>>,
+        /// Its declared schedules, each an encoded `schedule(When, Event)`.
+        pub schedules: Vec<Vec<u8>>,
+        /// The predicates that its text asserts or retracts, each as `name/arity`.
+        pub written: Vec<String>,
+        /// The predicates that it calls to act outside of its space, or to watch changes.
+        pub outward: Vec<String>,
+        /// The predicates that can be called from elsewhere; none if all can be.
+        pub exports: Vec<Export>,
+        /// The files that an agent's engine has read.
+        pub files: Vec<super::SourceFile>,
+        /// Warnings of the check pass and the loader.
+        pub warnings: Vec<Problem>,
+        /// What the program has printed meanwhile.
+        pub output: Vec<u8>,
+    }
+}
+
 wire_enum! {
     /// What came of one of several members.
     pub enum MemberResult {
@@ -360,32 +369,6 @@ impl Export {
                 rest.starts_with(['(', '.']) || rest.starts_with(":-") || rest.starts_with("-->")
             })
         })
-    }
-}
-
-wire_struct! {
-    /// A problem in a program or a goal.
-    pub struct Problem {
-        /// Whether it prevents loading.
-        pub severity: Severity,
-        /// The file; empty for a goal's text.
-        pub file: String,
-        /// The line, from 1; 0 if there is none.
-        pub line: u32,
-        /// The column, from 1; 0 if there is none.
-        pub column: u32,
-        /// A message in lower case, without a full stop.
-        pub text: String,
-    }
-}
-
-wire_enum! {
-    /// The severity of a problem.
-    pub enum Severity {
-        /// The program or goal can run.
-        0 => Warning,
-        /// It cannot run.
-        1 => Error,
     }
 }
 

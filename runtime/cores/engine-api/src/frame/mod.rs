@@ -39,6 +39,7 @@ mod explanation;
 mod forked;
 mod from_engine;
 mod heard;
+mod problem;
 mod shared;
 mod to_engine;
 mod trigger;
@@ -50,10 +51,11 @@ pub use explanation::{
 };
 pub use forked::{ForkedMember, ForkedWrite};
 pub use from_engine::{
-    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, MemberResult, Mode,
-    Problem, Reading, Renewal, Run, Severity, Wanted,
+    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, Loaded,
+    MemberResult, Mode, Reading, Renewal, Run, Wanted,
 };
 pub use heard::{Cause, Heard, is_ordered_datagram, wants_details};
+pub use problem::{Problem, ProblemKind, Severity};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
     Alias, CallResult, Caller, GoalContext, GoalKind, Limits, Member, Outcome, Predicate, Role,
@@ -73,6 +75,8 @@ pub const VERSION: u64 = {
         include_str!("explanation.rs"),
         include_str!("forked.rs"),
         include_str!("from_engine.rs"),
+        include_str!("heard.rs"),
+        include_str!("problem.rs"),
         include_str!("shared.rs"),
         include_str!("to_engine.rs"),
         include_str!("trigger.rs"),

@@ -1,12 +1,11 @@
 //! The process of an engine that runs without a node. Its frames are sent and received one after another.
 
+use crate::exchange::{self, Chunk, Link, Loading, Server};
 use std::io;
-use std::path::Path;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use synod_prolog::frame::{
-    Frame, FrameError, FromEngine, Limits, Problem, Role, Sandbox, Severity, Start, ToEngine,
-    VERSION,
-};
+use synod_prolog::frame::{Frame, FrameError, FromEngine, Problem, Severity, Start, ToEngine};
 use synod_prolog::{Death, NoSwi, Spawned};
 
 /// Why an engine cannot start or go on.
@@ -35,36 +34,13 @@ fn error_text(problems: &[Problem]) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the first frame for an engine without facts, limits or rights. `name` is that of its node and its space.
-pub(super) fn plain_start(role: Role, name: &str, program: &Path, modules: &Path) -> Start {
-    Start {
-        version: VERSION,
-        role,
-        node: name.to_owned(),
-        space: name.to_owned(),
-        program: program.to_string_lossy().into_owned(),
-        files: Vec::new(),
-        modules: modules.to_string_lossy().into_owned(),
-        base: None,
-        at: 0,
-        limits: Limits { time_ms: 0, memory_bytes: 0, inferences: 0 },
-        sandbox: Sandbox { on: true, read: Vec::new(), write: Vec::new(), net: false },
-        copy_after: 0,
-        evaluates: true,
-        letters: false,
-        alias: None,
-        subjects: None,
-        swi: None,
-    }
-}
-
 /// An engine's process. Dropping it kills the process.
 #[derive(Debug)]
-pub(super) struct Process(Spawned);
+pub struct Process(Spawned);
 
 impl Process {
     /// Sends the first frame. The engine is killed if it is ever silent for `timeout`.
-    pub(super) fn start(
+    pub fn start(
         spawned: io::Result<Spawned>,
         start: Start,
         timeout: Option<Duration>,
@@ -75,7 +51,8 @@ impl Process {
         Ok(process)
     }
 
-    pub(super) fn send(&mut self, frame: &ToEngine) -> Result<(), EngineFailure> {
+    /// Sends a frame.
+    pub fn send(&mut self, frame: &ToEngine) -> Result<(), EngineFailure> {
         match frame.write_to(&mut self.0.socket) {
             Ok(()) => Ok(()),
             Err(FrameError::Io(_)) => Err(self.death()),
@@ -83,7 +60,31 @@ impl Process {
         }
     }
 
-    pub(super) fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
+    /// Runs [`exchange::load`].
+    pub fn load<E: From<EngineFailure>>(
+        &mut self,
+        serve: impl FnMut(&mut Self, FromEngine) -> Result<(), E>,
+    ) -> Result<Loading, E> {
+        at_once(exchange::load(self, &mut Closure(serve)))
+    }
+
+    /// Runs [`exchange::idle`].
+    pub fn idle<E: From<EngineFailure>>(
+        &mut self,
+        serve: impl FnMut(&mut Self, FromEngine) -> Result<(), E>,
+    ) -> Result<(), E> {
+        at_once(exchange::idle(self, &mut Closure(serve)))
+    }
+
+    /// Runs [`exchange::chunk`].
+    pub fn chunk<E: From<EngineFailure>>(
+        &mut self,
+        serve: impl FnMut(&mut Self, FromEngine) -> Result<(), E>,
+    ) -> Result<Chunk, E> {
+        at_once(exchange::chunk(self, &mut Closure(serve)))
+    }
+
+    fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
         let mut read = FromEngine::read_from(&mut self.0.socket);
         while matches!(read, Ok(Some(FromEngine::Fallback { .. }))) {
             read = FromEngine::read_from(&mut self.0.socket);
@@ -106,6 +107,43 @@ impl Process {
     }
 }
 
+impl Link for Process {
+    type Error = EngineFailure;
+
+    async fn send(&mut self, frame: &ToEngine) -> Result<(), EngineFailure> {
+        Self::send(self, frame)
+    }
+
+    async fn receive(&mut self) -> Result<FromEngine, EngineFailure> {
+        Self::receive(self)
+    }
+}
+
+struct Closure<F>(F);
+
+impl<F, E> Server<Process> for Closure<F>
+where
+    F: FnMut(&mut Process, FromEngine) -> Result<(), E>,
+    E: From<EngineFailure>,
+{
+    type Error = E;
+
+    async fn serve(&mut self, process: &mut Process, frame: FromEngine) -> Result<(), E> {
+        self.0(process, frame)
+    }
+}
+
+/// Both sides block where they would wait, so the first poll finishes the exchange, and no runtime is needed.
+fn at_once<T>(exchange: impl Future<Output = T>) -> T {
+    let mut exchange = pin!(exchange);
+    loop {
+        if let Poll::Ready(ended) = exchange.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+        {
+            return ended;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -114,6 +152,7 @@ mod tests {
     fn problems_are_told_with_their_places() {
         let problem = |severity, line| Problem {
             severity,
+            kind: synod_prolog::frame::ProblemKind::Other,
             file: "a.pl".to_owned(),
             line,
             column: 2,
