@@ -450,6 +450,16 @@ impl AgentHandle {
         self.topics.lock()
     }
 
+    /// Adds a line to its log, with the number of its partition.
+    pub fn log_line(&self, level: &str, text: &str) {
+        // Only at debug level, since the program decides how much it logs.
+        tracing::debug!("agent {}: {level}: {text}", self.definition.name);
+        match &self.partition {
+            Some((n, _)) => self.log.line(level, &format!("partition {n}: {text}")),
+            None => self.log.line(level, text),
+        }
+    }
+
     /// Logs what an engine printed and logged while it loaded its program. Other effects are ignored.
     pub fn log_output(&self, effects: Vec<Effect>) {
         for effect in effects {

@@ -17,7 +17,7 @@ pub mod run_notes;
 pub mod side;
 mod thrown;
 
-pub use clients::call::{Answered, Rpc};
+pub use clients::call::{Answered, Calls, Rpc};
 pub use clients::goals::{Goals, SolveKind};
 pub use clients::rpc::RpcRoute;
 pub use clients::term_goal::TermGoal;

@@ -34,7 +34,7 @@ use synod_context::Context;
 use synod_context::goals::SharedGoals;
 use synod_context::{Accept, Capabilities, Expected};
 use synod_goals::side;
-use synod_goals::{Goals, Replies, Topics};
+use synod_goals::{Calls, Goals, Replies, Topics};
 use synod_programs as program;
 use synod_programs::definition::name_of;
 use synod_prolog::Template;
@@ -68,6 +68,8 @@ impl StartReason {
 pub struct Agents {
     /// Solves goals with their programs.
     pub goals: Goals,
+    /// Answers the calls of their typed exports.
+    pub calls: Calls,
     /// The events that they could not handle.
     pub letters: Letters,
     /// What they and clients publish.
@@ -120,6 +122,7 @@ impl Agents {
         let context = Arc::new(context);
         Self {
             goals: Goals::new(Arc::clone(&context)),
+            calls: Calls::new(Arc::clone(&context)),
             letters: Letters { context: Arc::clone(&context) },
             topics: Topics { context: Arc::clone(&context) },
             replies: Replies::new(Arc::clone(&context)),

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use synod_api::{Code, Once, Visitor};
 use synod_capability::{ApiError, names_space};
+use synod_goals::clients::choice::check_scope;
 use synod_node::Node;
 
 pub(super) type InPath = Result<Path<String>, PathRejection>;
@@ -56,7 +57,7 @@ impl FromRequestParts<Node> for AgentName {
     async fn from_request_parts(parts: &mut Parts, node: &Node) -> Result<Self, ApiError> {
         let Path(name) = Path::<String>::from_request_parts(parts, node).await?;
         if let Some(Visitor { scope: Some(scope), .. }) = parts.extensions.get() {
-            node.agents.goals.check_scope(&name, scope)?;
+            check_scope(&node.agents.context, &name, scope)?;
         }
         Ok(Self(name))
     }

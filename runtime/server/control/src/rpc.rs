@@ -61,7 +61,7 @@ async fn call(
         return Ok(Box::pin(call_and_wait(&node, head, call, wait)).await?);
     }
     let here =
-        async { Ok(respond(node.agents.goals.rpc(rpc(&agent, name, &head, &body)?).await?, None)) };
+        async { Ok(respond(node.agents.calls.rpc(rpc(&agent, name, &head, &body)?).await?, None)) };
     wherever(&node, &agent, &head, &body, here).await
 }
 
@@ -74,7 +74,7 @@ async fn abort(
     let Path((agent, name)) = names?;
     let head = head.with_user_of_query()?;
     let here = async {
-        let outcome = node.agents.goals.abort_rpc(rpc(&agent, name, &head, &[])?).await?;
+        let outcome = node.agents.calls.abort_rpc(rpc(&agent, name, &head, &[])?).await?;
         Ok(Json(outcome).into_response())
     };
     wherever(&node, &agent, &head, &body, here).await
@@ -89,7 +89,7 @@ async fn live(
     let Path((agent, name)) = names?;
     let head = head.with_user_of_query()?;
     let here = async {
-        let changes = node.agents.goals.live_rpc(rpc(&agent, name, &head, &body)?).await?;
+        let changes = node.agents.calls.live_rpc(rpc(&agent, name, &head, &body)?).await?;
         Ok(following(
             None,
             mark_listening(sse(until_stopped(stopping(&node), changes).map_ok(typed))),
@@ -105,7 +105,7 @@ async fn describe(
 ) -> Result<Response, ApiError> {
     let Path(agent) = agent?;
     let here = async {
-        Ok(Json(document(&agent, &node.agents.goals.routes(&agent, head.visitor.as_ref()).await?))
+        Ok(Json(document(&agent, &node.agents.calls.routes(&agent, head.visitor.as_ref()).await?))
             .into_response())
     };
     wherever(&node, &agent, &head, &Bytes::new(), here).await

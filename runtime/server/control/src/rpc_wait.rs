@@ -30,7 +30,7 @@ pub(super) async fn call_and_wait(
     let agent = call.agent.clone();
     let begun = match ask_member(node, &head, &call, 0).await? {
         Some(begun) => begun,
-        None => explained(node, &agent, node.agents.goals.begin_rpc(call).await).await?,
+        None => explained(node, &agent, node.agents.calls.begin_rpc(call).await).await?,
     };
     let (done, read) = match begun {
         (done, Some(read)) if Instant::now() < wait.until => (done, read),
@@ -68,7 +68,7 @@ async fn result_of(
         let seconds = until.saturating_duration_since(Instant::now()).as_secs() + 1;
         let result = match ask_member(node, head, read, seconds).await.transpose() {
             Some(theirs) => theirs.map(|(answered, _)| answered),
-            None => match node.agents.goals.await_rpc(read.clone(), index).await {
+            None => match node.agents.calls.await_rpc(read.clone(), index).await {
                 Ok(found) if found.answers.is_empty() => return None,
                 own => explained(node, &read.agent, own).await,
             },

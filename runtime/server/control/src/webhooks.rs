@@ -45,7 +45,7 @@ async fn deliver(
             .filter(|it| it.extensions().get::<Forwarded>().is_some())
             .ok_or_else(unchecked);
     }
-    match node.agents.goals.deliver(hook).await {
+    match node.agents.calls.deliver(hook).await {
         Ok(outcome) => Ok(Json(outcome).into_response()),
         Err(Undelivered::Failed(why)) => Err(why.into()),
         Err(Undelivered::Unverified) => Err(unverified()),

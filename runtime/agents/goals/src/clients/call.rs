@@ -1,6 +1,8 @@
 //! A call of a typed export, and its answers.
 
+use std::sync::Arc;
 use synod_api::{Code, Credential, ErrorBody, ExportInfo, Reason, Visitor, error};
+use synod_context::Context;
 use synod_context::agent::exports::{Exports, is_open_to};
 use synod_json::Signature;
 
@@ -57,4 +59,17 @@ pub(super) fn route_for<'a>(
         return Err(error(Code::Forbidden, text).because(Some(Reason::WouldWrite)));
     }
     Ok(found)
+}
+
+/// Answers the typed calls and webhooks of a node's agents.
+#[derive(Clone)]
+pub struct Calls {
+    pub(super) context: Arc<Context>,
+}
+
+impl Calls {
+    /// Answers calls with the agents of a node.
+    pub fn new(context: Arc<Context>) -> Self {
+        Self { context }
+    }
 }

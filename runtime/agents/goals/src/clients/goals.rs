@@ -1,10 +1,12 @@
 //! Goals of clients, solved by a side engine of an agent on this node or another one.
 
 use super::MAX_QUEUED_EVENTS;
+use super::choice::agent_for_goal;
+use super::choice::is_in;
 use crate::{acting, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Reason, Scope, error};
+use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Reason, error};
 use synod_api::{LiveEvent, LiveRequest, Visitor};
 use synod_context::subscriptions::goal::Asked;
 use synod_context::{AgentHandle, Context};
@@ -48,7 +50,7 @@ impl Goals {
         request: GoalRequest,
     ) -> Result<mpsc::Receiver<GoalEvent>, ErrorBody> {
         let (name, space) = (request.agent.as_deref(), request.space.as_deref());
-        match self.agent_for_goal(name, space, scope_of(request.visitor.as_ref())) {
+        match agent_for_goal(&self.context, name, space, scope_of(request.visitor.as_ref())) {
             Ok(agent) => self.solve_locally(&agent, kind, request).await,
             Err(unknown) => self.solve_remotely(kind, request, unknown).await,
         }
@@ -76,8 +78,12 @@ impl Goals {
     /// Returns the answers of a goal, and then how they change. Dropping the receiver ends that.
     pub async fn live(&self, request: LiveRequest) -> Result<mpsc::Receiver<LiveEvent>, ErrorBody> {
         let scope = scope_of(request.visitor.as_ref());
-        let agent =
-            self.agent_for_goal(request.agent.as_deref(), request.space.as_deref(), scope)?;
+        let agent = agent_for_goal(
+            &self.context,
+            request.agent.as_deref(),
+            request.space.as_deref(),
+            scope,
+        )?;
         let chosen = request.agent.is_none().then(|| agent.definition.name.clone());
         live::follow(&self.context, &agent, Asked::Text(request.goal), request.visitor, chosen)
             .await
@@ -153,68 +159,12 @@ impl Goals {
         })
     }
 
-    /// Fails unless an agent is within a scope. The error tells of no agent outside of it.
-    pub fn check_scope(&self, name: &str, scope: &Scope) -> Result<(), ErrorBody> {
-        let agent = self.context.agent(name).filter(|_| scope.has_agent(name));
-        if agent.is_some_and(|agent| is_in(&agent, Some(&scope.space))) {
-            return Ok(());
-        }
-        let space = &scope.space;
-        let text =
-            format!("no agent {name} runs here in the space {space}, which the token is for");
-        Err(error(Code::NotFound, text))
-    }
-
     /// Returns the space of the agent of this node that would solve a goal.
     pub fn space_for_goal(&self, request: &GoalRequest) -> Result<Space, ErrorBody> {
         let (name, space) = (request.agent.as_deref(), request.space.as_deref());
-        Ok(self.agent_for_goal(name, space, scope_of(request.visitor.as_ref()))?.space.clone())
-    }
-
-    /// Returns the agent of this node that is to solve a client's goal, within the scope of the client's token.
-    pub fn agent_for_goal(
-        &self,
-        name: Option<&str>,
-        space: Option<&str>,
-        scope: Option<&Scope>,
-    ) -> Result<AgentHandle, ErrorBody> {
-        if let Some(name) = name {
-            scope.map_or(Ok(()), |scope| self.check_scope(name, scope))?;
-            let agent = self.context.find(name)?;
-            return match space {
-                Some(space) if !is_in(&agent, Some(space)) => {
-                    let its = &agent.definition.space;
-                    let text =
-                        format!("the agent {name} is in the space {its}, and not in {space}");
-                    Err(error(Code::NotFound, text))
-                }
-                _ => Ok(agent),
-            };
-        }
-        let mut running: Vec<_> = self
-            .context
-            .agents()
-            .into_iter()
-            .filter(|a| (a.status.is_alive() || a.status.is_starting()) && is_in(a, space))
-            // That of somebody's toplevel is not meant.
-            .filter(|a| !a.definition.options.toplevel)
-            .collect();
-        match (running.pop(), running.is_empty()) {
-            (Some(agent), true) => Ok(agent),
-            (Some(agent), false) => {
-                running.push(agent);
-                let names: Vec<_> = running.iter().map(|a| a.definition.name.clone()).collect();
-                let text = format!(
-                    "several agents are running: choose one with --agent ({})",
-                    names.join(", ")
-                );
-                Err(error(Code::Ambiguous, text))
-            }
-            (None, _) => {
-                let text = "no agent runs here: start one with `synod run FILE`";
-                Err(error(Code::NotFound, text))
-            }
-        }
+        Ok(agent_for_goal(&self.context, name, space, scope_of(request.visitor.as_ref()))?
+            .space
+            .clone())
     }
 }
 
@@ -230,11 +180,6 @@ pub(crate) fn check_elsewhere(request: &GoalRequest) -> Result<(), ErrorBody> {
         }
         _ => Ok(()),
     }
-}
-
-/// Whether an agent is in the requested space, if there is one.
-fn is_in(agent: &AgentHandle, space: Option<&str>) -> bool {
-    space.is_none_or(|space| agent.definition.space == space)
 }
 
 /// What a client has to know about a goal, beside its answers.

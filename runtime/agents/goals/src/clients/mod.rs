@@ -1,6 +1,7 @@
 //! Goals that clients have an agent solve.
 
 pub(crate) mod call;
+pub mod choice;
 pub(crate) mod goals;
 mod heads;
 pub(crate) mod predicates;

@@ -1,7 +1,7 @@
 //! The idempotency keys of typed calls: what a repeat is told, and how a client makes a refusal final.
 
+use super::call::Calls;
 use super::call::{Answered, Rpc, route_for};
-use super::goals::Goals;
 use crate::side::{kept, swapped, switch};
 use data_encoding::BASE64_NOPAD;
 use synod_api::{Code, Credential, ErrorBody, Outcome, Visitor, error};
@@ -12,7 +12,7 @@ use synod_space::{Committed, Space, commit_draft, proposal_error, unknown_outcom
 /// The answer in the receipt of an aborted call. It is no base64, as all others are.
 const ABORTED: &str = "-";
 
-impl Goals {
+impl Calls {
     /// Returns the final outcome of the call with a key. One that is not committed gets a receipt, so that no copy of it
     /// commits that is still on its way.
     pub async fn abort_rpc(&self, rpc: Rpc) -> Result<Outcome, ErrorBody> {

@@ -1,13 +1,13 @@
 //! The two halves of a typed call whose caller waits: the call itself, and the wait for the first answer of a read.
 
+use super::call::Calls;
 use super::call::{Answered, Rpc};
-use super::goals::Goals;
 use crate::live;
 use std::time::Instant;
 use synod_api::{Code, ErrorBody, error};
 use synod_context::subscriptions::goal::Asked;
 
-impl Goals {
+impl Calls {
     /// As [`Goals::rpc`], but also returns the read that is left to wait for: the `result` of a write that has committed, or
     /// the call itself if that is a read without answers.
     pub async fn begin_rpc(&self, rpc: Rpc) -> Result<(Answered, Option<Rpc>), ErrorBody> {

@@ -1,7 +1,8 @@
 //! Calls of typed exports.
 
+use super::call::Calls;
 use super::call::{Answered, Rpc, route_for};
-use super::goals::Goals;
+use super::choice::agent_for_goal;
 use super::heads::has_clause_for;
 use super::receipts::{receipt, replayed};
 use crate::side::swapped;
@@ -59,7 +60,7 @@ impl Unanswered {
     }
 }
 
-impl Goals {
+impl Calls {
     /// Solves a call on facts that include all acknowledged writes, so that a client may change members between two.
     pub async fn rpc(&self, rpc: Rpc) -> Result<Answered, ErrorBody> {
         let began = Instant::now();
@@ -200,8 +201,7 @@ impl Goals {
                 ),
             )
         };
-        let agent = self
-            .agent_for_goal(Some(name), None, scope_of(visitor))
+        let agent = agent_for_goal(&self.context, Some(name), None, scope_of(visitor))
             .map_err(|why| if scope_of(visitor).is_some() { why } else { unknown() })?;
         match agent.side_engines.program() {
             Some(_) => Ok(agent),

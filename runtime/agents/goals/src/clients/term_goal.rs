@@ -1,5 +1,6 @@
 //! Goals whose answers are taken as terms, in chunks.
 
+use super::choice::agent_for_goal;
 use super::goals::{Goals, SolveKind, check_elsewhere};
 use futures_util::future::BoxFuture;
 use std::collections::VecDeque;
@@ -30,7 +31,7 @@ impl Goals {
         Box::pin(async move {
             let (agent, space) = (request.agent.clone(), request.space.clone());
             let scope = scope_of(request.visitor.as_ref());
-            let here = self.agent_for_goal(agent.as_deref(), space.as_deref(), scope);
+            let here = agent_for_goal(&self.context, agent.as_deref(), space.as_deref(), scope);
             if here.is_err() {
                 check_elsewhere(&request)?;
             }

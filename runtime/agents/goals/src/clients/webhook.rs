@@ -1,7 +1,7 @@
 //! Deliveries of webhooks. One whose signature is right becomes a typed call with an idempotency key.
 
+use super::call::Calls;
 use super::call::{Answered, Rpc};
-use super::goals::Goals;
 use crate::metering;
 use crate::side::{swapped, switch};
 use crate::thrown::place_of_export;
@@ -56,7 +56,7 @@ pub enum Undelivered {
     Failed(ErrorBody),
 }
 
-impl Goals {
+impl Calls {
     /// Verifies a webhook, and calls its export unless the same delivery was committed before.
     pub fn deliver(&self, hook: Webhook) -> BoxFuture<'_, Result<WebhookOutcome, Undelivered>> {
         Box::pin(async move {

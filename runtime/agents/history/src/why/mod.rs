@@ -15,6 +15,7 @@ use synod_api::{
 };
 use synod_context::AgentHandle;
 use synod_engine_client::goal::{SideEvent, scope_of};
+use synod_goals::clients::choice::agent_for_goal;
 use synod_goals::{SolveKind, acting};
 use synod_prolog::frame::{self, GoalKind, Verdict};
 use synod_space::Space;
@@ -32,7 +33,7 @@ pub fn why(
         let kind = GoalKind::Why { max_steps: checked(max_steps)? };
         let (name, scope) = (agent.as_deref(), scope_of(visitor.as_ref()));
         let agent =
-            agents.goals.agent_for_goal(name, space.as_deref(), scope).map_err(|unknown| {
+            agent_for_goal(&agents.context, name, space.as_deref(), scope).map_err(|unknown| {
                 name.and_then(|name| elsewhere(agents, name))
                     .filter(|_| scope.is_none())
                     .unwrap_or(unknown)

@@ -1,7 +1,8 @@
 //! Registers with the node what an agent wants to be told of.
 
-use super::Task;
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_context::{AgentHandle, Context};
 use synod_core::kb::Indicator;
 use synod_goals::effects;
 use synod_goals::live::WatchedGoals;
@@ -16,14 +17,20 @@ pub(super) struct Watches {
     goals: WatchedGoals,
 }
 
-impl Task {
-    pub(super) async fn perform(&mut self, effect: Effect) {
-        let (context, handle) = (&self.context, &self.handle);
-        let Watches { predicates, goals } = &mut self.watches;
+impl Watches {
+    /// Carries out an effect of the agent that has `name` in its space.
+    pub(super) async fn perform(
+        &mut self,
+        context: &Arc<Context>,
+        handle: &AgentHandle,
+        name: &str,
+        effect: Effect,
+    ) {
+        let Self { predicates, goals } = self;
         handle.status.watches().apply(&effect);
         match &effect {
-            Effect::Watch { name, arity, others } => {
-                let (of, not_by) = (Indicator::new(name, *arity), others.then_some(&*self.name));
+            Effect::Watch { name: functor, arity, others } => {
+                let (of, not_by) = (Indicator::new(functor, *arity), others.then_some(name));
                 predicates
                     .insert(of.clone(), handle.space.feed().watched().watch(Some(of), not_by));
             }
@@ -32,7 +39,7 @@ impl Task {
             }
             Effect::WatchGoal { goal } => {
                 if let Err(why) = goals.watch(context, handle, goal.clone()) {
-                    self.log("error", &format!("cannot watch a goal: {}", why.message));
+                    handle.log_line("error", &format!("cannot watch a goal: {}", why.message));
                 }
             }
             Effect::UnwatchGoal { goal } => goals.unwatch(goal),
@@ -44,10 +51,11 @@ impl Task {
         handle.mailbox.lock().cancel(&effect);
     }
 
-    pub(super) fn reset(&mut self) {
-        (self.watches, self.reader, self.log_end) = Default::default();
-        *self.handle.status.watches() = Default::default();
-        self.handle.unsubscribe_all();
-        self.handle.mailbox.restart();
+    /// Ends all registrations, and empties the agent's mailbox.
+    pub(super) fn clear(&mut self, handle: &AgentHandle) {
+        *self = Self::default();
+        *handle.status.watches() = Default::default();
+        handle.unsubscribe_all();
+        handle.mailbox.restart();
     }
 }

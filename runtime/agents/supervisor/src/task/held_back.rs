@@ -1,8 +1,8 @@
 //! Reports what a rebuild would have done outside of its own facts, and has held back for good.
 
-use super::Task;
 use std::collections::BTreeMap;
 use synod_api::json::text_of;
+use synod_context::AgentHandle;
 use synod_core::agenda::{Entry, SCHEDULES};
 use synod_core::command::Op;
 use synod_core::kb::Indicator;
@@ -11,12 +11,19 @@ use synod_prolog::frame::Effect;
 /// The terms that are named in the log. The others are only counted.
 const MAX_NAMED: u64 = 1000;
 
-impl Task {
-    pub(super) fn held_effect(&self, effect: &Effect) {
+/// Notes what one rebuild holds back.
+pub(super) struct HeldBack<'a> {
+    pub(super) handle: &'a AgentHandle,
+    /// The events that its program has clauses for, if these are all.
+    pub(super) events: Option<&'a Vec<String>>,
+}
+
+impl HeldBack<'_> {
+    pub(super) fn effect(&self, effect: &Effect) {
         match (effect, effect.sent_term().flatten()) {
-            (_, Some(term)) => self.held_back(&text_of(&term)),
+            (_, Some(term)) => self.add(&text_of(&term)),
             (Effect::After { term, .. } | Effect::Every { term, .. }, _) => {
-                self.held_back(&format!("timer({})", text_of(term)));
+                self.add(&format!("timer({})", text_of(term)));
             }
             // Watches and subscriptions are set up again when the program takes the agent's place.
             (Effect::Watch { name, arity, .. }, _) => {
@@ -30,7 +37,7 @@ impl Task {
         }
     }
 
-    pub(super) fn held_write(&self, op: Op) {
+    pub(super) fn write(&self, op: Op) {
         let (what, shared) = match op {
             Op::Assert { fact, .. } => {
                 (format!("assertz({})", text_of(&fact)), Indicator::of(&fact))
@@ -49,24 +56,25 @@ impl Task {
         // The agent has removed the answers that were due.
         let shared = shared.filter(|of| *of != synod_programs::outside_answers::predicate());
         self.handle.status.doubts().unwritten.extend(shared.map(|of| of.to_string()));
-        self.held_back(&what);
+        self.add(&what);
     }
 
     /// Counts an event, if the program has a clause for it.
     pub(super) fn count_event(&self, event: &[u8], counts: &mut BTreeMap<String, u64>) {
         let Some(kind) = Indicator::of(event).map(|of| of.to_string()) else { return };
-        if self.loaded.events.as_ref().is_none_or(|handled| handled.contains(&kind)) {
+        if self.events.is_none_or(|handled| handled.contains(&kind)) {
             *counts.entry(kind).or_default() += 1;
         }
     }
 
-    fn held_back(&self, what: &str) {
+    fn add(&self, what: &str) {
         let count = self.handle.status.add_held_back();
         if count <= MAX_NAMED {
-            self.log("info", &format!("held back: {what}"));
+            self.handle.log_line("info", &format!("held back: {what}"));
         }
         if count == MAX_NAMED {
-            self.log("info", "further terms that are held back are counted, but not logged");
+            self.handle
+                .log_line("info", "further terms that are held back are counted, but not logged");
         }
     }
 }

@@ -78,7 +78,7 @@ impl Task {
         if self.handle.partition.is_some() {
             return;
         }
-        self.end_partitions().await;
+        self.tending.end(&self.context, &self.handle).await;
         // This ends the streams of the log's readers.
         self.handle.log.close();
         // The clients of its live goals learn so that it has ended.
@@ -144,8 +144,13 @@ impl Task {
             Action::Adopt => self.adopt(),
             Action::Discard => (self.loading, self.fresh) = (None, None),
             Action::Kill => self.engine.take().into_iter().for_each(|_| self.handle.log.end_line()),
-            Action::Perform(effect) => self.perform(effect).await,
-            Action::Reset => self.reset(),
+            Action::Perform(effect) => {
+                self.watches.perform(&self.context, &self.handle, &self.name, effect).await;
+            }
+            Action::Reset => {
+                (self.reader, self.log_end) = Default::default();
+                self.watches.clear(&self.handle);
+            }
             Action::Release(epoch, claim) => self.release(epoch, claim).await,
             // A client may be gone.
             Action::Loaded(client, result) => {
@@ -233,7 +238,7 @@ impl Task {
 
     /// Makes the agent's program the one that goals are solved with, and that its status tells of.
     fn show_program(&mut self) {
-        self.tend_partitions();
+        self.tending.start(&self.context, &self.handle, &self.loaded);
         // First, since calls that wait for the program then look for its exports.
         self.handle.status.set_exports(self.loaded.exports.clone());
         self.handle.side_engines.set_accepted(&self.loaded.files, self.loaded.program);
@@ -256,12 +261,7 @@ impl Task {
     }
 
     fn log(&self, level: &str, text: &str) {
-        // Only at debug level, since the program decides how much it logs.
-        tracing::debug!("agent {}: {level}: {text}", self.handle.definition.name);
-        match &self.handle.partition {
-            Some((n, _)) => self.handle.log.line(level, &format!("partition {n}: {text}")),
-            None => self.handle.log.line(level, text),
-        }
+        self.handle.log_line(level, text);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Puts what an agent reports of itself into its status, its log and its folder.
 
+use super::held_back::HeldBack;
 use super::{Task, kept};
 use crate::activities::holder;
 use std::sync::atomic::Ordering;
@@ -15,7 +16,8 @@ pub(crate) const HALTED: &str = "the program called halt: the agent is stopped";
 
 impl Task {
     pub(super) async fn note(&mut self, note: Note) {
-        let Some(note) = self.note_of_partitions(note) else { return };
+        let Some(note) = self.tending.take(&self.handle, &self.name, note) else { return };
+        let held = HeldBack { handle: &self.handle, events: self.loaded.events.as_ref() };
         let (status, name) = (&self.handle.status, &self.handle.definition.name);
         let pid = self.engine.as_ref().map_or(0, |engine| engine.pid);
         let file = |file: &str| self.context.folders.of(name).join(file);
@@ -78,13 +80,13 @@ impl Task {
             }
             Note::Shared(_) if self.handle.space.is_alone() => {}
             Note::Shared(hash) => kept::write(file(kept::SHARED_PROGRAM), Some(hash)).await,
-            Note::HeldEffect(effect) => self.held_effect(&effect),
-            Note::HeldWrite(op) => self.held_write(op),
+            Note::HeldEffect(effect) => held.effect(&effect),
+            Note::HeldWrite(op) => held.write(op),
             Note::Repeated(progress, unrepeated) => {
                 status.doubts().unrepeated = unrepeated;
                 self.steps.set_progress(progress);
             }
-            Note::OwnEvent(event) => self.count_event(&event, &mut status.doubts().received),
+            Note::OwnEvent(event) => held.count_event(&event, &mut status.doubts().received),
         }
     }
 

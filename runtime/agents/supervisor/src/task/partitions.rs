@@ -12,6 +12,7 @@ use synod_context::{AgentHandle, Context};
 use synod_core::command::partition_name;
 use synod_core::time::Time;
 use synod_engines::load::{fitness, load};
+use synod_programs::Loaded;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -31,35 +32,33 @@ pub(super) struct Tending {
     following: JoinSet<()>,
 }
 
-impl Task {
+impl Tending {
     /// Has partitions started with the present program. Those that run go on with theirs until they lose their epochs.
-    pub(super) fn tend_partitions(&mut self) {
-        let (context, agent, Tending { placing, following }) =
-            (&self.context, &self.handle, &mut self.tending);
-        if agent.partition.is_some() || self.loaded.layout.count == 0 && following.is_empty() {
+    pub(super) fn start(&mut self, context: &Arc<Context>, agent: &AgentHandle, loaded: &Loaded) {
+        let Self { placing, following } = self;
+        if agent.partition.is_some() || loaded.layout.count == 0 && following.is_empty() {
             return;
         }
         *placing = JoinSet::new();
-        placing.spawn(place(Arc::clone(context), agent.clone(), self.loaded.for_core()));
+        placing.spawn(place(Arc::clone(context), agent.clone(), loaded.for_core()));
         if following.is_empty() {
             following.spawn(follow(Arc::clone(context), agent.clone()));
         }
     }
 
-    pub(super) async fn end_partitions(&mut self) {
-        self.tending.placing.shutdown().await;
-        self.tending.following.shutdown().await;
-        let stays =
-            self.context.is_stopping() && self.handle.space.membership().members().len() < 2;
+    pub(super) async fn end(&mut self, context: &Context, agent: &AgentHandle) {
+        self.placing.shutdown().await;
+        self.following.shutdown().await;
+        let stays = context.is_stopping() && agent.space.membership().members().len() < 2;
         let release = || if stays { Release::No } else { Release::ToAny };
-        self.handle.partitions.ask_all(|| Request::Stop(release())).await;
+        agent.partitions.ask_all(|| Request::Stop(release())).await;
     }
 
     /// Takes a note that means something else with partitions, and returns any other.
-    pub(super) fn note_of_partitions(&self, note: Note) -> Option<Note> {
-        let AgentHandle { status, partitions, partition, .. } = &self.handle;
+    pub(super) fn take(&self, agent: &AgentHandle, name: &str, note: Note) -> Option<Note> {
+        let AgentHandle { status, partitions, partition, .. } = agent;
         match (note, partition) {
-            (Note::Reached(index), None) if !self.tending.following.is_empty() => {
+            (Note::Reached(index), None) if !self.following.is_empty() => {
                 let epoch = status.held().map_or(0, |(_, epoch)| epoch);
                 if std::mem::replace(&mut partitions.known().main, (epoch, index)).0 != epoch {
                     partitions.changed.notify_one();
@@ -67,7 +66,7 @@ impl Task {
                 partitions.show_progress(status);
             }
             (Note::Held(epoch), Some((_, whole))) => {
-                status.set_held(&self.name, epoch);
+                status.set_held(name, epoch);
                 whole.partitions.changed.notify_one();
             }
             (Note::Halted, Some((_, whole))) => {
@@ -75,7 +74,7 @@ impl Task {
                 return Some(Note::Halted);
             }
             (Note::Stopped(why), Some(_)) => {
-                self.log("info", &why);
+                agent.log_line("info", &why);
                 status.set_stopped(&why);
             }
             // The agent's folder and its warnings are the main engine's.
