@@ -3,6 +3,7 @@
 use crate::staging::check::{self, MAX_ATTEMPTS, asserts, busy, in_force};
 use crate::staging::{Hold, batches};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, InvariantInfo, error};
@@ -60,43 +61,55 @@ fn info(fact: &Bytes) -> Option<InvariantInfo> {
 }
 
 /// Declares those of an agent's invariants that the space lacks, and returns them.
-pub async fn add(space: &Space, agent: &str, facts: &[Bytes]) -> Result<Vec<Bytes>, ErrorBody> {
-    let mut hold = Hold::new(space);
-    for _ in 0..MAX_ATTEMPTS {
-        let (known, _) = in_force(space).await?;
-        let mut new = facts.to_vec();
-        new.retain(|fact| !known.values().any(|it| it == fact));
-        if new.is_empty() {
-            return Ok(new);
+pub fn add<'a>(
+    space: &'a Space,
+    agent: &'a str,
+    facts: &'a [Bytes],
+) -> BoxFuture<'a, Result<Vec<Bytes>, ErrorBody>> {
+    Box::pin(async move {
+        let mut hold = Hold::new(space);
+        for _ in 0..MAX_ATTEMPTS {
+            let (known, _) = in_force(space).await?;
+            let mut new = facts.to_vec();
+            new.retain(|fact| !known.values().any(|it| it == fact));
+            if new.is_empty() {
+                return Ok(new);
+            }
+            // What another agent or instance has declared binds already.
+            let mut unchecked = new.clone();
+            unchecked.retain(|fact| {
+                !known.values().any(|it| Definition::of(it) == Definition::of(fact))
+            });
+            let Some(mut draft) = check::all_facts(space, &known, &unchecked, &[]).await? else {
+                continue;
+            };
+            draft.ops = asserts(&new);
+            if write(space, agent, draft.clone()).await? {
+                return Ok(new);
+            }
+            hold.try_extend(draft.reads).await;
         }
-        // What another agent or instance has declared binds already.
-        let mut unchecked = new.clone();
-        unchecked
-            .retain(|fact| !known.values().any(|it| Definition::of(it) == Definition::of(fact)));
-        let Some(mut draft) = check::all_facts(space, &known, &unchecked, &[]).await? else {
-            continue;
-        };
-        draft.ops = asserts(&new);
-        if write(space, agent, draft.clone()).await? {
-            return Ok(new);
-        }
-        hold.try_extend(draft.reads).await;
-    }
-    Err(busy())
+        Err(busy())
+    })
 }
 
 /// Checks the facts against invariants that an engine has reported, and changes nothing.
-pub async fn rehearse(space: &Space, reported: &[Vec<u8>]) -> Result<(), ErrorBody> {
-    let own = invariants_of(space, "", reported).await?;
-    for _ in 0..MAX_ATTEMPTS {
-        let (known, _) = in_force(space).await?;
-        let mut new = own.clone();
-        new.retain(|fact| !known.values().any(|it| Definition::of(it) == Definition::of(fact)));
-        if new.is_empty() || check::all_facts(space, &known, &new, &[]).await?.is_some() {
-            return Ok(());
+pub fn rehearse<'a>(
+    space: &'a Space,
+    reported: &'a [Vec<u8>],
+) -> BoxFuture<'a, Result<(), ErrorBody>> {
+    Box::pin(async move {
+        let own = invariants_of(space, "", reported).await?;
+        for _ in 0..MAX_ATTEMPTS {
+            let (known, _) = in_force(space).await?;
+            let mut new = own.clone();
+            new.retain(|fact| !known.values().any(|it| Definition::of(it) == Definition::of(fact)));
+            if new.is_empty() || check::all_facts(space, &known, &new, &[]).await?.is_some() {
+                return Ok(());
+            }
         }
-    }
-    Err(busy())
+        Err(busy())
+    })
 }
 
 /// Drops some invariants of an agent, and returns them.

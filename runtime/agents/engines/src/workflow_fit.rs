@@ -1,6 +1,7 @@
 //! Whether a new program can carry on the workflows of its agent.
 
 use crate::ask;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_agenda::workflows::census;
@@ -38,27 +39,32 @@ const CONTROL: [&str; 14] =
 const WRITES: [&str; 5] = ["assert", "asserta", "assertz", "retract", "retractall"];
 
 /// Refuses a program without workflows for an agent that has some. Their events would be lost.
-pub async fn check_declared(handle: &AgentHandle, loaded: &Loaded) -> Result<(), ErrorBody> {
-    let (space, agent) = (&handle.space, &handle.definition.name);
-    if declares(loaded, &runs_of(agent)) {
-        return Ok(());
-    }
-    let census = census::of(space, agent).await?;
-    let (mut count, mut first) = (0, Vec::new());
-    for status in WorkflowStatus::ALL.into_iter().filter(|it| *it != WorkflowStatus::Ended) {
-        count += census.with(status).len();
-        first.extend(census.with(status).iter().take(MAX_NAMED - first.len()));
-    }
-    if count == 0 {
-        return Ok(());
-    }
-    let keys = keys_at(space, agent, &first, None).await?;
-    let text = format!(
-        "this program declares no workflow, and {agent} has yet to finish {}: add `:- workflow([]).` to keep \
+pub fn check_declared<'a>(
+    handle: &'a AgentHandle,
+    loaded: &'a Loaded,
+) -> BoxFuture<'a, Result<(), ErrorBody>> {
+    Box::pin(async move {
+        let (space, agent) = (&handle.space, &handle.definition.name);
+        if declares(loaded, &runs_of(agent)) {
+            return Ok(());
+        }
+        let census = census::of(space, agent).await?;
+        let (mut count, mut first) = (0, Vec::new());
+        for status in WorkflowStatus::ALL.into_iter().filter(|it| *it != WorkflowStatus::Ended) {
+            count += census.with(status).len();
+            first.extend(census.with(status).iter().take(MAX_NAMED - first.len()));
+        }
+        if count == 0 {
+            return Ok(());
+        }
+        let keys = keys_at(space, agent, &first, None).await?;
+        let text = format!(
+            "this program declares no workflow, and {agent} has yet to finish {}: add `:- workflow([]).` to keep \
          them going, or end them first with `synod workflow cancel`",
-        named(space, agent, count, &keys)
-    );
-    Err(error(Code::Refused, text))
+            named(space, agent, count, &keys)
+        );
+        Err(error(Code::Refused, text))
+    })
 }
 
 fn declares(loaded: &Loaded, of: &Indicator) -> bool {
@@ -119,63 +125,65 @@ struct Survey {
 }
 
 /// Returns a sentence for each predicate that stored goals use, and that the program in `engine` lacks or migrates.
-pub async fn problems(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+pub fn problems<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     engine: Engine,
-    loaded: &Loaded,
-    due: &[Migration],
-) -> Result<Vec<String>, ErrorBody> {
-    let (space, agent) = (&handle.space, &handle.definition.name);
-    if !declares(loaded, &runs_of(agent)) {
-        return Ok(Vec::new());
-    }
-    space.subjects().check_readable([&slots_of(agent)]).map_err(|why| why.body())?;
-    let used = Survey::default().take(space, agent).await?.used;
-    if used.is_empty() {
-        return Ok(Vec::new());
-    }
-    let origins =
-        origins(context, handle, engine, &used).await.unwrap_or_else(|e| Err(e.to_string()));
-    let origins = match origins {
-        Ok(origins) => origins,
-        // The program may be the fix that the workflows need.
-        Err(why) => {
-            return Ok(vec![format!(
-                "the waiting workflows could not be compared with this program: {why}"
-            )]);
+    loaded: &'a Loaded,
+    due: &'a [Migration],
+) -> BoxFuture<'a, Result<Vec<String>, ErrorBody>> {
+    Box::pin(async move {
+        let (space, agent) = (&handle.space, &handle.definition.name);
+        if !declares(loaded, &runs_of(agent)) {
+            return Ok(Vec::new());
         }
-    };
-    let stored = space
-        .read_state(|state| BTreeSet::from_iter(state.kb().predicates().map(|it| it.0.clone())));
-    let (stored, mut survey) = (stored.await.ok_or_else(stopping)?, Survey::default());
-    for (it, origin) in used.into_iter().zip(origins.parts()) {
-        let (of, origin) = (&it.of, parts(origin).0);
-        let fault = match due.iter().find(|migration| migration.from == *of) {
-            Some(migration) => Some(format!(
-                "would use {of} in the shape from before the migration {}",
-                migration.name
-            )),
-            None if it.is_write => (stored.contains(of) && !declares(loaded, of))
-                .then(|| format!("would write {of}, which this program does not replicate")),
-            None => {
-                (origin == "missing").then(|| format!("would call {of}, which this program lacks"))
+        space.subjects().check_readable([&slots_of(agent)]).map_err(|why| why.body())?;
+        let used = Survey::default().take(space, agent).await?.used;
+        if used.is_empty() {
+            return Ok(Vec::new());
+        }
+        let origins =
+            origins(context, handle, engine, &used).await.unwrap_or_else(|e| Err(e.to_string()));
+        let origins = match origins {
+            Ok(origins) => origins,
+            // The program may be the fix that the workflows need.
+            Err(why) => {
+                return Ok(vec![format!(
+                    "the waiting workflows could not be compared with this program: {why}"
+                )]);
             }
         };
-        survey.faults.extend(fault.map(|fault| (it.clone(), fault)));
-        survey.own.extend((origin != "library").then_some(it));
-    }
-    if survey.faults.is_empty() {
-        return Ok(Vec::new());
-    }
-    let concerned = survey.take(space, agent).await?.concerned.into_iter().take(MAX_SENTENCES);
-    let sentences = concerned.map(|(fault, (all, first))| {
+        let stored = space.read_state(|state| {
+            BTreeSet::from_iter(state.kb().predicates().map(|it| it.0.clone()))
+        });
+        let (stored, mut survey) = (stored.await.ok_or_else(stopping)?, Survey::default());
+        for (it, origin) in used.into_iter().zip(origins.parts()) {
+            let (of, origin) = (&it.of, parts(origin).0);
+            let fault = match due.iter().find(|migration| migration.from == *of) {
+                Some(migration) => Some(format!(
+                    "would use {of} in the shape from before the migration {}",
+                    migration.name
+                )),
+                None if it.is_write => (stored.contains(of) && !declares(loaded, of))
+                    .then(|| format!("would write {of}, which this program does not replicate")),
+                None => (origin == "missing")
+                    .then(|| format!("would call {of}, which this program lacks")),
+            };
+            survey.faults.extend(fault.map(|fault| (it.clone(), fault)));
+            survey.own.extend((origin != "library").then_some(it));
+        }
+        if survey.faults.is_empty() {
+            return Ok(Vec::new());
+        }
+        let concerned = survey.take(space, agent).await?.concerned.into_iter().take(MAX_SENTENCES);
+        let sentences = concerned.map(|(fault, (all, first))| {
         format!(
             "{} {fault}. Keep the predicate as it was until they have ended: see `synod workflow list`",
             named(space, agent, all.len(), &first)
         )
     });
-    Ok(sentences.collect())
+        Ok(sentences.collect())
+    })
 }
 
 impl Survey {

@@ -44,7 +44,7 @@ pub fn plan_run<'a>(
         let handle = AgentHandle::idle(context, definition, space.clone(), log);
         let modules = files.path().join("modules").display().to_string();
         handle.side_engines.modules_folder.get_or_init(|| modules);
-        let loaded = Box::pin(load_known(context, &handle, role, &[], hash)).await;
+        let loaded = load_known(context, &handle, role, &[], hash).await;
         handle.log.close();
         let (_, Loaded { outward, events, datagrams, .. }) = loaded.map_err(|e| e.body())?;
         let (watches, acts): (Vec<_>, Vec<_>) =

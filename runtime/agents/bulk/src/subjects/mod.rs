@@ -4,6 +4,7 @@ pub mod keys;
 
 use crate::subjects::keys::Holders;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_agenda::sealing::seal_agenda;
@@ -42,55 +43,62 @@ fn is_known(declared: &Declared, of: &frame::Declaration) -> bool {
 }
 
 /// Declares what names subjects, and seals the facts from before. Returns whether the space did not know it.
-pub async fn declare_subjects(
-    peers: &Peers,
-    space: &Space,
-    subjects: &[frame::Declaration],
-) -> Result<bool, LoadError> {
-    let mut new = BTreeSet::new();
-    for _ in 0..MAX_ATTEMPTS {
-        let known = space.subjects().declared();
-        let missing = subjects.iter().filter(|of| !is_known(&known, of));
-        let facts = missing.clone().map(|of| Declared::fact(&indicator(of), &of.keys));
-        let facts: Vec<Term> = facts.collect();
-        if facts.is_empty() {
-            // An earlier load may have been interrupted while it sealed them.
-            if !new.is_empty() || !space.subjects().lacks_keys() {
-                for of in subjects.iter().map(indicator) {
-                    seal_facts(space, &of, new.contains(&of)).await?;
-                }
-                seal_old_entries(space, subjects.iter().map(indicator).collect(), !new.is_empty())
+pub fn declare_subjects<'a>(
+    peers: &'a Peers,
+    space: &'a Space,
+    subjects: &'a [frame::Declaration],
+) -> BoxFuture<'a, Result<bool, LoadError>> {
+    Box::pin(async move {
+        let mut new = BTreeSet::new();
+        for _ in 0..MAX_ATTEMPTS {
+            let known = space.subjects().declared();
+            let missing = subjects.iter().filter(|of| !is_known(&known, of));
+            let facts = missing.clone().map(|of| Declared::fact(&indicator(of), &of.keys));
+            let facts: Vec<Term> = facts.collect();
+            if facts.is_empty() {
+                // An earlier load may have been interrupted while it sealed them.
+                if !new.is_empty() || !space.subjects().lacks_keys() {
+                    for of in subjects.iter().map(indicator) {
+                        seal_facts(space, &of, new.contains(&of)).await?;
+                    }
+                    seal_old_entries(
+                        space,
+                        subjects.iter().map(indicator).collect(),
+                        !new.is_empty(),
+                    )
                     .await?;
+                }
+                return Ok(!new.is_empty());
             }
-            return Ok(!new.is_empty());
-        }
-        if !space.subjects().has_keys() {
-            if !space.subjects().awaits_keys() {
-                check_members(peers, space).map_err(|e| LoadError::NotClaimed(e.message))?;
+            if !space.subjects().has_keys() {
+                if !space.subjects().awaits_keys() {
+                    check_members(peers, space).map_err(|e| LoadError::NotClaimed(e.message))?;
+                }
+                keys::create(peers, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
             }
-            keys::create(peers, space, Holders::All).await.map_err(LoadError::NotClaimed)?;
-        }
-        if !space.subjects().has_keys() {
-            // Another member has them.
-            sleep(RETRY_INTERVAL).await;
-            continue;
-        }
-        new.extend(missing.map(indicator));
-        let (version, reads) = (space.feed().applied(), Vec::new());
-        let encoded = facts.iter().filter_map(|fact| fact.encode().ok());
-        let ops = encoded.map(|fact| Op::Assert { end: End::Last, fact: fact.into() }).collect();
-        match commit_draft(space, &[], Draft { version, reads, ops }).await {
-            Committed::At(index) => drop(space.wait_for_index(index).await),
-            Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
-            Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
+            if !space.subjects().has_keys() {
+                // Another member has them.
                 sleep(RETRY_INTERVAL).await;
+                continue;
+            }
+            new.extend(missing.map(indicator));
+            let (version, reads) = (space.feed().applied(), Vec::new());
+            let encoded = facts.iter().filter_map(|fact| fact.encode().ok());
+            let ops =
+                encoded.map(|fact| Op::Assert { end: End::Last, fact: fact.into() }).collect();
+            match commit_draft(space, &[], Draft { version, reads, ops }).await {
+                Committed::At(index) => drop(space.wait_for_index(index).await),
+                Committed::Refused(why) => return Err(LoadError::NotClaimed(why.message)),
+                Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {
+                    sleep(RETRY_INTERVAL).await;
+                }
             }
         }
-    }
-    match space.subjects().awaits_keys() {
-        true => Err(LoadError::NotClaimed(SealError::NoKeys.to_string())),
-        false => Err(LoadError::NoQuorum),
-    }
+        match space.subjects().awaits_keys() {
+            true => Err(LoadError::NotClaimed(SealError::NoKeys.to_string())),
+            false => Err(LoadError::NoQuorum),
+        }
+    })
 }
 
 /// Returns what names subjects in a program. The facts of a rebuild have other names, and must be sealed as its agent's are.

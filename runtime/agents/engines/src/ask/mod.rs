@@ -9,6 +9,7 @@ mod imports;
 pub(crate) mod outside;
 
 use calls::{Request, begin_call, open_call, open_udp_request, send_answers};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_context::Context;
@@ -25,66 +26,75 @@ use synod_store::past::PastError;
 use synod_term::{Term, shape};
 
 /// Answers a frame with a request. Frames that have no meaning here are ignored.
-pub async fn answer(
-    context: &Arc<Context>,
-    space: &Space,
-    agent: &str,
-    engine: &mut Engine,
+pub fn answer<'a>(
+    context: &'a Arc<Context>,
+    space: &'a Space,
+    agent: &'a str,
+    engine: &'a mut Engine,
     frame: FromEngine,
-) -> Result<(), EngineError> {
-    if matches!(frame, FromEngine::Http { .. } | FromEngine::Ask { ask: Ask::Outside { .. } })
-        && let Some(agent) = context.agent(agent.split('@').next().unwrap_or(agent))
-    {
-        engine.begin_outside_call(&agent.outside_calls)?;
-    }
-    match frame {
-        FromEngine::Pull { since } => engine.answer_pull(since).await,
-        FromEngine::Http { url, options, max_micros } => {
-            let request =
-                http::request(context, space, agent, engine, (&url, &options), max_micros);
-            engine.reply_later(async { reply(async { request?.await }.await) });
-            Ok(())
+) -> BoxFuture<'a, Result<(), EngineError>> {
+    Box::pin(async move {
+        if matches!(frame, FromEngine::Http { .. } | FromEngine::Ask { ask: Ask::Outside { .. } })
+            && let Some(agent) = context.agent(agent.split('@').next().unwrap_or(agent))
+        {
+            engine.begin_outside_call(&agent.outside_calls)?;
         }
-        FromEngine::Ask { ask } => {
-            let result = resolve(context, space, agent, engine, ask).await;
-            engine.send(&reply(result)).await
-        }
-        FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms, as_of, secrets } => {
-            let request =
-                Request { callee, kind: GoalKind::Call, goal, chunk, timeout_ms, as_of, secrets };
-            let opened = open_call(context, engine, agent, request).await;
-            begin_call(engine, call, opened).await
-        }
-        FromEngine::CallAll { calls, wanted, timeout_ms, as_of, secrets } => {
-            let calls = calls.into_iter().zip(secrets).collect();
-            let results =
-                gather::all(context, engine, agent, calls, &wanted, timeout_ms, as_of).await;
-            engine.send(&ToEngine::AllAnswers { results }).await
-        }
-        FromEngine::UdpRequest { call, scope, term, timeout_ms } => {
-            let time = Duration::from_millis(timeout_ms);
-            let opened = open_udp_request(context, engine, agent, scope, &term, time).await;
-            begin_call(engine, call, opened).await
-        }
-        FromEngine::Wants { predicates } => {
-            engine.set_declared(&predicates);
-            Ok(())
-        }
-        FromEngine::CallMore { call } => {
-            if let Some(open) = engine.calls.get_mut(&call) {
-                open.go_on();
+        match frame {
+            FromEngine::Pull { since } => engine.answer_pull(since).await,
+            FromEngine::Http { url, options, max_micros } => {
+                let request =
+                    http::request(context, space, agent, engine, (&url, &options), max_micros);
+                engine.reply_later(async { reply(async { request?.await }.await) });
+                Ok(())
             }
-            send_answers(engine, call).await
+            FromEngine::Ask { ask } => {
+                let result = resolve(context, space, agent, engine, ask).await;
+                engine.send(&reply(result)).await
+            }
+            FromEngine::Call { call, agent: callee, goal, chunk, timeout_ms, as_of, secrets } => {
+                let request = Request {
+                    callee,
+                    kind: GoalKind::Call,
+                    goal,
+                    chunk,
+                    timeout_ms,
+                    as_of,
+                    secrets,
+                };
+                let opened = open_call(context, engine, agent, request).await;
+                begin_call(engine, call, opened).await
+            }
+            FromEngine::CallAll { calls, wanted, timeout_ms, as_of, secrets } => {
+                let calls = calls.into_iter().zip(secrets).collect();
+                let results =
+                    gather::all(context, engine, agent, calls, &wanted, timeout_ms, as_of).await;
+                engine.send(&ToEngine::AllAnswers { results }).await
+            }
+            FromEngine::UdpRequest { call, scope, term, timeout_ms } => {
+                let time = Duration::from_millis(timeout_ms);
+                let opened = open_udp_request(context, engine, agent, scope, &term, time).await;
+                begin_call(engine, call, opened).await
+            }
+            FromEngine::Wants { predicates } => {
+                engine.set_declared(&predicates);
+                Ok(())
+            }
+            FromEngine::CallMore { call } => {
+                if let Some(open) = engine.calls.get_mut(&call) {
+                    open.go_on();
+                }
+                send_answers(engine, call).await
+            }
+            FromEngine::CallClose { call } => {
+                engine.calls.remove(&call);
+                Ok(())
+            }
+            _ => {
+                tracing::warn!("an engine of {agent} sent an unexpected frame");
+                Ok(())
+            }
         }
-        FromEngine::CallClose { call } => {
-            engine.calls.remove(&call);
-            Ok(())
-        }
-        _ => {
-            tracing::warn!("an engine of {agent} sent an unexpected frame");
-            Ok(())
-        }
-    }
+    })
 }
 
 /// Returns whether the answer to a frame can change without a live goal being told.

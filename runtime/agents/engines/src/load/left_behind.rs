@@ -2,24 +2,34 @@
 
 use crate::dependents;
 use crate::in_flight;
+use futures_util::future::BoxFuture;
 use synod_api::{DeployPlan, ErrorBody};
 use synod_context::{AgentHandle, Context};
 use synod_programs::shapes::Shapes;
 use synod_programs::{Loaded, warning};
 
 /// Returns the part of a plan that applies however the program reaches its agent.
-pub async fn find(
-    context: &Context,
-    handle: &AgentHandle,
-    loaded: &Loaded,
-) -> Result<DeployPlan, ErrorBody> {
-    let (space, shapes, name) = (&handle.space, Shapes::of(loaded), handle.definition.name.clone());
-    let unhandled = in_flight::unhandled(space, &name, loaded).await?;
-    let removed_exports = dependents::of_exports(context, space, &name, &loaded.exports).await;
-    let look =
-        space.read_state(move |state| (shapes.orphans(state, &name), shapes.renames(state.kb())));
-    let (orphaned_facts, renames) = look.await.unwrap_or_default();
-    Ok(DeployPlan { orphaned_facts, renames, removed_exports, unhandled, ..DeployPlan::default() })
+pub fn find<'a>(
+    context: &'a Context,
+    handle: &'a AgentHandle,
+    loaded: &'a Loaded,
+) -> BoxFuture<'a, Result<DeployPlan, ErrorBody>> {
+    Box::pin(async move {
+        let (space, shapes, name) =
+            (&handle.space, Shapes::of(loaded), handle.definition.name.clone());
+        let unhandled = in_flight::unhandled(space, &name, loaded).await?;
+        let removed_exports = dependents::of_exports(context, space, &name, &loaded.exports).await;
+        let look = space
+            .read_state(move |state| (shapes.orphans(state, &name), shapes.renames(state.kb())));
+        let (orphaned_facts, renames) = look.await.unwrap_or_default();
+        Ok(DeployPlan {
+            orphaned_facts,
+            renames,
+            removed_exports,
+            unhandled,
+            ..DeployPlan::default()
+        })
+    })
 }
 
 /// Adds that to the warnings about a program.

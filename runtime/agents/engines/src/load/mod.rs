@@ -11,6 +11,7 @@ mod source;
 
 use crate::ask;
 use crate::reading::{self, Scope};
+use futures_util::future::BoxFuture;
 use reported::{Started, loaded};
 pub use source::hash_of;
 pub use source::next_hash;
@@ -49,52 +50,54 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// Starts a fresh engine for an agent that runs or stands by in a mode, and waits until it has loaded the program.
 /// `known` is the hash of the program that ran before, if nobody has asked for a new one.
-pub async fn load(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+pub fn load<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     epoch: u64,
     mode: Mode,
     known: Option<[u8; 32]>,
-) -> Result<(Engine, Loaded), LoadError> {
-    if let Some(regrouped) = regroup::load(context, handle, epoch).await {
-        return regrouped;
-    }
-    if let Some((n, _)) = handle.partition {
-        // It has the files that the main engine has read, which has declared all that is in them.
-        let name = partition_name(&handle.definition.name, n);
-        let role = Role::Agent { name, epoch, first: false };
-        let (start, _base) =
-            start_at_present(context, &handle.definition, &handle.space, role).await?;
-        let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
-        let start = Start { files: files.to_vec(), ..start };
-        let (engine, loaded) = load_once(context, handle, start, program, None).await?;
-        check_claimed_shapes(handle, &loaded).await?;
-        return Ok((engine, Loaded { files, ..loaded }));
-    }
-    loop {
-        let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
-        if loaded.mode != mode {
-            let why = "the mode in agent/1 has changed: stop the agent and run it again";
-            let refusal =
-                error(Code::Refused, format!("{why}, or run `synod deploy remove` first"));
-            give_up(
-                &handle.space,
-                &handle.definition.name,
-                &hex(&loaded.program),
-                &context.node,
-                &refusal,
-            )
-            .await;
-            return Err(LoadError::NotClaimed(why.to_owned()));
+) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
+    Box::pin(async move {
+        if let Some(regrouped) = regroup::load(context, handle, epoch).await {
+            return regrouped;
         }
-        // A standby is checked when it claims the agent.
-        if epoch > 0 {
+        if let Some((n, _)) = handle.partition {
+            // It has the files that the main engine has read, which has declared all that is in them.
+            let name = partition_name(&handle.definition.name, n);
+            let role = Role::Agent { name, epoch, first: false };
+            let (start, _base) =
+                start_at_present(context, &handle.definition, &handle.space, role).await?;
+            let (files, program) = handle.side_engines.accepted_program().unwrap_or_default();
+            let start = Start { files: files.to_vec(), ..start };
+            let (engine, loaded) = load_once(context, handle, start, program, None).await?;
             check_claimed_shapes(handle, &loaded).await?;
+            return Ok((engine, Loaded { files, ..loaded }));
         }
-        if !declare_subjects_of(context, handle, &loaded).await? {
-            return Ok((engine, loaded));
+        loop {
+            let (engine, loaded) = load_agent(context, handle, epoch, known).await?;
+            if loaded.mode != mode {
+                let why = "the mode in agent/1 has changed: stop the agent and run it again";
+                let refusal =
+                    error(Code::Refused, format!("{why}, or run `synod deploy remove` first"));
+                give_up(
+                    &handle.space,
+                    &handle.definition.name,
+                    &hex(&loaded.program),
+                    &context.node,
+                    &refusal,
+                )
+                .await;
+                return Err(LoadError::NotClaimed(why.to_owned()));
+            }
+            // A standby is checked when it claims the agent.
+            if epoch > 0 {
+                check_claimed_shapes(handle, &loaded).await?;
+            }
+            if !declare_subjects_of(context, handle, &loaded).await? {
+                return Ok((engine, loaded));
+            }
         }
-    }
+    })
 }
 
 /// Refuses a program that its migrations cannot make fit the facts.
@@ -130,68 +133,72 @@ pub async fn declare_subjects_of(
 }
 
 /// Starts an engine of an agent, and waits until it has loaded the program, whose subjects are still to be declared.
-pub async fn load_agent(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+pub fn load_agent<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     epoch: u64,
     known: Option<[u8; 32]>,
-) -> Result<(Engine, Loaded), LoadError> {
-    let name = handle.definition.name.clone();
-    let is_kept = context.is_kept(&name);
-    let role = Role::Agent { name, epoch, first: false };
-    loop {
-        match load_as(context, handle, role.clone(), known).await {
-            // An agent that starts with the node runs as soon as the disk has room.
-            Err(LoadError::NoBase(_)) if is_kept && !context.is_stopping() => {
-                sleep(BASE_RETRY_INTERVAL).await;
+) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
+    Box::pin(async move {
+        let name = handle.definition.name.clone();
+        let is_kept = context.is_kept(&name);
+        let role = Role::Agent { name, epoch, first: false };
+        loop {
+            match load_as(context, handle, role.clone(), known).await {
+                // An agent that starts with the node runs as soon as the disk has room.
+                Err(LoadError::NoBase(_)) if is_kept && !context.is_stopping() => {
+                    sleep(BASE_RETRY_INTERVAL).await;
+                }
+                Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
+                    left_behind::add_warnings(context, handle, &mut loaded).await;
+                    return Ok((engine, loaded));
+                }
+                loaded => return loaded,
             }
-            Ok((engine, mut loaded)) if handle.definition.has_shapes() => {
-                left_behind::add_warnings(context, handle, &mut loaded).await;
-                return Ok((engine, loaded));
-            }
-            loaded => return loaded,
         }
-    }
+    })
 }
 
 /// Starts an engine in a role, and waits until it has loaded the program.
-pub async fn load_as(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+pub fn load_as<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     role: Role,
     known: Option<[u8; 32]>,
-) -> Result<(Engine, Loaded), LoadError> {
-    let (definition, space) = (&handle.definition, &handle.space);
-    // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
-    let blobs = context.folders.blobs_of(space);
-    // On a disk that hangs, even the attempt to create a folder that exists would keep a query waiting.
-    if !blobs.is_dir() {
-        drop(std::fs::create_dir_all(blobs));
-    }
-    if let Some(program) = deployed(context, handle).await? {
-        return load_known(context, handle, role, &[], program).await;
-    }
-    let mut attempts = 0;
-    loop {
-        attempts += 1;
-        let program = saved_hash(definition, known).await?;
-        // A version with this text may have come and gone.
-        context.deployed.paths.lock().remove(&(definition.name.clone(), program));
-        let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
-        let loaded = load_once(context, handle, start, program, None).await;
-        // The engine has read the file after this node did.
-        if hash_of(definition).await? != program {
-            if attempts < MAX_ATTEMPTS {
-                continue;
+) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
+    Box::pin(async move {
+        let (definition, space) = (&handle.definition, &handle.space);
+        // The sandbox lets a program read only folders that are there when it starts. Without it, blobs cannot be read.
+        let blobs = context.folders.blobs_of(space);
+        // On a disk that hangs, even the attempt to create a folder that exists would keep a query waiting.
+        if !blobs.is_dir() {
+            drop(std::fs::create_dir_all(blobs));
+        }
+        if let Some(program) = deployed(context, handle).await? {
+            return load_known(context, handle, role, &[], program).await;
+        }
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let program = saved_hash(definition, known).await?;
+            // A version with this text may have come and gone.
+            context.deployed.paths.lock().remove(&(definition.name.clone(), program));
+            let (start, _base) = start_at_present(context, definition, space, role.clone()).await?;
+            let loaded = load_once(context, handle, start, program, None).await;
+            // The engine has read the file after this node did.
+            if hash_of(definition).await? != program {
+                if attempts < MAX_ATTEMPTS {
+                    continue;
+                }
+                return Err(LoadError::Changing(definition.program.clone()));
             }
-            return Err(LoadError::Changing(definition.program.clone()));
+            match loaded {
+                Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+                Err(failure) => return Err(failure.into()),
+                Ok(loaded) => return Ok(loaded),
+            }
         }
-        match loaded {
-            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
-            Err(failure) => return Err(failure.into()),
-            Ok(loaded) => return Ok(loaded),
-        }
-    }
+    })
 }
 
 /// Starts another engine with a program that was loaded before, whatever its files contain by now.
@@ -205,38 +212,42 @@ pub async fn load_again(
 }
 
 /// Starts an engine with a program whose files are given, or never change.
-pub async fn load_known(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
+pub fn load_known<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
     role: Role,
-    files: &[SourceFile],
+    files: &'a [SourceFile],
     program: [u8; 32],
-) -> Result<(Engine, Loaded), LoadError> {
-    let mut attempts = 0;
-    loop {
-        attempts += 1;
-        let (start, _base) =
-            start_at_present(context, &handle.definition, &handle.space, role.clone()).await?;
-        let start = Start { files: files.to_vec(), ..start };
-        match load_once(context, handle, start, program, None).await {
-            Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
-            again => return Ok(again?),
+) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
+    Box::pin(async move {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let (start, _base) =
+                start_at_present(context, &handle.definition, &handle.space, role.clone()).await?;
+            let start = Start { files: files.to_vec(), ..start };
+            match load_once(context, handle, start, program, None).await {
+                Err(LoadFailure::Behind) if attempts < MAX_ATTEMPTS => {}
+                again => return Ok(again?),
+            }
         }
-    }
+    })
 }
 
 /// Starts an engine for goals.
-pub async fn load_side(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
-) -> Result<(Engine, Loaded), LoadError> {
-    loop {
-        let accepted = handle.side_engines.accepted();
-        let (engine, loaded) = load_any_side(context, handle).await?;
-        if fit::for_goals(context, handle, &loaded, accepted).await? {
-            return Ok((engine, loaded));
+pub fn load_side<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
+    Box::pin(async move {
+        loop {
+            let accepted = handle.side_engines.accepted();
+            let (engine, loaded) = load_any_side(context, handle).await?;
+            if fit::for_goals(context, handle, &loaded, accepted).await? {
+                return Ok((engine, loaded));
+            }
         }
-    }
+    })
 }
 
 async fn load_any_side(
@@ -260,16 +271,18 @@ async fn load_any_side(
 }
 
 /// Starts an engine for goals on the facts in `base`, which are those of `index`.
-pub async fn load_past(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
-    base: &Path,
+pub fn load_past<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+    base: &'a Path,
     index: u64,
-) -> Result<Engine, LoadError> {
-    let (definition, space) = (&handle.definition, &handle.space);
-    let role = Role::Side { agent: definition.name.clone(), lasting: false };
-    let start = first_frame(definition, role, context, space, Some(base), index);
-    Ok(load_accepted(context, handle, start, Some(index)).await?.0)
+) -> BoxFuture<'a, Result<Engine, LoadError>> {
+    Box::pin(async move {
+        let (definition, space) = (&handle.definition, &handle.space);
+        let role = Role::Side { agent: definition.name.clone(), lasting: false };
+        let start = first_frame(definition, role, context, space, Some(base), index);
+        Ok(load_accepted(context, handle, start, Some(index)).await?.0)
+    })
 }
 
 /// Starts an engine for goals with the program that the agent runs, whatever its files contain by now. Otherwise goals

@@ -7,6 +7,7 @@ pub mod past_writes;
 mod rules;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use rules::{Item, Rules, Stop};
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -36,51 +37,56 @@ const MAX_ATTEMPTS: usize = 5;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Makes the facts fit the program of a claim. Returns whether migrations were due.
-pub async fn prepare(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
-    claim: &Claim,
-    loaded: &Loaded,
-) -> Result<bool, ErrorBody> {
-    let space = &handle.space;
-    let _sweep = Sweep(space.clone());
-    if shapes::due(space, loaded).await?.is_empty() {
-        return Ok(false);
-    }
-    second_level(space, "migrations").await?;
-    let watched = [Indicator::new(FORGOTTEN, 1)].into();
-    let mut run = Run { context, handle, claim, loaded, hold: scratch::hold(space), watched };
-    handle.side_engines.is_migrating.store(true, Ordering::Relaxed);
-    let ended = tokio::select! {
-        ended = run.attempts() => ended,
-        () = context.wait_for_stop() => Err(stopping()),
-    };
-    handle.side_engines.is_migrating.store(ended.is_ok(), Ordering::Relaxed);
-    ended.map(|()| true)
+pub fn prepare<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+    claim: &'a Claim,
+    loaded: &'a Loaded,
+) -> BoxFuture<'a, Result<bool, ErrorBody>> {
+    Box::pin(async move {
+        let space = &handle.space;
+        let _sweep = Sweep(space.clone());
+        if shapes::due(space, loaded).await?.is_empty() {
+            return Ok(false);
+        }
+        second_level(space, "migrations").await?;
+        let watched = [Indicator::new(FORGOTTEN, 1)].into();
+        let mut run = Run { context, handle, claim, loaded, hold: scratch::hold(space), watched };
+        handle.side_engines.is_migrating.store(true, Ordering::Relaxed);
+        let ended = tokio::select! {
+            ended = run.attempts() => ended,
+            () = context.wait_for_stop() => Err(stopping()),
+        };
+        handle.side_engines.is_migrating.store(ended.is_ok(), Ordering::Relaxed);
+        ended.map(|()| true)
+    })
 }
 
 /// Runs the rules of due migrations on all facts, and writes nothing. The error is why the migrations would be refused.
-pub async fn rehearse(
-    context: &Arc<Context>,
-    handle: &AgentHandle,
-    loaded: &Loaded,
-    due: &[Migration],
-) -> Result<(), ErrorBody> {
-    let (space, mut rules) = (&handle.space, Rules::new(context, handle, loaded));
-    check_others(space, &handle.definition.name, due).await?;
-    let sources: BTreeSet<_> = due.iter().map(|it| it.from.clone()).collect();
-    space.subjects().check_readable(&sources).map_err(|why| why.body())?;
-    for of in &sources {
-        let mut facts = batches::read(space, of, None).await?;
-        while let Some(&(last, ..)) = facts.last() {
-            let applied = rules.apply(due, |_: &Indicator| true, opened(space, of, facts)?).await;
-            if let Err(Stop::Again(why) | Stop::Failed(why)) = applied {
-                return Err(why);
+pub fn rehearse<'a>(
+    context: &'a Arc<Context>,
+    handle: &'a AgentHandle,
+    loaded: &'a Loaded,
+    due: &'a [Migration],
+) -> BoxFuture<'a, Result<(), ErrorBody>> {
+    Box::pin(async move {
+        let (space, mut rules) = (&handle.space, Rules::new(context, handle, loaded));
+        check_others(space, &handle.definition.name, due).await?;
+        let sources: BTreeSet<_> = due.iter().map(|it| it.from.clone()).collect();
+        space.subjects().check_readable(&sources).map_err(|why| why.body())?;
+        for of in &sources {
+            let mut facts = batches::read(space, of, None).await?;
+            while let Some(&(last, ..)) = facts.last() {
+                let applied =
+                    rules.apply(due, |_: &Indicator| true, opened(space, of, facts)?).await;
+                if let Err(Stop::Again(why) | Stop::Failed(why)) = applied {
+                    return Err(why);
+                }
+                facts = batches::read(space, of, Some(last)).await?;
             }
-            facts = batches::read(space, of, Some(last)).await?;
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 struct Run<'a> {

@@ -9,6 +9,7 @@ pub mod declarations;
 mod stored;
 
 use changes::Changes;
+use futures_util::future::BoxFuture;
 use synod_api::stopping;
 use synod_api::{ErrorBody, REBUILD_SUFFIX};
 use synod_context::{AgentHandle, Context};
@@ -31,17 +32,19 @@ pub enum Scope {
 }
 
 /// Checks a program against the one that the space last had for its agent.
-pub async fn check(
-    context: &Context,
-    handle: &AgentHandle,
-    loaded: &Loaded,
+pub fn check<'a>(
+    context: &'a Context,
+    handle: &'a AgentHandle,
+    loaded: &'a Loaded,
     scope: Scope,
-) -> Result<(), LoadError> {
-    if !handle.definition.has_shapes() {
-        return Ok(());
-    }
-    let checked = check_program(&context.node, handle, loaded, scope).await;
-    checked.map_err(|why| LoadError::Migration(why.into()))
+) -> BoxFuture<'a, Result<(), LoadError>> {
+    Box::pin(async move {
+        if !handle.definition.has_shapes() {
+            return Ok(());
+        }
+        let checked = check_program(&context.node, handle, loaded, scope).await;
+        checked.map_err(|why| LoadError::Migration(why.into()))
+    })
 }
 
 async fn check_program(

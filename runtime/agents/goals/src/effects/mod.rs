@@ -4,6 +4,7 @@ pub mod datagrams;
 pub mod topics;
 
 use datagrams::Outgoing;
+use futures_util::future::BoxFuture;
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::log::level_name;
 use synod_engines::ask::capability::ask_capability;
@@ -13,45 +14,54 @@ use synod_remote::call::locate;
 
 /// Carries out an effect of an agent with `rights`. Its run is over by now, so a failure goes to the agent's log.
 /// The agent's own effects are for its task.
-pub async fn perform(context: &Context, agent: &AgentHandle, rights: &Rights, effect: Effect) {
-    let (from, log) = (&agent.definition.name, &agent.log);
-    match effect {
-        Effect::Output { bytes } => log.output(&bytes),
-        Effect::Unrecorded { .. } => {}
-        Effect::Log { level, text } => log.line(level_name(level), &text),
-        Effect::Publish { topic, term } => {
-            if let Err(why) = topics::publish(context, &topic, from, &term) {
-                log.line("error", &format!("nothing was published on {topic}: {why}"));
+pub fn perform<'a>(
+    context: &'a Context,
+    agent: &'a AgentHandle,
+    rights: &'a Rights,
+    effect: Effect,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        let (from, log) = (&agent.definition.name, &agent.log);
+        match effect {
+            Effect::Output { bytes } => log.output(&bytes),
+            Effect::Unrecorded { .. } => {}
+            Effect::Log { level, text } => log.line(level_name(level), &text),
+            Effect::Publish { topic, term } => {
+                if let Err(why) = topics::publish(context, &topic, from, &term) {
+                    log.line("error", &format!("nothing was published on {topic}: {why}"));
+                }
             }
-        }
-        Effect::Send { agent: to, term } => {
-            if let Err(why) = send(context, &to, from, &term, rights).await {
-                log.line("warning", &format!("nothing was sent to {to}: {why}"));
+            Effect::Send { agent: to, term } => {
+                if let Err(why) = send(context, &to, from, &term, rights).await {
+                    log.line("warning", &format!("nothing was sent to {to}: {why}"));
+                }
             }
-        }
-        Effect::UdpSend { scope: to, term, cause } => {
-            if let Err(why) = (Outgoing { context, agent, to: &to, cause }).send_term(&term).await {
-                log.line("error", &format!("nothing was sent to {to}: {why}"));
+            Effect::UdpSend { scope: to, term, cause } => {
+                if let Err(why) =
+                    (Outgoing { context, agent, to: &to, cause }).send_term(&term).await
+                {
+                    log.line("error", &format!("nothing was sent to {to}: {why}"));
+                }
             }
-        }
-        Effect::Datagram { to, bytes, cause } => {
-            if let Err(why) = (Outgoing { context, agent, to: &to, cause }).send(&bytes).await {
-                log.line("error", &format!("nothing was sent to {to}: {why}"));
+            Effect::Datagram { to, bytes, cause } => {
+                if let Err(why) = (Outgoing { context, agent, to: &to, cause }).send(&bytes).await {
+                    log.line("error", &format!("nothing was sent to {to}: {why}"));
+                }
             }
-        }
-        Effect::Capability { goal } => {
-            if let Err(why) = ask_capability(context, from, &agent.space, &goal, None).await {
-                log.line("error", &why);
+            Effect::Capability { goal } => {
+                if let Err(why) = ask_capability(context, from, &agent.space, &goal, None).await {
+                    log.line("error", &why);
+                }
             }
-        }
-        of_agent => {
-            // The engine of a goal refuses these itself.
-            debug_assert!(of_agent.is_of_agent());
-            let text = "a goal's request for a timer, watch or subscription was ignored: only handlers \
+            of_agent => {
+                // The engine of a goal refuses these itself.
+                debug_assert!(of_agent.is_of_agent());
+                let text = "a goal's request for a timer, watch or subscription was ignored: only handlers \
                  can set them";
-            log.line("warning", text);
+                log.line("warning", text);
+            }
         }
-    }
+    })
 }
 
 /// Sends a term to an agent of this node or another one.

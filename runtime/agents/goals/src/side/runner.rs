@@ -122,8 +122,7 @@ impl Runner {
                 if self.clients.len() == 1 && ask::is_untracked(&frame) {
                     engine.note_untracked();
                 }
-                Box::pin(ask::answer(context, space, &agent.definition.name, engine, *frame))
-                    .await?;
+                ask::answer(context, space, &agent.definition.name, engine, *frame).await?;
                 return Ok(Response::Served { is_outside: !engine.outside.is_empty() });
             }
             Step::Queue(draft) => {
@@ -162,7 +161,7 @@ impl Runner {
             }
             Step::Perform(effects) => {
                 for effect in effects {
-                    Box::pin(effects::perform(context, agent, &goal.context.rights, effect)).await;
+                    effects::perform(context, agent, &goal.context.rights, effect).await;
                 }
             }
             Step::Tell(id, event) => tell(context, self.clients.get(&id), event).await,
