@@ -1,101 +1,90 @@
 //! The handling of the user's commands.
 
-use super::Node;
-use super::dialing::{Dial, Lookup};
-use crate::book::split_peer_id;
-use crate::bridge::{Command, ConnectError};
+use super::{Node, disconnect};
+use crate::book::Book;
+use crate::bridge::Command;
 use crate::guests::Fault;
-use crate::policy::Target;
 use crate::{Identified, Origin};
-use libp2p::{Multiaddr, PeerId};
 use std::time::Instant;
-use tokio::sync::oneshot;
 
 impl Node {
     pub(super) fn handle_command(&mut self, command: Command) {
         // Sending a reply fails if the caller no longer waits, which does not matter.
         match command {
-            Command::Connect(address, reply) => self.connect(address, reply),
+            Command::Connect(address, reply) => self.dialer.connect(self.id, address, reply),
             Command::Reach(peer, addresses, reply) => {
-                self.policy.reset(&Target::Peer(peer));
-                self.resolve(Lookup::Dial(Dial::Peer(peer, addresses.clone(), reply)), addresses);
+                self.dialer.reach(peer, addresses, reply);
             }
             Command::Disconnect(peer, reply) => {
-                self.policy.suspend(peer, Instant::now());
-                let _ = reply.send(self.disconnect(peer));
+                self.dialer.suspend(peer, Instant::now());
+                let _ = reply.send(disconnect(&mut self.swarm, peer));
             }
             Command::Add(address, reply) => {
-                let added = self.book.add(&address);
-                if let Ok(peer) = &added {
-                    let target = peer.map_or_else(|| Target::Seed(address), Target::Peer);
-                    self.policy.reset(&target);
-                    self.handle_book_change();
-                }
-                let _ = reply.send(added);
+                let _ = reply.send(self.dialer.add(&mut self.swarm, address));
             }
             Command::RemovePeer(peer, reply) => {
-                let was_known = self.book.remove_peer(&peer);
-                self.swarm.behaviour_mut().kad.remove_peer(&peer);
-                self.handle_book_change();
-                let _ = reply.send(was_known);
+                let _ = reply.send(self.dialer.remove_peer(&mut self.swarm, &peer));
             }
             Command::RemoveAddress(address, reply) => {
-                let was_known = self.book.remove_address(&address);
-                self.handle_book_change();
-                let _ = reply.send(was_known);
+                let _ = reply.send(self.dialer.remove_address(&mut self.swarm, &address));
             }
             Command::AddressBook(reply) => {
-                let _ = reply.send(self.book.clone());
+                let _ = reply.send(Book::clone(self.dialer.book()));
             }
             Command::Subscribe(topic, reply) => {
-                let _ = reply.send(self.subscribe(&topic));
+                let _ = reply.send(self.subscribers.subscribe(
+                    &mut self.swarm,
+                    &mut self.refusals,
+                    &topic,
+                ));
             }
             Command::Unsubscribe(topic, reply) => {
-                let _ = reply.send(self.unsubscribe(&topic));
+                let _ = reply.send(self.subscribers.unsubscribe(&mut self.swarm, &topic));
             }
-            Command::Guests(reply) => drop(reply.send(self.list_guests())),
+            Command::Guests(reply) => {
+                drop(reply.send(self.subscribers.list_guests(&mut self.swarm, &mut self.refusals)))
+            }
             Command::Listen(address, reply) => {
-                drop(reply.send(self.listen(address, Origin::Added)))
+                drop(reply.send(self.listeners.listen(&mut self.swarm, address, Origin::Added)))
             }
             Command::StopListening(id) => drop(self.swarm.remove_listener(id)),
             Command::UseRelays(relays, reply) => {
-                self.use_relays(relays, Instant::now());
+                self.relays.use_relays(&mut self.swarm, relays, Instant::now());
                 let _ = reply.send(());
             }
-            Command::Listeners(reply) => drop(reply.send(self.list_listeners())),
+            Command::Listeners(reply) => {
+                drop(reply.send(self.listeners.list(self.relays.waiting())))
+            }
             Command::Identified(reply) => {
-                let now =
-                    |it: &Identified| Identified { wanted: self.is_wanted(&it.peer), ..it.clone() };
+                let now = |it: &Identified| Identified {
+                    wanted: self.dialer.book().is_wanted(&it.peer),
+                    ..it.clone()
+                };
                 drop(reply.send(self.identified.values().map(now).collect()));
             }
             Command::OpenRaw(peer, protocol, reply) => {
                 self.swarm.behaviour_mut().raw.open(peer, protocol, reply);
             }
-            Command::TryOnce(peer, addresses) => self.try_once(peer, addresses),
+            Command::TryOnce(peer, addresses) => {
+                self.direct_dials.try_once(&mut self.swarm, peer, addresses)
+            }
             Command::Learn(addresses) => {
-                addresses.iter().for_each(|(peer, address)| self.learn_address(*peer, address));
+                for (peer, address) in &addresses {
+                    self.dialer.learn_address(&mut self.swarm, *peer, address);
+                }
             }
             Command::Reject(author, topic, why) => {
-                self.tell_guest(author, &topic, Fault::Message, &why);
+                self.subscribers.tell_guest(
+                    &mut self.swarm,
+                    &mut self.refusals,
+                    author,
+                    &topic,
+                    Fault::Message,
+                    &why,
+                );
             }
             // `Node::run` handles it.
             Command::Close(_) => {}
         }
-    }
-
-    fn connect(
-        &mut self,
-        address: Multiaddr,
-        reply: oneshot::Sender<Result<PeerId, ConnectError>>,
-    ) {
-        if let Some(peer) = split_peer_id(&address).1 {
-            self.policy.reset(&Target::Peer(peer));
-            if peer == self.id {
-                let why = ConnectError::OWN_ADDRESS.to_owned();
-                let _ = reply.send(Err(ConnectError::Failed { address, why }));
-                return;
-            }
-        }
-        self.resolve(Lookup::Dial(Dial::Address(address.clone(), reply)), vec![address]);
     }
 }

@@ -1,21 +1,31 @@
 //! Outbound connections, for the policy and for the user, and their results.
+//!
+//! Several callers may want the same peer at once, and a dial has succeeded only when its lanes are set up. So the
+//! [`Dialer`] keeps each dial under the id of its connection, and lets further dials of that peer wait for it. It owns the
+//! address book, which both feeds dials and learns from them. The caller reports how every connection turns out (ready,
+//! failed or closed), or a dial never ends; and it passes resolved names back to [`Dialer::dial`].
 
-use super::swarm_events::refusal_of;
-use super::{Node, unix_time};
-use crate::address::{is_quic, resolve};
-use crate::book::split_peer_id;
+use super::refusals::refusal_of;
+use super::stored_book::StoredBook;
+use super::{Reporting, Swarm, unix_time};
+use crate::address::{is_loopback, is_quic, resolve};
+use crate::book::{AddError, split_peer_id};
 use crate::bridge::ConnectError;
+use crate::conn::Peers;
 use crate::event::Refusal;
 use crate::explain::explain;
-use crate::journal::Kind;
-use crate::policy::Target;
-use crate::self_dial::End;
+use crate::journal::{Journal, Kind};
+use crate::listeners::Listening;
+use crate::policy::{Policy, Target};
+use crate::self_dial::{End, SelfDials};
+use crate::stats::Counters;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{Multiaddr, PeerId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::Instant;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot, watch};
 
 /// An attempt to connect.
 #[derive(Debug)]
@@ -56,26 +66,221 @@ pub(super) enum Lookup {
     Relay(Multiaddr),
 }
 
-impl Node {
-    /// Exempts the peers that the user added from the limits on connections.
-    pub(super) fn exempt_wanted(&mut self) {
-        let wanted = self.book.peers.iter().filter(|(_, known)| known.wanted);
-        let wanted: BTreeSet<PeerId> = wanted.map(|(peer, _)| *peer).collect();
-        let limits = &mut self.swarm.behaviour_mut().limits;
-        wanted.difference(&self.exempt).for_each(|peer| limits.bypass_peer_id(peer));
-        self.exempt.difference(&wanted).for_each(|peer| limits.remove_peer_id(peer));
-        if self.exempt != wanted {
-            self.changes.send_replace(());
+pub(super) struct Dialer {
+    book: StoredBook,
+    policy: Policy,
+    dial_at: Instant,
+    dials: HashMap<ConnectionId, Dial>,
+    /// Dials that wait for another connection with the same peer to become ready.
+    waiting: Vec<(PeerId, Dial)>,
+    self_dials: SelfDials,
+    lookups: mpsc::Sender<(Lookup, Vec<Multiaddr>)>,
+    listening: watch::Receiver<Listening>,
+    is_private: bool,
+    peers: Arc<Peers>,
+    counters: Arc<Counters>,
+    journal: Journal,
+}
+
+impl Dialer {
+    pub(super) fn new(
+        book: StoredBook,
+        policy: Policy,
+        lookups: mpsc::Sender<(Lookup, Vec<Multiaddr>)>,
+        listening: watch::Receiver<Listening>,
+        is_private: bool,
+        peers: Arc<Peers>,
+        reporting: &Reporting,
+    ) -> Self {
+        Self {
+            book,
+            policy,
+            dial_at: Instant::now(),
+            dials: HashMap::new(),
+            waiting: Vec::new(),
+            self_dials: SelfDials::default(),
+            lookups,
+            listening,
+            is_private,
+            peers,
+            counters: Arc::clone(&reporting.counters),
+            journal: reporting.journal.clone(),
         }
-        self.exempt = wanted;
     }
 
-    pub(super) fn is_wanted(&self, peer: &PeerId) -> bool {
-        self.book.peers.get(peer).is_some_and(|known| known.wanted)
+    pub(super) fn book(&self) -> &StoredBook {
+        &self.book
+    }
+
+    pub(super) fn into_book(self) -> StoredBook {
+        self.book
+    }
+
+    pub(super) fn due(&self) -> Instant {
+        [self.book.due(), self.self_dials.due()]
+            .into_iter()
+            .flatten()
+            .fold(self.dial_at, Instant::min)
+    }
+
+    pub(super) fn save_if_due(&mut self, now: Instant) {
+        self.book.save_if_due(now);
+    }
+
+    pub(super) fn connect(
+        &mut self,
+        me: PeerId,
+        address: Multiaddr,
+        reply: oneshot::Sender<Result<PeerId, ConnectError>>,
+    ) {
+        if let Some(peer) = split_peer_id(&address).1 {
+            self.policy.reset(&Target::Peer(peer));
+            if peer == me {
+                let why = ConnectError::OWN_ADDRESS.to_owned();
+                let _ = reply.send(Err(ConnectError::Failed { address, why }));
+                return;
+            }
+        }
+        self.resolve(Lookup::Dial(Dial::Address(address.clone(), reply)), vec![address]);
+    }
+
+    pub(super) fn reach(
+        &mut self,
+        peer: PeerId,
+        addresses: Vec<Multiaddr>,
+        reply: oneshot::Sender<Result<(), String>>,
+    ) {
+        self.policy.reset(&Target::Peer(peer));
+        self.resolve(Lookup::Dial(Dial::Peer(peer, addresses.clone(), reply)), addresses);
+    }
+
+    /// Adds an address that the user wants to stay connected with.
+    pub(super) fn add(
+        &mut self,
+        swarm: &mut Swarm,
+        address: Multiaddr,
+    ) -> Result<Option<PeerId>, AddError> {
+        let peer = self.book.edit().add(&address)?;
+        self.policy.reset(&peer.map_or_else(|| Target::Seed(address), Target::Peer));
+        self.handle_book_change(swarm);
+        Ok(peer)
+    }
+
+    /// Returns whether the peer was known.
+    pub(super) fn remove_peer(&mut self, swarm: &mut Swarm, peer: &PeerId) -> bool {
+        let was_known = self.book.edit().remove_peer(peer);
+        swarm.behaviour_mut().kad.remove_peer(peer);
+        self.handle_book_change(swarm);
+        was_known
+    }
+
+    /// Returns whether the address was known.
+    pub(super) fn remove_address(&mut self, swarm: &mut Swarm, address: &Multiaddr) -> bool {
+        let was_known = self.book.edit().remove_address(address);
+        self.handle_book_change(swarm);
+        was_known
+    }
+
+    /// Notes that a peer was reached, at an address if this node has dialed.
+    pub(super) fn record_success(
+        &mut self,
+        swarm: &mut Swarm,
+        peer: PeerId,
+        at: Option<&Multiaddr>,
+    ) {
+        self.book.edit().record_success(peer, at, unix_time());
+        self.book.save_soon(swarm);
+    }
+
+    /// Adds an address that was learned from the network to the address book and to Kademlia.
+    pub(super) fn learn_address(&mut self, swarm: &mut Swarm, peer: PeerId, address: &Multiaddr) {
+        if peer == *swarm.local_peer_id() {
+            return;
+        }
+        // Loopback addresses are of use on the peer's own host only.
+        if is_loopback(address) && !self.is_local(peer) {
+            return;
+        }
+        let count = self.book.peers.get(&peer).map_or(0, |known| known.addresses.len());
+        self.book.edit().learn(peer, address);
+        if self.book.peers.get(&peer).map_or(0, |known| known.addresses.len()) != count {
+            self.handle_book_change(swarm);
+        }
+        swarm.behaviour_mut().kad.add_address(&peer, split_peer_id(address).0);
+    }
+
+    /// Whether a peer may be on this host: it is connected over loopback, or this node listens on nothing else.
+    fn is_local(&self, peer: PeerId) -> bool {
+        self.peers.all_with(&peer).iter().any(|conn| is_loopback(&conn.address))
+            || self.listening.borrow().addresses.iter().all(is_loopback)
+    }
+
+    /// Saves the changed address book soon, and asks the policy what to dial now.
+    fn handle_book_change(&mut self, swarm: &mut Swarm) {
+        self.book.save_soon(swarm);
+        self.dial_at = Instant::now();
+    }
+
+    /// Records an end of a connection that had, or may have had, this node's own identity at its other end.
+    pub(super) fn record_self_dial(&mut self, now: Instant, end: End, at: Multiaddr) {
+        if let Some(own) = self.self_dials.record(now, end, at) {
+            self.book.edit().remove_address(&split_peer_id(&own).0);
+            self.book.save_later();
+        }
+    }
+
+    /// Returns the addresses at which another process has turned out to have this node's identity.
+    pub(super) fn take_duplicates(&mut self, now: Instant) -> Vec<Multiaddr> {
+        self.self_dials.take_duplicates(now)
+    }
+
+    /// Keeps the policy from dialing a peer.
+    pub(super) fn suspend(&mut self, peer: PeerId, now: Instant) {
+        self.policy.suspend(peer, now);
+    }
+
+    /// Has the policy asked what to dial now.
+    pub(super) fn wake(&mut self, now: Instant) {
+        self.dial_at = now;
+    }
+
+    /// Dials at once whom this host has failed to reach from its other addresses.
+    pub(super) fn handle_new_address(&mut self) {
+        self.policy.forget_failures();
+        self.dial_at = Instant::now();
+    }
+
+    /// Completes the dial of a connection that is ready, and those that waited for it.
+    pub(super) fn handle_ready(&mut self, peer: PeerId, id: ConnectionId, now: Instant) {
+        match self.dials.remove(&id) {
+            Some(dial) => self.complete_dial(dial, peer),
+            None => self.policy.succeeded(&Target::Peer(peer), now),
+        }
+        for dial in self.take_waiting(peer) {
+            self.complete_dial(dial, peer);
+        }
+    }
+
+    /// Called when the last connection with a node has ended.
+    pub(super) fn handle_disconnected(&mut self, peer: PeerId) {
+        let now = Instant::now();
+        let is_wanted = self.book.is_wanted(&peer);
+        self.policy.disconnected(peer, is_wanted, now);
+        self.dial_at = self.dial_at.min(self.policy.wake(now));
+    }
+
+    /// Fails the dial of a connection, if it has one.
+    pub(super) fn abandon(&mut self, id: ConnectionId, why: &str) {
+        if let Some(dial) = self.dials.remove(&id) {
+            self.fail_dial(dial, why);
+        }
     }
 
     /// Dials what the policy chooses.
     pub(super) fn dial_due(&mut self, now: Instant) {
+        if self.dial_at > now {
+            return;
+        }
         self.policy.keep_only(&self.book);
         let connected: BTreeSet<PeerId> = self.peers.all().iter().map(|conn| conn.peer).collect();
         for target in self.policy.due(now, &self.book, &connected) {
@@ -101,14 +306,7 @@ impl Node {
         });
     }
 
-    pub(super) fn handle_lookup(&mut self, lookup: Lookup, addresses: Vec<Multiaddr>) {
-        match lookup {
-            Lookup::Dial(dial) => self.dial(dial, addresses),
-            Lookup::Relay(relay) => self.listen_on_relay(relay, addresses),
-        }
-    }
-
-    fn dial(&mut self, dial: Dial, mut addresses: Vec<Multiaddr>) {
+    pub(super) fn dial(&mut self, swarm: &mut Swarm, dial: Dial, mut addresses: Vec<Multiaddr>) {
         if self.is_private {
             addresses.retain(|address| !is_quic(address));
         }
@@ -120,7 +318,7 @@ impl Node {
         // inbound end of its dial to itself, which looks like a process with its identity.
         let is_own = |address: &Multiaddr| {
             let (address, _) = split_peer_id(address);
-            self.swarm.listeners().any(|own| *own == address)
+            swarm.listeners().any(|own| *own == address)
         };
         if peer.is_some() && !addresses.iter().all(is_own) {
             addresses.retain(|address| !is_own(address));
@@ -129,7 +327,7 @@ impl Node {
             Some(peer) => {
                 // An attempt to get through NAT outlasts the relayed connection that it was to replace, and is not
                 // waited for.
-                let is_relay = self.swarm.behaviour().links.relays.contains(&peer);
+                let is_relay = swarm.behaviour().links.relays.contains(&peer);
                 let condition = match is_relay || self.is_dialing(peer) {
                     true => PeerCondition::DisconnectedAndNotDialing,
                     false => PeerCondition::Disconnected,
@@ -148,16 +346,16 @@ impl Node {
             },
         };
         let id = opts.connection_id();
-        self.swarm.behaviour_mut().links.dialing = Some(id);
-        match self.swarm.dial(opts) {
+        swarm.behaviour_mut().links.dialing = Some(id);
+        match swarm.dial(opts) {
             Ok(()) => {
                 self.dials.insert(id, dial);
             }
             // The swarm removes this node's own listen addresses.
             Err(DialError::NoAddresses) if peer.is_none() => {
                 if let Dial::Target(Target::Seed(own)) = &dial {
-                    self.book.remove_address(own);
-                    self.has_unsaved_book = true;
+                    self.book.edit().remove_address(own);
+                    self.book.save_later();
                 }
                 self.fail_dial(dial, ConnectError::OWN_ADDRESS);
             }
@@ -173,7 +371,7 @@ impl Node {
         self.dials.values().any(|dial| dial.peer() == Some(peer))
     }
 
-    pub(super) fn complete_dial(&mut self, dial: Dial, peer: PeerId) {
+    fn complete_dial(&mut self, dial: Dial, peer: PeerId) {
         let now = Instant::now();
         self.policy.succeeded(&Target::Peer(peer), now);
         match dial {
@@ -183,7 +381,7 @@ impl Node {
         }
     }
 
-    pub(super) fn fail_dial(&mut self, dial: Dial, why: &str) {
+    fn fail_dial(&mut self, dial: Dial, why: &str) {
         let (address, peer) = match &dial {
             Dial::Target(Target::Peer(peer)) | Dial::Peer(peer, ..) => (None, Some(*peer)),
             Dial::Target(Target::Seed(address)) | Dial::Address(address, _) => {
@@ -201,7 +399,7 @@ impl Node {
             Dial::Target(target) => {
                 let now = Instant::now();
                 let is_wanted = match &target {
-                    Target::Peer(peer) => self.is_wanted(peer),
+                    Target::Peer(peer) => self.book.is_wanted(peer),
                     Target::Seed(_) => true,
                 };
                 self.policy.failed(target, is_wanted, now);
@@ -216,6 +414,7 @@ impl Node {
 
     pub(super) fn handle_dial_error(
         &mut self,
+        swarm: &mut Swarm,
         id: ConnectionId,
         peer: Option<PeerId>,
         error: DialError,
@@ -224,7 +423,7 @@ impl Node {
         match error {
             DialError::Transport(tried) => {
                 for (address, _) in &tried {
-                    self.book.record_failure(peer, address, unix_time());
+                    self.book.edit().record_failure(peer, address, unix_time());
                 }
                 let tried: Vec<_> =
                     tried.iter().map(|(at, e)| format!("{at}: {}", explain(e))).collect();
@@ -232,14 +431,14 @@ impl Node {
                 if self.is_private {
                     why.push_str(" (does it have the same network key?)");
                 }
-                self.has_unsaved_book = true;
+                self.book.save_later();
             }
             DialError::WrongPeerId { obtained, address } => {
                 let address = split_peer_id(&address).0;
                 if let Some(peer) = peer {
-                    self.book.record_failure(Some(peer), &address, unix_time());
+                    self.book.edit().record_failure(Some(peer), &address, unix_time());
                 }
-                self.learn_address(obtained, &address);
+                self.learn_address(swarm, obtained, &address);
                 why = format!("another peer is there: {obtained}");
                 wrong = Some(address);
             }
@@ -255,8 +454,8 @@ impl Node {
                 if let (Refusal::TooMany, Some(peer)) = (&reason, peer)
                     && let Some(Dial::Target(Target::Seed(address))) = self.dials.get(&id)
                 {
-                    self.book.record_success(peer, Some(address), unix_time());
-                    self.handle_book_change();
+                    self.book.edit().record_success(peer, Some(address), unix_time());
+                    self.handle_book_change(swarm);
                 }
                 // Refused dials of other behaviours do not count.
                 if self.dials.contains_key(&id) {
@@ -276,8 +475,7 @@ impl Node {
             Some(dial) => self.fail_dial(dial, &why),
             None => {}
         }
-        if let Some(peer) = peer.filter(|it| !self.swarm.is_connected(it) && !self.is_dialing(*it))
-        {
+        if let Some(peer) = peer.filter(|it| !swarm.is_connected(it) && !self.is_dialing(*it)) {
             // That some addresses have failed says nothing of others, such as the one that a user has given.
             let has_others = |(other, dial): &mut (PeerId, Dial)| match dial {
                 Dial::Peer(..) => was_single && *other == peer,
@@ -292,7 +490,7 @@ impl Node {
     }
 
     /// Removes and returns the dials that wait for a connection with a peer.
-    pub(super) fn take_waiting(&mut self, peer: PeerId) -> Vec<Dial> {
+    fn take_waiting(&mut self, peer: PeerId) -> Vec<Dial> {
         self.waiting.extract_if(.., |(other, _)| *other == peer).map(|(_, dial)| dial).collect()
     }
 

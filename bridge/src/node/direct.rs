@@ -2,17 +2,19 @@
 //! when a connection begins, which is just when the direct path is down if that was the reason for the relay.
 //!
 //! A node behind NAT *offers* the addresses that it has if its router keeps the ports. Both nodes dial, so each opens its
-//! router for the other.
+//! router for the other. The owner of [`DirectDials`] calls [`DirectDials::dial_due`] by [`DirectDials::due`].
 
-use super::Node;
+use super::Swarm;
+use super::stored_book::StoredBook;
+use crate::Identified;
 use crate::address::{host, is_loopback, is_quic, is_relayed, is_websocket};
-use crate::conn::Conn;
+use crate::conn::{Conn, Peers};
 use crate::frame::{Kind, Lane};
 use crate::peer_exchange;
 use libp2p::swarm::ConnectionId;
 use libp2p::swarm::dial_opts::{DialOpts, PeerCondition};
 use libp2p::{Multiaddr, PeerId};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 /// The first and the longest pause between two attempts. Hole punching comes before the first.
@@ -25,11 +27,12 @@ const RESTING: Duration = Duration::from_secs(190);
 const STAGGER: Duration = Duration::from_secs(12);
 /// The most addresses of an offer.
 const MAX_OFFERED: usize = 4;
-/// The most dials of [`Node::try_once`] that are remembered.
+/// The most dials of [`DirectDials::try_once`] that are remembered.
 const MAX_ONCE: usize = 256;
 
 #[derive(Debug, Default)]
 pub(super) struct DirectDials {
+    is_private: bool,
     attempts: BTreeMap<PeerId, Attempts>,
     once: VecDeque<ConnectionId>,
 }
@@ -52,6 +55,10 @@ impl Attempts {
 }
 
 impl DirectDials {
+    pub(super) fn new(is_private: bool) -> Self {
+        Self { is_private, ..Self::default() }
+    }
+
     pub(super) fn due(&self) -> Option<Instant> {
         self.attempts.values().map(|attempts| attempts.next).min()
     }
@@ -91,36 +98,34 @@ impl DirectDials {
         })
         .collect()
     }
-}
 
-impl Node {
-    /// Whether a connection leads through a relay or an overlay, so that a direct one would be better.
-    pub(super) fn is_indirect(&self, conn: &Conn) -> bool {
-        let overlays = &self.swarm.behaviour().links.overlays;
-        conn.relay.get().is_some() || overlays.carried(conn.peer, &conn.address).is_some()
-    }
-
-    pub(super) fn dial_directly(&mut self, now: Instant) {
-        for peer in self.direct_dials.take_due(now) {
-            let conns = self.peers.all_with(&peer);
-            if conns.is_empty() || conns.iter().any(|conn| !self.is_indirect(conn)) {
-                self.direct_dials.attempts.remove(&peer);
+    pub(super) fn dial_due(
+        &mut self,
+        swarm: &mut Swarm,
+        peers: &Peers,
+        book: &StoredBook,
+        identified: &HashMap<ConnectionId, Identified>,
+        now: Instant,
+    ) {
+        for peer in self.take_due(now) {
+            let conns = peers.all_with(&peer);
+            if conns.is_empty() || conns.iter().any(|conn| !is_indirect(swarm, conn)) {
+                self.attempts.remove(&peer);
                 continue;
             }
-            let is_behind_nat = self.offer_outside(&conns[0]);
-            let Some(attempts) = self.direct_dials.attempts.get_mut(&peer) else { continue };
-            let mut addresses = [attempts.offered.clone(), self.book.addresses(&peer)].concat();
+            let is_behind_nat = offer_outside(swarm, book, identified, &conns[0]);
+            let Some(attempts) = self.attempts.get_mut(&peer) else { continue };
+            let mut addresses = [attempts.offered.clone(), book.addresses(&peer)].concat();
             let are_behind_nat = is_behind_nat && !attempts.offered.is_empty();
-            if are_behind_nat && self.id > peer && attempts.pause == PAUSES.0 * 2 {
+            if are_behind_nat && *swarm.local_peer_id() > peer && attempts.pause == PAUSES.0 * 2 {
                 attempts.next += STAGGER;
             }
             if are_behind_nat && attempts.is_resting(now) {
                 addresses.retain(|it| attempts.offered.iter().all(|at| host(at) != host(it)));
             }
             addresses.retain(|address| {
-                let is_own = self.swarm.listeners().any(|own| own == address);
-                let is_carried =
-                    self.swarm.behaviour().links.overlays.carried(peer, address).is_some();
+                let is_own = swarm.listeners().any(|own| own == address);
+                let is_carried = swarm.behaviour().links.overlays.carried(peer, address).is_some();
                 !(is_own
                     || is_carried
                     || is_relayed(address)
@@ -130,38 +135,51 @@ impl Node {
             let opts = DialOpts::peer_id(peer).condition(PeerCondition::Always);
             let opts = opts.addresses(addresses).build();
             let id = opts.connection_id();
-            if self.swarm.dial(opts).is_ok() {
+            if swarm.dial(opts).is_ok() {
                 attempts.dial = Some(id);
             }
         }
     }
 
-    /// Tells a relayed peer this node's addresses beyond its router. Returns whether it has any.
-    pub(super) fn offer_outside(&self, conn: &Conn) -> bool {
-        // What strangers say does not count, and older connections may be from where the host was before.
-        let seen = self.identified.values().filter(|it| {
-            let is_hidden = self.swarm.behaviour().links.overlays.is_hidden;
-            self.is_wanted(&it.peer) && host(&it.observed).is_some_and(|ip| !is_hidden(ip))
-        });
-        let own: Vec<_> = self.swarm.listeners().cloned().collect();
-        let all = seen.map(|it| (it.since, outside(&own, &it.observed)));
-        let newest = all.filter(|(_, all)| !all.is_empty()).max_by_key(|(since, _)| *since);
-        let Some((_, addresses)) = newest else { return false };
-        let list = peer_exchange::encode(addresses.into_iter().map(|address| (self.id, address)));
-        // If the queue is full, the next offer will do.
-        let _ = conn.send(Lane::Urgent, Kind::Peers, list);
-        true
-    }
-
-    pub(super) fn try_once(&mut self, peer: PeerId, addresses: Vec<Multiaddr>) {
+    pub(super) fn try_once(&mut self, swarm: &mut Swarm, peer: PeerId, addresses: Vec<Multiaddr>) {
         let opts = DialOpts::peer_id(peer).condition(PeerCondition::Disconnected);
         // From the port of the listener, two nodes that dial at once would both be the client of one connection.
         let opts = opts.addresses(addresses).allocate_new_port().build();
-        self.direct_dials.once.truncate(MAX_ONCE - 1);
-        self.direct_dials.once.push_front(opts.connection_id());
-        self.swarm.behaviour_mut().links.dialing = Some(opts.connection_id());
-        drop(self.swarm.dial(opts));
+        self.once.truncate(MAX_ONCE - 1);
+        self.once.push_front(opts.connection_id());
+        swarm.behaviour_mut().links.dialing = Some(opts.connection_id());
+        drop(swarm.dial(opts));
     }
+}
+
+/// Whether a connection leads through a relay or an overlay, so that a direct one would be better.
+pub(super) fn is_indirect(swarm: &Swarm, conn: &Conn) -> bool {
+    let overlays = &swarm.behaviour().links.overlays;
+    conn.relay.get().is_some() || overlays.carried(conn.peer, &conn.address).is_some()
+}
+
+/// Tells a relayed peer this node's addresses beyond its router. Returns whether it has any.
+pub(super) fn offer_outside(
+    swarm: &Swarm,
+    book: &StoredBook,
+    identified: &HashMap<ConnectionId, Identified>,
+    conn: &Conn,
+) -> bool {
+    // What strangers say does not count, and older connections may be from where the host was before.
+    let seen = identified.values().filter(|it| {
+        let is_hidden = swarm.behaviour().links.overlays.is_hidden;
+        book.is_wanted(&it.peer) && host(&it.observed).is_some_and(|ip| !is_hidden(ip))
+    });
+    let own: Vec<_> = swarm.listeners().cloned().collect();
+    let all = seen.map(|it| (it.since, outside(&own, &it.observed)));
+    let newest = all.filter(|(_, all)| !all.is_empty()).max_by_key(|(since, _)| *since);
+    let Some((_, addresses)) = newest else { return false };
+    let list = peer_exchange::encode(
+        addresses.into_iter().map(|address| (*swarm.local_peer_id(), address)),
+    );
+    // If the queue is full, the next offer will do.
+    let _ = conn.send(Lane::Urgent, Kind::Peers, list);
+    true
 }
 
 /// The addresses of listeners on the router at which a peer has `seen` this node. Empty if there is no router.

@@ -1,15 +1,25 @@
 //! Sent and received gossip, and the beacons that show whether it arrives.
+//!
+//! Neither direction may starve the rest of the node. So [`Gossip`] signs only a few queued frames in a turn, and drops
+//! received messages beyond the budgets of their neighbour and of the node. The owner says which neighbours come and go,
+//! and calls [`Gossip::send`] and [`Gossip::send_beacons`] by [`Gossip::due`].
 
-use super::Node;
+use super::gossip_liveness::GossipLiveness;
+use super::refusals::Refusals;
+use super::{Reporting, Swarm, disconnect};
+use crate::Error;
 use crate::batch;
+use crate::bridge::GossipQueue;
 use crate::budget::Budget;
-use crate::event::{Event, Payload, Refusal};
+use crate::conn::Peers;
+use crate::event::{Deliver, Event, Payload, Refusal};
 use crate::frame::{Kind, Lane};
-use crate::guests::{Fault, NOTICE};
-use crate::limits::MAX_TOPICS;
-use crate::{Error, SubscribeError};
+use crate::guests::NOTICE;
+use crate::limits::Limits;
+use crate::stats::Counters;
 use libp2p::PeerId;
 use libp2p::gossipsub::{IdentTopic, Message, PublishError};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -29,55 +39,95 @@ pub(super) fn in_network(topic: &str) -> String {
     format!("{TOPIC}{topic}")
 }
 
-impl Node {
-    pub(super) fn subscribe_to_beacons(&mut self) -> Result<(), Error> {
+/// Why a received frame was dropped, if its author is to blame.
+pub(super) enum Dropped<'m> {
+    Refused { from: PeerId, reason: Refusal },
+    Malformed { from: PeerId, topic: &'m str },
+}
+
+pub(super) struct Gossip {
+    id: PeerId,
+    queue: Arc<GossipQueue>,
+    /// When to send gossip again. Set if the queues of all neighbours were full.
+    retry_at: Option<Instant>,
+    inflow: Arc<Budget>,
+    inflows: HashMap<PeerId, Arc<Budget>>,
+    inflow_per_peer: usize,
+    liveness: GossipLiveness,
+    peers: Arc<Peers>,
+    counters: Arc<Counters>,
+    deliver: Arc<dyn Deliver>,
+}
+
+impl Gossip {
+    pub(super) fn new(
+        id: PeerId,
+        queue: Arc<GossipQueue>,
+        limits: &Limits,
+        peers: Arc<Peers>,
+        reporting: &Reporting,
+    ) -> Self {
+        Self {
+            id,
+            queue,
+            retry_at: None,
+            inflow: Budget::new(limits.gossip_inflow),
+            inflows: HashMap::new(),
+            inflow_per_peer: limits.gossip_inflow_per_peer,
+            liveness: GossipLiveness::new(limits.beacon_interval, limits.beacons_missed),
+            peers,
+            counters: Arc::clone(&reporting.counters),
+            deliver: Arc::clone(&reporting.deliver),
+        }
+    }
+
+    pub(super) fn queue(&self) -> &Arc<GossipQueue> {
+        &self.queue
+    }
+
+    pub(super) fn due(&self, now: Instant) -> Option<Instant> {
+        let frames = self.retry_at.or_else(|| self.queue.batcher.lock().due(now));
+        frames.into_iter().chain(self.liveness.due()).min()
+    }
+
+    pub(super) fn add_neighbour(&mut self, peer: PeerId, now: Instant) {
+        self.liveness.add(peer, now);
+    }
+
+    pub(super) fn remove_neighbour(&mut self, peer: &PeerId) {
+        self.liveness.remove(peer);
+        self.inflows.retain(|_, inflow| !inflow.is_unused());
+    }
+
+    pub(super) fn send_beacon_now(&mut self, peer: &PeerId, now: Instant) {
+        self.liveness.send_now(peer, now);
+    }
+
+    pub(super) fn handle_beacon_ack(&mut self, peer: &PeerId) {
+        self.liveness.acknowledge(peer);
+    }
+
+    pub(super) fn subscribe_to_beacons(&self, swarm: &mut Swarm) -> Result<(), Error> {
         let topic = IdentTopic::new(format!("{BEACON_TOPIC}{}", self.id));
-        let subscribed = self.swarm.behaviour_mut().gossip.subscribe(&topic);
+        let subscribed = swarm.behaviour_mut().gossip.subscribe(&topic);
         subscribed.map(|_| ()).map_err(|error| Error::Gossip(error.to_string()))
     }
 
-    pub(super) fn subscribe(&mut self, topic: &str) -> Result<(), SubscribeError> {
-        if self.free_topics() == 0 {
-            return Err(SubscribeError::TooMany);
-        }
-        let name = in_network(topic);
-        self.topics.insert(name.clone());
-        // A topic of guests may have to make room.
-        if self.guests.followed().len() > self.free_topics() {
-            self.follow_guests();
-        }
-        let subscribed = self.swarm.behaviour_mut().gossip.subscribe(&IdentTopic::new(name));
-        subscribed.map(|_| ()).map_err(|_| SubscribeError::TooMany)
-    }
-
-    pub(super) fn unsubscribe(&mut self, topic: &str) -> bool {
-        let name = in_network(topic);
-        if !self.guests.followed().contains(&name) {
-            self.swarm.behaviour_mut().gossip.unsubscribe(&IdentTopic::new(&name));
-        }
-        self.topics.remove(&name)
-    }
-
-    /// Returns how many more topics the user may subscribe to. One topic is for beacons.
-    pub(super) fn free_topics(&self) -> usize {
-        MAX_TOPICS - 1 - self.topics.len()
-    }
-
-    pub(super) fn send_gossip(&mut self, now: Instant) {
-        if self.gossip_retry_at.is_some_and(|at| at > now) {
+    pub(super) fn send(&mut self, swarm: &mut Swarm, now: Instant) {
+        if self.retry_at.is_some_and(|at| at > now) {
             return;
         }
-        self.gossip_retry_at = None;
+        self.retry_at = None;
         for _ in 0..MAX_FRAMES_PER_TURN {
-            let Some((topic, frame)) = self.gossip.batcher.lock().next(now) else {
+            let Some((topic, frame)) = self.queue.batcher.lock().next(now) else {
                 return;
             };
             let name = IdentTopic::new(in_network(&topic));
-            match self.swarm.behaviour_mut().gossip.publish(name, frame.clone()) {
+            match swarm.behaviour_mut().gossip.publish(name, frame.clone()) {
                 Ok(_) => self.counters.add(&self.counters.gossip_frames_out, 1),
                 Err(PublishError::AllQueuesFull(_)) => {
-                    self.gossip.batcher.lock().put_back(topic, frame);
-                    self.gossip_retry_at = Some(now + RETRY_DELAY);
+                    self.queue.batcher.lock().put_back(topic, frame);
+                    self.retry_at = Some(now + RETRY_DELAY);
                     return;
                 }
                 Err(PublishError::NoPeersSubscribedToTopic) => {
@@ -89,16 +139,21 @@ impl Node {
         }
     }
 
-    pub(super) fn send_beacons(&mut self, now: Instant) {
-        let due = self.gossip_liveness.take_due(now);
+    pub(super) fn send_beacons(
+        &mut self,
+        swarm: &mut Swarm,
+        refusals: &mut Refusals,
+        now: Instant,
+    ) {
+        let due = self.liveness.take_due(now);
         for peer in due.beacons {
             // On a slow link the peer's beacons expire behind its other gossip, which proves as much as they would.
-            if self.swarm.behaviour_mut().gossip.take_heard(&peer) {
+            if swarm.behaviour_mut().gossip.take_heard(&peer) {
                 self.acknowledge_gossip(peer);
             }
             let topic = IdentTopic::new(format!("{BEACON_TOPIC}{peer}"));
             // A beacon that cannot be sent counts as missed, like any that is not acknowledged.
-            if self.swarm.behaviour_mut().gossip.publish(topic, [0]).is_ok() {
+            if swarm.behaviour_mut().gossip.publish(topic, [0]).is_ok() {
                 self.counters.add(&self.counters.beacons_out, 1);
                 // The router does not wake a connection that has sent no gossip yet.
                 self.peers.all_with(&peer).iter().for_each(|conn| conn.waker.wake());
@@ -107,49 +162,51 @@ impl Node {
         for peer in due.stalled {
             self.counters.add(&self.counters.deaf, 1);
             let address = self.peers.get(&peer).map(|conn| conn.address.clone());
-            self.refuse(Some(peer), address, Refusal::GossipStalled);
-            self.gossip_liveness.remove(&peer);
-            self.disconnect(peer);
+            refusals.refuse(Some(peer), address, Refusal::GossipStalled);
+            self.liveness.remove(&peer);
+            disconnect(swarm, peer);
         }
     }
 
-    pub(super) fn receive_gossip(&mut self, neighbour: PeerId, message: Message) {
+    pub(super) fn receive<'m>(
+        &mut self,
+        swarm: &mut Swarm,
+        neighbour: PeerId,
+        message: &'m Message,
+    ) -> Result<(), Dropped<'m>> {
         // Strict validation guarantees an author and a valid signature.
         let Some(from) = message.source else {
-            return;
+            return Ok(());
         };
-        if let Err(reason) = self.swarm.behaviour().links.gate.check_peer(&from, Instant::now()) {
-            return self.refuse(Some(from), None, reason);
+        if let Err(reason) = swarm.behaviour().links.gate.check_peer(&from, Instant::now()) {
+            return Err(Dropped::Refused { from, reason });
         }
         if let Some(receiver) = message.topic.as_str().strip_prefix(BEACON_TOPIC) {
             if receiver == self.id.to_string() {
-                self.acknowledge_beacon(from);
+                self.acknowledge_beacon(swarm, from);
             }
-            return;
+            return Ok(());
         }
         let Some(topic) = message.topic.as_str().strip_prefix(TOPIC) else {
-            return;
+            return Ok(());
         };
         // Another node tells a guest something.
         if message.data.starts_with(NOTICE.as_bytes()) {
-            return;
+            return Ok(());
         }
         self.counters.add(&self.counters.gossip_frames_in, 1);
         let Some(messages) = batch::decode(&message.data) else {
             self.counters.add(&self.counters.gossip_garbage, 1);
-            let why = "invalid frame: a frame is the byte 01 and then, for each message, its \
-                length in four bytes and its CBOR";
-            self.tell_guest(from, topic, Fault::Frame, why);
-            return self.refuse(Some(from), None, Refusal::Malformed);
+            return Err(Dropped::Malformed { from, topic });
         };
         let topic: Arc<str> = topic.into();
-        let limit = self.limits.gossip_inflow_per_peer;
+        let limit = self.inflow_per_peer;
         let neighbour_inflow =
-            Arc::clone(self.gossip_inflows.entry(neighbour).or_insert_with(|| Budget::new(limit)));
+            Arc::clone(self.inflows.entry(neighbour).or_insert_with(|| Budget::new(limit)));
         for bytes in messages {
             let size = bytes.len() + MESSAGE_OVERHEAD;
             let (Some(one), Some(all)) =
-                (neighbour_inflow.try_acquire(size), self.gossip_inflow.try_acquire(size))
+                (neighbour_inflow.try_acquire(size), self.inflow.try_acquire(size))
             else {
                 self.counters.add(&self.counters.gossip_dropped, 1);
                 continue;
@@ -158,16 +215,17 @@ impl Node {
             let bytes = Payload::new(bytes.to_vec(), [Some(one), Some(all)]);
             self.deliver.deliver(Event::Gossip { topic: Arc::clone(&topic), from, bytes });
         }
+        Ok(())
     }
 
-    fn acknowledge_beacon(&mut self, from: PeerId) {
+    fn acknowledge_beacon(&mut self, swarm: &mut Swarm, from: PeerId) {
         self.counters.add(&self.counters.beacons_in, 1);
-        self.swarm.behaviour_mut().gossip.take_heard(&from);
+        swarm.behaviour_mut().gossip.take_heard(&from);
         self.acknowledge_gossip(from);
     }
 
     fn acknowledge_gossip(&mut self, from: PeerId) {
-        let count = self.gossip_liveness.count_beacon(&from);
+        let count = self.liveness.count_beacon(&from);
         if let (Some(count), Some(conn)) = (count, self.peers.get(&from)) {
             // If the queue is full, the next acknowledgement will do.
             let _ = conn.send(Lane::Urgent, Kind::BeaconAck, count.to_be_bytes().to_vec());

@@ -1,6 +1,10 @@
 //! Opens the listeners of the swarm, and keeps track of their addresses.
+//!
+//! The swarm learns a listener's addresses later and one at a time, and other threads wait for them. So [`Listeners`]
+//! publishes them in a watch channel. The owner passes on each of the swarm's events about listeners.
 
-use super::Node;
+use super::Swarm;
+use crate::address::{is_loopback, is_relayed};
 use crate::explain::explain;
 use crate::listeners::Listening;
 use crate::listeners::{self, Listener, Origin};
@@ -8,10 +12,41 @@ use crate::{Error, tcp};
 use libp2p::core::transport::ListenerId;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, TransportError};
-use std::time::Instant;
+use std::collections::BTreeSet;
+use tokio::sync::watch;
 
-impl Node {
-    pub(super) fn listen(&mut self, address: Multiaddr, origin: Origin) -> Result<Listener, Error> {
+pub(super) struct Listeners {
+    listening: watch::Sender<Listening>,
+    /// This node's own addresses, which it sends to peers as a relay.
+    external: BTreeSet<Multiaddr>,
+    is_private: bool,
+    has_certificate: bool,
+    /// See [`Bridge::changes`](crate::Bridge::changes).
+    changes: watch::Sender<()>,
+}
+
+impl Listeners {
+    pub(super) fn new(
+        listening: watch::Sender<Listening>,
+        is_private: bool,
+        has_certificate: bool,
+        changes: watch::Sender<()>,
+    ) -> Self {
+        Self { listening, external: BTreeSet::new(), is_private, has_certificate, changes }
+    }
+
+    /// Lists a listener that was opened through a relay.
+    pub(super) fn add_relay(&self, id: ListenerId, relay: Multiaddr) {
+        let listener = Listener::new(Some(id), relay, Origin::Relay);
+        self.listening.send_modify(|listening| listening.listeners.push(listener));
+    }
+
+    pub(super) fn listen(
+        &mut self,
+        swarm: &mut Swarm,
+        address: Multiaddr,
+        origin: Origin,
+    ) -> Result<Listener, Error> {
         let failed = |why: String| Error::Listen { address: address.clone(), why };
         listeners::check(&address, self.is_private, self.has_certificate)?;
         let names_peer =
@@ -27,7 +62,7 @@ impl Node {
             )),
             _ => failed(error.to_string()),
         })?;
-        let id = self.swarm.listen_on(address.clone()).map_err(|error| match error {
+        let id = swarm.listen_on(address.clone()).map_err(|error| match error {
             TransportError::MultiaddrNotSupported(_) => failed(
                 "give an address like /ip4/0.0.0.0/tcp/4001, /ip4/0.0.0.0/tcp/4002/ws or \
                  /ip4/0.0.0.0/udp/4001/quic-v1"
@@ -43,15 +78,22 @@ impl Node {
         Ok(listener)
     }
 
-    pub(super) fn list_listeners(&self) -> Vec<Listener> {
-        let waiting =
-            self.relays.waiting().map(|it| Listener::new(None, it.clone(), Origin::Relay));
+    pub(super) fn list<'a>(
+        &self,
+        waiting_relays: impl Iterator<Item = &'a Multiaddr>,
+    ) -> Vec<Listener> {
+        let waiting = waiting_relays.map(|it| Listener::new(None, it.clone(), Origin::Relay));
         self.listening.borrow().listeners.iter().cloned().chain(waiting).collect()
     }
 
-    pub(super) fn add_listen_address(&mut self, id: ListenerId, address: Multiaddr) {
+    pub(super) fn add_listen_address(
+        &mut self,
+        swarm: &mut Swarm,
+        id: ListenerId,
+        address: Multiaddr,
+    ) {
         tracing::info!("listening on {address}");
-        self.change_listening(|listening| {
+        self.change_listening(swarm, |listening| {
             listening.pending.remove(&id);
             if let Some(listener) =
                 listening.listener(id).filter(|it| !it.addresses.contains(&address))
@@ -64,8 +106,13 @@ impl Node {
         });
     }
 
-    pub(super) fn remove_listen_address(&mut self, id: ListenerId, address: &Multiaddr) {
-        self.change_listening(|listening| {
+    pub(super) fn remove_listen_address(
+        &mut self,
+        swarm: &mut Swarm,
+        id: ListenerId,
+        address: &Multiaddr,
+    ) {
+        self.change_listening(swarm, |listening| {
             listening.addresses.retain(|one| one != address);
             if let Some(listener) = listening.listener(id) {
                 listener.addresses.retain(|one| one != address);
@@ -75,26 +122,39 @@ impl Node {
 
     pub(super) fn remove_listener(
         &mut self,
+        swarm: &mut Swarm,
         id: ListenerId,
         addresses: &[Multiaddr],
-        reason: std::io::Result<()>,
     ) {
-        self.change_listening(|listening| {
+        self.change_listening(swarm, |listening| {
             listening.pending.remove(&id);
             listening.addresses.retain(|one| !addresses.contains(one));
             listening.listeners.retain(|listener| listener.id != Some(id));
         });
-        if !self.handle_lost_relay(id, Instant::now())
-            && let Err(error) = reason
-        {
-            let addresses: Vec<String> = addresses.iter().map(Multiaddr::to_string).collect();
-            tracing::error!("no longer listening on {}: {error}", addresses.join(", "));
-        }
     }
 
-    fn change_listening(&mut self, change: impl FnOnce(&mut Listening)) {
+    fn change_listening(&mut self, swarm: &mut Swarm, change: impl FnOnce(&mut Listening)) {
         self.listening.send_modify(change);
-        self.update_external_addresses();
+        self.update_external_addresses(swarm);
         self.changes.send_replace(());
+    }
+
+    /// Sets the external addresses of the swarm to the listen addresses. Without them, a relay accepts no reservations.
+    /// libp2p would only add addresses that were reached from the internet, of which a private network has none.
+    fn update_external_addresses(&mut self, swarm: &mut Swarm) {
+        let mut own: BTreeSet<Multiaddr> =
+            self.listening.borrow().addresses.iter().cloned().collect();
+        own.retain(|address| !is_relayed(address));
+        // Loopback addresses are of use only if there are no others.
+        if !own.iter().all(is_loopback) {
+            own.retain(|address| !is_loopback(address));
+        }
+        for address in self.external.difference(&own) {
+            swarm.remove_external_address(address);
+        }
+        for address in own.difference(&self.external) {
+            swarm.add_external_address(address.clone());
+        }
+        self.external = own;
     }
 }

@@ -1,4 +1,7 @@
 //! The task that owns the swarm, the address book and all decisions.
+//!
+//! [`Node`] only routes: it hands commands (`commands.rs`), the swarm's events (`swarm_events.rs`) and the time to its
+//! parts. Each part owns its state, borrows the swarm for a call, and says by `due` when it has to run next.
 
 mod commands;
 mod dialing;
@@ -8,17 +11,18 @@ mod gossip;
 mod gossip_liveness;
 mod guests;
 mod listeners;
+mod peer_lists;
 mod probe;
 mod refusals;
 mod relays;
 mod roaming;
+mod stored_book;
 mod swarm_events;
 #[cfg(test)]
 mod tests;
 
 use crate::batch::{Batcher, MAX_FRAME};
 use crate::behaviour::Behaviour;
-use crate::book::Book;
 use crate::bridge::{Bridge, Command, GossipQueue};
 use crate::budget::Budget;
 use crate::busy_poll::BusyPoll;
@@ -29,50 +33,40 @@ use crate::gate::Gate;
 use crate::guests::Guests;
 use crate::hidden::Hiding;
 use crate::journal::Journal;
-use crate::limits::{
-    Limits, MAX_COMMANDS, MAX_NORMAL, MAX_RAW_STREAMS, MAX_URGENT, SUBSCRIPTIONS_BYTES,
-};
+use crate::limits::{MAX_COMMANDS, MAX_NORMAL, MAX_RAW_STREAMS, MAX_URGENT, SUBSCRIPTIONS_BYTES};
 use crate::links::Links;
 use crate::listeners::Listening;
 use crate::overlays::Overlays;
 use crate::policy::Policy;
 use crate::raw::streams::{Incoming, Protocols, Streams};
-use crate::relaying::{self, Circuits};
+use crate::relaying;
 use crate::report::Shared;
-use crate::self_dial::SelfDials;
 use crate::stats::Counters;
 use crate::{Config, Error, Identified, Origin, files, transport};
-use dialing::{Dial, Lookup};
+use dialing::{Dialer, Lookup};
 use direct::DirectDials;
 use duplicates::Duplicates;
-use gossip_liveness::GossipLiveness;
+use gossip::Gossip;
+use guests::Subscribers;
 use libp2p::Transport as _;
 use libp2p::futures::StreamExt as _;
-use libp2p::swarm::{ConnectionId, Swarm};
+use libp2p::swarm::ConnectionId;
 use libp2p::{Multiaddr, PeerId};
-use refusals::ReportedRefusals;
+use listeners::Listeners;
+use peer_lists::PeerLists;
+use refusals::Refusals;
 use relays::Relays;
 use roaming::Suspects;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
+use stored_book::StoredBook;
 use tokio::sync::{mpsc, watch};
 
-/// How often a changed address book is written.
-const SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// How soon it is written after a new peer or address, so that a killed node finds its peers again.
-const SAVE_DELAY: Duration = Duration::from_millis(500);
 /// How long a refused peer has to read the reason before it is disconnected.
 const DISCONNECT_DELAY: Duration = Duration::from_millis(500);
-/// How often a list of peers is sent to one of the neighbours.
-const PEERS_INTERVAL: Duration = Duration::from_secs(30);
-/// How often after a new peer has connected.
-const NEW_PEER_INTERVAL: Duration = Duration::from_millis(600);
-/// The most neighbours that get a list soon after a new peer has connected.
-const MAX_NEW_PEER_LISTS: usize = 16;
 /// The bytes that a gossip router adds to a frame: signature, ids, topic, and what it reads ahead.
 const GOSSIP_OVERHEAD: usize = 16 << 10;
 /// How long libp2p keeps a connection without any of Synod's streams.
@@ -82,55 +76,31 @@ const THREAD_NAME: &str = "bridge";
 const PANIC_STATUS: i32 = 70;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+type Swarm = libp2p::swarm::Swarm<Behaviour>;
+
+/// The three places in which the user sees what has happened.
+struct Reporting {
+    counters: Arc<Counters>,
+    journal: Journal,
+    deliver: Arc<dyn Deliver>,
+}
+
 pub(crate) struct Node {
     id: PeerId,
-    swarm: Swarm<Behaviour>,
+    swarm: Swarm,
     peers: Arc<Peers>,
     counters: Arc<Counters>,
     deliver: Arc<dyn Deliver>,
-    gossip: Arc<GossipQueue>,
-    /// When to send gossip again. Set if the queues of all neighbours were full.
-    gossip_retry_at: Option<Instant>,
-    gossip_inflow: Arc<Budget>,
-    gossip_inflows: HashMap<PeerId, Arc<Budget>>,
-    gossip_liveness: GossipLiveness,
-    /// The topics that the user subscribes to, by their names in the network.
-    topics: BTreeSet<String>,
-    guests: Guests,
-    /// When to look at what guests subscribe to.
-    follow_guests_at: Option<Instant>,
-    circuits: Arc<Circuits>,
-    limits: Limits,
-    is_private: bool,
-    has_certificate: bool,
-    book: Book,
-    /// The peers that the user added, for which the limits on connections do not hold.
-    exempt: BTreeSet<PeerId>,
-    has_unsaved_book: bool,
-    save_at: Instant,
-    saving: Option<tokio::task::JoinHandle<()>>,
-    folder: PathBuf,
-    policy: Policy,
-    dial_at: Instant,
-    dials: HashMap<ConnectionId, Dial>,
-    /// Dials that wait for another connection with the same peer to become ready.
-    waiting: Vec<(PeerId, Dial)>,
-    lookups: mpsc::Sender<(Lookup, Vec<Multiaddr>)>,
-    self_dials: SelfDials,
-    boots: HashMap<PeerId, Vec<u64>>,
-    refusals: ReportedRefusals,
+    gossip: Gossip,
+    subscribers: Subscribers,
+    dialer: Dialer,
+    refusals: Refusals,
     direct_dials: DirectDials,
     duplicates: Duplicates,
     suspects: Suspects,
     relays: Relays,
-    /// Refused peers and when to disconnect them.
-    disconnects: Vec<(Instant, PeerId)>,
-    /// Counts the lists of peers sent in turn, which determines the next receiver.
-    lists_sent: usize,
-    /// How many lists are still to be sent soon because of a new peer.
-    new_peer_lists: usize,
-    send_peers_at: Instant,
-    listening: watch::Sender<Listening>,
+    peer_lists: PeerLists,
+    listeners: Listeners,
     identified: HashMap<ConnectionId, Identified>,
     /// See [`Bridge::changes`].
     changes: watch::Sender<()>,
@@ -211,14 +181,14 @@ fn prepare(
     let behaviour =
         Behaviour::new(&config.identity, links, raw, relayed, relay, &config.limits, config.mdns)?;
     let id = config.identity.id();
-    let swarm = Swarm::new(
+    let mut swarm = Swarm::new(
         transport,
         behaviour,
         id,
         libp2p::swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_TIMEOUT),
     );
     let peers = Arc::new(Peers::default());
-    let gossip = Arc::new(GossipQueue {
+    let queue = Arc::new(GossipQueue {
         batcher: Batcher::new(config.limits.gossip_queue).into(),
         changed: tokio::sync::Notify::new(),
     });
@@ -226,66 +196,59 @@ fn prepare(
     let (listening_sender, listening) = watch::channel(Listening::default());
     let (lookup_sender, lookups) = mpsc::channel(MAX_COMMANDS);
     let now = Instant::now();
-    let mut node = Node {
+    let (is_private, has_certificate) = (config.private.is_some(), config.certificate.is_some());
+    let changes = watch::Sender::default();
+    let reporting =
+        Reporting { counters: Arc::clone(&counters), journal: Journal::default(), deliver };
+    let guests = Guests::new(gossip::in_network(&config.guest_topics), config.relay);
+    let policy = Policy::new(id, config.limits.peers, random());
+    let relays = Relays::new(seeds.signallers, now)?;
+    let mut listeners =
+        Listeners::new(listening_sender, is_private, has_certificate, changes.clone());
+    for address in config.listen {
+        listeners.listen(&mut swarm, address, Origin::Configured)?;
+    }
+    let gossip =
+        Gossip::new(id, Arc::clone(&queue), &config.limits, Arc::clone(&peers), &reporting);
+    gossip.subscribe_to_beacons(&mut swarm)?;
+    let mut book = StoredBook::new(book, config.folder, changes.clone(), now);
+    book.exempt_wanted(&mut swarm);
+    let dialer = Dialer::new(
+        book,
+        policy,
+        lookup_sender,
+        listening.clone(),
+        is_private,
+        Arc::clone(&peers),
+        &reporting,
+    );
+    let node = Node {
         id,
         swarm,
         peers: Arc::clone(&peers),
         counters: Arc::clone(&counters),
-        deliver,
-        gossip: Arc::clone(&gossip),
-        gossip_retry_at: None,
-        gossip_inflow: Budget::new(config.limits.gossip_inflow),
-        gossip_inflows: HashMap::new(),
-        gossip_liveness: GossipLiveness::new(
-            config.limits.beacon_interval,
-            config.limits.beacons_missed,
-        ),
-        topics: BTreeSet::new(),
-        guests: Guests::new(gossip::in_network(&config.guest_topics), config.relay),
-        follow_guests_at: None,
-        circuits,
-        policy: Policy::new(id, config.limits.peers, random()),
-        limits: config.limits,
-        is_private: config.private.is_some(),
-        has_certificate: config.certificate.is_some(),
-        book,
-        exempt: BTreeSet::new(),
-        has_unsaved_book: false,
-        save_at: now + SAVE_INTERVAL,
-        saving: None,
-        folder: config.folder,
-        dial_at: now,
-        dials: HashMap::new(),
-        waiting: Vec::new(),
-        lookups: lookup_sender,
-        self_dials: SelfDials::default(),
-        boots: HashMap::new(),
-        refusals: ReportedRefusals::default(),
-        direct_dials: DirectDials::default(),
+        deliver: Arc::clone(&reporting.deliver),
+        journal: reporting.journal.clone(),
+        gossip,
+        subscribers: Subscribers::new(guests, circuits, Arc::clone(&peers)),
+        dialer,
+        refusals: Refusals::new(id, is_private, reporting),
+        direct_dials: DirectDials::new(is_private),
         duplicates: Duplicates::default(),
         suspects: Suspects::default(),
-        relays: Relays::new(seeds.signallers, now)?,
-        disconnects: Vec::new(),
-        lists_sent: 0,
-        new_peer_lists: 0,
-        send_peers_at: now + PEERS_INTERVAL,
-        listening: listening_sender,
+        relays,
+        peer_lists: PeerLists::new(now),
+        listeners,
         identified: HashMap::new(),
-        changes: watch::Sender::default(),
-        journal: Journal::default(),
+        changes,
         raw_streams,
         muxers,
     };
-    for address in config.listen {
-        node.listen(address, Origin::Configured)?;
-    }
-    node.subscribe_to_beacons()?;
-    node.exempt_wanted();
     let bridge = Bridge {
         id,
         peers,
         counters,
-        gossip,
+        gossip: queue,
         busy_poll: Arc::new(BusyPoll::new()),
         runtime: tokio::runtime::Handle::current(),
         listening,
@@ -333,7 +296,7 @@ impl Node {
         mut lookups: mpsc::Receiver<(Lookup, Vec<Multiaddr>)>,
         backlog: Option<Arc<Budget>>,
     ) {
-        let gossip = Arc::clone(&self.gossip);
+        let gossip = Arc::clone(self.gossip.queue());
         let closing = loop {
             let wake = tokio::time::Instant::from_std(self.next_wake());
             // The swarm is not polled while too many events wait for the user.
@@ -373,82 +336,56 @@ impl Node {
     /// Returns when [`handle_timers`](Self::handle_timers) has to run at the latest.
     fn next_wake(&self) -> Instant {
         let now = Instant::now();
-        let gossip = self.gossip_retry_at.or_else(|| self.gossip.batcher.lock().due(now));
         [
-            gossip,
-            self.has_unsaved_book.then_some(self.save_at),
-            self.disconnects.iter().map(|(at, _)| *at).min(),
-            self.self_dials.due(),
-            self.gossip_liveness.due(),
+            self.gossip.due(now),
+            self.refusals.due(),
             self.relays.due(),
-            self.follow_guests_at,
+            self.subscribers.due(),
             self.direct_dials.due(),
             self.duplicates.due(now),
             self.suspects.due(now),
-            Some(self.send_peers_at),
+            Some(self.peer_lists.due()),
         ]
         .into_iter()
         .flatten()
-        .fold(self.dial_at, Instant::min)
+        .fold(self.dialer.due(), Instant::min)
     }
 
     fn handle_timers(&mut self, now: Instant) {
-        self.send_gossip(now);
-        self.send_beacons(now);
-        for address in self.self_dials.take_duplicates(now) {
-            self.report_same_identity(self.id, Some(address));
+        let Self { swarm, dialer, refusals, .. } = self;
+        self.gossip.send(swarm, now);
+        self.gossip.send_beacons(swarm, refusals, now);
+        for address in dialer.take_duplicates(now) {
+            refusals.report_same_identity(self.id, Some(address));
         }
-        self.resolve_duplicates(now);
-        self.resolve_suspects(now);
-        self.dial_directly(now);
-        self.request_relays(now);
-        if self.follow_guests_at.is_some_and(|at| at <= now) {
-            self.follow_guests();
+        self.duplicates.resolve(swarm, dialer, refusals, &self.counters, now);
+        self.suspects.resolve(swarm, &self.journal, now);
+        self.direct_dials.dial_due(swarm, &self.peers, dialer.book(), &self.identified, now);
+        for relay in self.relays.take_due(now) {
+            dialer.resolve(Lookup::Relay(relay.clone()), vec![relay]);
         }
-        if self.dial_at <= now {
-            self.dial_due(now);
+        if self.subscribers.due().is_some_and(|at| at <= now) {
+            self.subscribers.follow_guests(swarm, refusals);
         }
-        for (_, peer) in self.disconnects.extract_if(.., |(at, _)| *at <= now).collect::<Vec<_>>() {
-            self.disconnect(peer);
-        }
-        if self.send_peers_at <= now {
-            let has_news = self.new_peer_lists > 0;
-            self.send_peers_at = now + if has_news { NEW_PEER_INTERVAL } else { PEERS_INTERVAL };
-            self.new_peer_lists = self.new_peer_lists.saturating_sub(1);
-            self.send_peers_in_turn();
-        }
-        if self.has_unsaved_book && self.save_at <= now {
-            self.save(now);
-        }
+        dialer.dial_due(now);
+        refusals.disconnect_due(swarm, now);
+        self.peer_lists.send_if_due(&self.peers, dialer.book(), now);
+        dialer.save_if_due(now);
     }
 
-    /// Saves the changed address book soon, and asks the policy what to dial now.
-    fn handle_book_change(&mut self) {
-        self.save_soon();
-        self.dial_at = Instant::now();
-    }
-
-    fn save_soon(&mut self) {
-        self.exempt_wanted();
-        self.has_unsaved_book = true;
-        self.save_at = self.save_at.min(Instant::now() + SAVE_DELAY);
-    }
-
-    /// Writes the address book on another thread, unless that still writes an earlier state.
-    fn save(&mut self, now: Instant) {
-        self.save_at = now + SAVE_INTERVAL;
-        if self.saving.as_ref().is_some_and(|saving| !saving.is_finished()) {
-            return;
+    fn handle_lookup(&mut self, lookup: Lookup, addresses: Vec<Multiaddr>) {
+        match lookup {
+            Lookup::Dial(dial) => self.dialer.dial(&mut self.swarm, dial, addresses),
+            Lookup::Relay(relay) => {
+                self.relays.listen_on_relay(&mut self.swarm, &self.listeners, relay, addresses)
+            }
         }
-        self.has_unsaved_book = false;
-        let (folder, book) = (self.folder.clone(), self.book.clone());
-        self.saving = Some(tokio::task::spawn_blocking(move || save(&folder, &book)));
     }
 
     async fn close(mut self) {
         let peers: Vec<PeerId> = self.swarm.connected_peers().copied().collect();
         for peer in peers {
-            self.disconnect(peer);
+            disconnect(&mut self.swarm, peer);
         }
         let disconnected = async {
             while self.swarm.connected_peers().next().is_some() {
@@ -461,18 +398,13 @@ impl Node {
         // The muxers go on to send what was written last after the swarm has closed their connections.
         drop(self.swarm);
         let _ = tokio::time::timeout_at(deadline, self.muxers.recv()).await;
-        if let Some(saving) = self.saving.take() {
-            let _ = saving.await;
-        }
-        save(&self.folder, &self.book);
+        self.dialer.into_book().close().await;
     }
 }
 
-fn save(folder: &std::path::Path, book: &Book) {
-    if let Err(error) = files::write_book(folder, book) {
-        let path = folder.join(files::BOOK_FILE);
-        tracing::warn!("{}: {error}: the address book is not saved", path.display());
-    }
+/// Closes all connections with a peer. Returns whether there were any.
+fn disconnect(swarm: &mut Swarm, peer: PeerId) -> bool {
+    swarm.disconnect_peer_id(peer).is_ok()
 }
 
 /// Returns the seconds since 1970.

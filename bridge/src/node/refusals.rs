@@ -1,11 +1,14 @@
-//! Refusals of peers. Each is counted, but each reason is logged and reported only once for a peer.
+//! Refusals of peers. A refused peer tries again and again, so each refusal is counted, but each reason is logged and
+//! reported only once for a peer. The owner calls [`Refusals::disconnect_due`] by [`Refusals::due`].
 
-use super::Node;
+use super::{DISCONNECT_DELAY, Reporting, Swarm, disconnect};
 use crate::address::ip;
 use crate::event::{Event, Refusal};
+use crate::explain::explain;
 use crate::journal::Kind;
 use crate::limits::MAX_REFUSALS;
-use libp2p::{Multiaddr, PeerId};
+use libp2p::swarm::ConnectionDenied;
+use libp2p::{Multiaddr, PeerId, connection_limits};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -18,7 +21,7 @@ type Key = (Option<PeerId>, Option<IpAddr>, &'static str);
 
 /// The refusals that were reported.
 #[derive(Debug, Default)]
-pub(super) struct ReportedRefusals {
+struct ReportedRefusals {
     keys: BTreeSet<Key>,
     order: VecDeque<Key>,
     /// When the current minute began, and the number of reports since.
@@ -42,7 +45,7 @@ impl ReportedRefusals {
     }
 
     /// Counts a report. Returns whether this minute has room for it.
-    pub(super) fn has_room(&mut self, now: Instant) -> bool {
+    fn has_room(&mut self, now: Instant) -> bool {
         let (since, count) = self.minute.get_or_insert((now, 0));
         if now - *since >= Duration::from_secs(60) {
             (*since, *count) = (now, 0);
@@ -52,7 +55,46 @@ impl ReportedRefusals {
     }
 }
 
-impl Node {
+pub(super) struct Refusals {
+    id: PeerId,
+    is_private: bool,
+    reporting: Reporting,
+    reported: ReportedRefusals,
+    /// Refused peers and when to disconnect them.
+    disconnects: Vec<(Instant, PeerId)>,
+}
+
+impl Refusals {
+    pub(super) fn new(id: PeerId, is_private: bool, reporting: Reporting) -> Self {
+        Self {
+            id,
+            is_private,
+            reporting,
+            reported: ReportedRefusals::default(),
+            disconnects: Vec::new(),
+        }
+    }
+
+    /// Counts another warning that a peer has caused. Returns whether this minute has room for it in the log.
+    pub(super) fn may_log(&mut self, now: Instant) -> bool {
+        self.reported.has_room(now)
+    }
+
+    /// Disconnects a peer once it has had time to read the reason.
+    pub(super) fn disconnect_soon(&mut self, peer: PeerId, now: Instant) {
+        self.disconnects.push((now + DISCONNECT_DELAY, peer));
+    }
+
+    pub(super) fn due(&self) -> Option<Instant> {
+        self.disconnects.iter().map(|(at, _)| *at).min()
+    }
+
+    pub(super) fn disconnect_due(&mut self, swarm: &mut Swarm, now: Instant) {
+        for (_, peer) in self.disconnects.extract_if(.., |(at, _)| *at <= now) {
+            disconnect(swarm, peer);
+        }
+    }
+
     /// Counts a refusal, and logs and reports it if it is new.
     pub(super) fn refuse(
         &mut self,
@@ -60,7 +102,7 @@ impl Node {
         address: Option<Multiaddr>,
         reason: Refusal,
     ) {
-        self.counters.refuse(reason.name());
+        self.reporting.counters.refuse(reason.name());
         let why = match &reason {
             Refusal::HandshakeFailed(why) if !self.is_private => {
                 format!(
@@ -69,10 +111,10 @@ impl Node {
             }
             _ => reason.to_string(),
         };
-        self.journal.add(Kind::Refused, peer, address.as_ref(), &why);
+        self.reporting.journal.add(Kind::Refused, peer, address.as_ref(), &why);
         // The port of an unauthenticated peer differs each time, so only its host identifies it.
         let host = if peer.is_none() { address.as_ref().and_then(ip) } else { None };
-        if !self.refusals.is_new((peer, host, reason.name()), Instant::now()) {
+        if !self.reported.is_new((peer, host, reason.name()), Instant::now()) {
             return;
         }
         let who = peer.map_or_else(|| "an unidentified peer".to_owned(), |peer| peer.to_string());
@@ -82,30 +124,36 @@ impl Node {
             return tracing::debug!("refused {who}{at}: {reason}");
         }
         tracing::warn!("refused {who}{at}: {reason}");
-        self.deliver.deliver(Event::Refused { peer, address, reason });
+        self.reporting.deliver.deliver(Event::Refused { peer, address, reason });
     }
 
     /// Disconnects a peer that broke the protocol. If it does so repeatedly, it is blocked for a while.
-    pub(super) fn handle_violation(&mut self, peer: PeerId, address: Multiaddr, reason: Refusal) {
+    pub(super) fn handle_violation(
+        &mut self,
+        swarm: &mut Swarm,
+        peer: PeerId,
+        address: Multiaddr,
+        reason: Refusal,
+    ) {
         self.refuse(Some(peer), Some(address), reason);
-        let gate = &mut self.swarm.behaviour_mut().links.gate;
+        let gate = &mut swarm.behaviour_mut().links.gate;
         if gate.record_violation(peer, Instant::now()) {
             tracing::warn!("{peer} broke the protocol repeatedly and is blocked for a while");
         }
-        self.disconnect(peer);
+        disconnect(swarm, peer);
     }
 
     /// Logs and reports that two running processes have the same identity.
     pub(super) fn report_same_identity(&mut self, peer: PeerId, address: Option<Multiaddr>) {
-        self.counters.refuse("same_identity");
-        self.journal.add(
+        self.reporting.counters.refuse("same_identity");
+        self.reporting.journal.add(
             Kind::Refused,
             Some(peer),
             address.as_ref(),
             "two processes have this identity",
         );
         let host = address.as_ref().and_then(ip);
-        if !self.refusals.is_new((Some(peer), host, "same_identity"), Instant::now()) {
+        if !self.reported.is_new((Some(peer), host, "same_identity"), Instant::now()) {
             return;
         }
         let at = address.as_ref().map(|address| format!(" at {address}")).unwrap_or_default();
@@ -114,12 +162,17 @@ impl Node {
             "another process{at} has {whose}, {peer}: a data folder was copied; \
              stop one of them, and start it on a data folder of its own"
         );
-        self.deliver.deliver(Event::DuplicateIdentity { peer, address });
+        self.reporting.deliver.deliver(Event::DuplicateIdentity { peer, address });
     }
+}
 
-    /// Closes all connections with a peer. Returns whether there were any.
-    pub(super) fn disconnect(&mut self, peer: PeerId) -> bool {
-        self.swarm.disconnect_peer_id(peer).is_ok()
+pub(super) fn refusal_of(cause: ConnectionDenied) -> Refusal {
+    match cause.downcast::<Refusal>() {
+        Ok(refusal) => refusal,
+        Err(cause) if cause.downcast_ref::<connection_limits::Exceeded>().is_some() => {
+            Refusal::TooMany
+        }
+        Err(cause) => Refusal::HandshakeFailed(explain(&cause)),
     }
 }
 
