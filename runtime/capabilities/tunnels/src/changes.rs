@@ -32,12 +32,12 @@ impl Tunnels {
         mut request: TunnelRequest,
     ) -> Result<TunnelInfo, ErrorBody> {
         let changing = self.changing.lock().await;
-        let mut file = self.read()?;
+        let mut file = self.store.read()?;
         file.bind(&request, &**host, true);
         self.prepare(net, host, (&mut request, true), &mut file)?;
         let (name, open) =
             (request.name.clone(), self.install(net, host, &request, file, None).await?);
-        self.lock().insert(name.clone(), Running { request, open: Ok(open) });
+        self.table.insert(Running { request, open: Ok(open) });
         drop(changing);
         self.settled(net, &name).await
     }
@@ -51,14 +51,14 @@ impl Tunnels {
         change: TunnelChange,
     ) -> Result<TunnelInfo, ErrorBody> {
         let (changing, name) = (self.changing.lock().await, &change.options.name);
-        let mut before = self.read()?;
+        let mut before = self.store.read()?;
         let old =
             before.tunnels.iter().find(|it| it.name == *name).ok_or_else(|| unknown(name))?.clone();
         let (mut request, mut file) = (merged(&old, &change)?, before.clone());
         if change.how != How::Remove {
             file.bind(&change.options, &**host, true);
         }
-        let is_open = self.lock().get(name).is_some_and(|it| it.open.is_ok());
+        let is_open = self.table.lock().get(name).is_some_and(|it| it.open.is_ok());
         if is_open && request == old && file == before {
             drop(changing);
             return self.settled(net, name).await;
@@ -69,9 +69,9 @@ impl Tunnels {
             (file.space(name, of.order.as_ref()), of.site.clone())
         };
         let keeps_order = target(&file, &request) == target(&before, &old);
-        let open = self.lock().remove(name).and_then(|it| it.open.ok());
+        let open = self.table.take(name);
         let ordering = open.as_ref().and_then(|it| it.shared.ordering.clone());
-        let mut remarks = self.close(Vec::from_iter(open)).await;
+        let mut remarks = self.closer.close(Vec::from_iter(open)).await;
         remarks.extend(consequences(&old, &request));
         before.boot = file.boot;
         let kept = ordering.as_ref().filter(|_| keeps_order);
@@ -83,14 +83,15 @@ impl Tunnels {
             Ok(open) => (Running { request, open: Ok(open) }, None),
             Err(why) => {
                 before.next_boot();
-                let open = self.reopen(net, host, &old, &before, kept).await.map_err(|e| e.message);
+                let open =
+                    self.opener.reopen(net, host, &old, &before, kept).await.map_err(|e| e.message);
                 if let Some(ordering) = kept.filter(|_| open.is_err()) {
                     ordering.finish(host.drain_time()).await;
                 }
                 (Running { request: old, open }, Some(why))
             }
         };
-        self.lock().insert(name.clone(), running);
+        self.table.insert(running);
         self.open_later(net, host, name);
         drop(changing);
         let mut info = self.settled(net, name).await?;
@@ -116,7 +117,7 @@ impl Tunnels {
         if let Some(why) = Admitted::new(request, file, net.me(), host)?.trouble() {
             return Err(why);
         }
-        self.check_here(request, is_new)?;
+        self.table.check_here(request, is_new)?;
         device_rules::inherit_rules(request, &file.tunnels)?;
         let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
         if file.tunnels.iter().chain([&*request]).map(items).sum::<usize>() > MAX_TUNNELS {
@@ -143,12 +144,12 @@ impl Tunnels {
         mut file: File,
         kept: Option<&Arc<Ordering>>,
     ) -> Result<Open, ErrorBody> {
-        let open = self.reopen(net, host, request, &file, kept).await?;
+        let open = self.opener.reopen(net, host, request, &file, kept).await?;
         file.tunnels.push(request.clone());
         file.note_mode(request, open.mode());
-        if let Err(why) = check_sources(request, &open).and_then(|()| self.write(&file)) {
+        if let Err(why) = check_sources(request, &open).and_then(|()| self.store.write(&file)) {
             let ordering = open.shared.ordering.clone().filter(|_| kept.is_none());
-            self.close(vec![open]).await;
+            self.closer.close(vec![open]).await;
             if let Some(ordering) = ordering {
                 ordering.finish(host.drain_time()).await;
             }
@@ -160,7 +161,7 @@ impl Tunnels {
     /// Describes a tunnel that was opened, once it is in use: datagrams that are sent before the peers take part are lost.
     async fn settled(&self, net: &Net, name: &str) -> Result<TunnelInfo, ErrorBody> {
         net.announce();
-        let parts = self.lock().get(name).and_then(|it| {
+        let parts = self.table.lock().get(name).and_then(|it| {
             let Open { shared, network, lans, .. } = it.open.as_ref().ok()?;
             Some((Arc::clone(shared), network.as_ref().and_then(Network::firewall), lans.clone()))
         });
@@ -172,52 +173,18 @@ impl Tunnels {
             upkeep::watch_firewall(&shared, firewall).await;
         }
         let removed = format!("the tunnel {name} was removed while it was being opened");
-        self.lock().get(name).map(info).ok_or_else(|| error(Code::NotFound, removed))
-    }
-
-    /// Checks the options of a tunnel against this host's interfaces and the other tunnels.
-    pub(super) fn check_here(
-        &self,
-        request: &TunnelRequest,
-        is_new: bool,
-    ) -> Result<(), ErrorBody> {
-        let groups = check(request)?;
-        let lans = lan::Options::of(request)?;
-        lans.check_host()?;
-        for (name, running) in self.lock().iter().filter(|it| is_new || *it.0 != request.name) {
-            if *name == request.name {
-                return Err(error(
-                    Code::Exists,
-                    format!(
-                        "there is a tunnel {name} already: change it with `synod tunnel change {name}`"
-                    ),
-                ));
-            }
-            if let Some(to) = check(&running.request)?.shared(&groups) {
-                return Err(error(
-                    Code::Exists,
-                    format!("{to} is carried by the tunnel {name} already"),
-                ));
-            }
-            if let Some(range) = lans.shared_range(&lan::Options::of(&running.request)?) {
-                let text = format!(
-                    "--alias {range} overlaps with that of the tunnel {name}: each needs a range of its own"
-                );
-                return Err(error(Code::Exists, text));
-            }
-        }
-        Ok(())
+        self.table.lock().get(name).map(info).ok_or_else(|| error(Code::NotFound, removed))
     }
 
     /// Removes a tunnel and its changes to the kernel. Returns remarks for the user.
     pub(super) async fn remove(&self, name: &str) -> Result<Vec<String>, ErrorBody> {
         let _changing = self.changing.lock().await;
-        let mut file = self.read()?;
+        let mut file = self.store.read()?;
         let request = file.remove(name).ok_or_else(|| unknown(name))?;
-        self.write(&file)?;
-        let open = self.lock().remove(name).and_then(|it| it.open.ok());
+        self.store.write(&file)?;
+        let open = self.table.take(name);
         let ordering = open.as_ref().and_then(|it| it.shared.ordering.clone());
-        let mut remarks = self.close(Vec::from_iter(open)).await;
+        let mut remarks = self.closer.close(Vec::from_iter(open)).await;
         if let Some(ordering) = ordering {
             remarks.extend(ordering.finish(self.drain_time()).await);
         }

@@ -1,37 +1,40 @@
 //! Closing tunnels, so that what they have captured still reaches their spaces.
+//!
+//! The [`Closer`] undoes a tunnel in the order that loses nothing, and keeps what outlasts it. The caller takes the tunnel
+//! out of the table first.
 
-use super::{Open, Tunnels};
+use super::Open;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
+use synod_udp_shim::network::Kept;
 use tokio::task::{AbortHandle, spawn_blocking};
 use tokio::time::sleep;
 
-impl Tunnels {
-    /// Closes all tunnels. They are opened again at the next start.
-    pub(super) async fn shut_down(&self) {
-        let _changing = self.changing.lock().await;
-        let running = std::mem::take(&mut *self.lock());
-        if let Some(watch) = self.monitor_watch.get() {
-            watch.abort();
-        }
-        let open: Vec<Open> = running.into_values().filter_map(|it| it.open.ok()).collect();
+#[derive(Default)]
+pub(super) struct Closer {
+    /// Group memberships of removed tunnels, kept for applications that depend on them.
+    kept: Arc<Mutex<Kept>>,
+    /// Which datagrams the node's stop has kept from their spaces.
+    lost_at_stop: Mutex<Vec<String>>,
+}
+
+impl Closer {
+    pub(super) fn lost_at_stop(&self) -> Vec<String> {
+        self.lost_at_stop.lock().clone()
+    }
+
+    /// Closes tunnels together with their ordering, and notes what is lost.
+    pub(super) async fn close_at_stop(&self, open: Vec<Open>, drain_time: impl Fn() -> Duration) {
         let orderings: Vec<_> = open.iter().filter_map(|it| it.shared.ordering.clone()).collect();
         self.close(open).await;
         let lost = join_all(orderings.iter().map(async |ordering| {
-            Some(format!(
-                "tunnel {}: {}",
-                ordering.by.tunnel,
-                ordering.finish(self.drain_time()).await?
-            ))
+            Some(format!("tunnel {}: {}", ordering.by.tunnel, ordering.finish(drain_time()).await?))
         }));
         let lost = lost.await;
         self.lost_at_stop.lock().extend(lost.into_iter().flatten());
-    }
-
-    pub(super) fn drain_time(&self) -> Duration {
-        self.host.get().map(|it| it.drain_time()).unwrap_or_default()
     }
 
     /// Closes tunnels, apart from their ordering. Their changes to the kernel are undone first, so that nothing is

@@ -1,12 +1,17 @@
-//! `tunnels.json`, the configured tunnels.
+//! `tunnels.json`, the configured tunnels. No copy is kept in memory: each change reads the [`File`] from the [`Store`],
+//! and writes all of it back. The caller lets only one change run at a time.
 
 use crate::bound::BoundSpace;
 use crate::types::TunnelRequest;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use synod_api::clock::unix_micros;
 use synod_api::hex::{fixed, hex};
+use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
+use synod_store::folder::write_json;
+use synod_store::json::read_or_default;
 use synod_udp_shim::network::Mode;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,5 +64,30 @@ impl File {
         self.mirrored.remove(name);
         self.spaces.remove(name);
         self.tunnels.extract_if(.., |it| it.name == name).last()
+    }
+}
+
+/// The place of the file in a data folder.
+pub(super) struct Store {
+    path: PathBuf,
+}
+
+impl Store {
+    pub(super) fn new(root: &Path) -> Self {
+        Self { path: root.join("tunnels.json") }
+    }
+
+    /// Whether tunnels are configured.
+    pub(super) fn has_tunnels(&self) -> bool {
+        self.read().is_ok_and(|file| !file.tunnels.is_empty())
+    }
+
+    pub(super) fn read(&self) -> Result<File, ErrorBody> {
+        read_or_default(&self.path)
+            .map_err(|e| error(Code::Disk, format!("{}: {e}", self.path.display())))
+    }
+
+    pub(super) fn write(&self, file: &File) -> Result<(), ErrorBody> {
+        write_json(&self.path, file).map(drop).map_err(|e| error(Code::Disk, e.to_string()))
     }
 }

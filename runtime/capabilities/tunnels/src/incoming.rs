@@ -1,10 +1,9 @@
 //! Frames of peers, by UDP, over streams and by gossip.
 
-use super::Tunnels;
-use super::lan::Lans;
 use super::link::EXCLUDED;
 use super::running::Shared;
 use super::signal::{MARKER, Signal};
+use super::table::Table;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use synod_capability::Recipient;
 use synod_net::Place;
 use synod_udp_shim::tunnel::{Frame, MAX_FRAME_BYTES, read_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// How long a peer may take to send the first frame.
@@ -23,7 +23,7 @@ const READ_BYTES: usize = 128 << 10;
 
 const NOT_ALLOWED: &str = "it is not among the peers of the tunnel";
 
-impl Recipient for Tunnels {
+impl Recipient for Table {
     fn receive(&self, from: &Place, messages: &[Vec<u8>]) {
         let find = |name: &str| self.find(name).filter(|shared| shared.allows(from.peer));
         // Frames that were split for the path are joined, since the kernel takes many datagrams faster than each by itself.
@@ -53,19 +53,21 @@ impl Recipient for Tunnels {
     }
 }
 
-impl Tunnels {
+impl Table {
     /// Receives a peer's frames. The first one names the tunnel, and a malformed one ends the stream.
-    pub(super) async fn serve_frames(&self, peer: PeerId, stream: Stream) -> io::Result<()> {
+    pub(super) async fn serve_frames(
+        &self,
+        peer: PeerId,
+        stream: Stream,
+        is_resumed: &watch::Sender<bool>,
+    ) -> io::Result<()> {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         let mut bytes = Vec::new();
         let first = read(&mut stream, &mut bytes);
         timeout(FIRST_FRAME_TIMEOUT, first).await.map_err(|_| io::ErrorKind::TimedOut)??;
         let first = read_frame(&bytes).map_err(io::Error::other)?;
         // What the peer has queued during a restart follows at once, and would end with the stream.
-        drop(
-            timeout(FIRST_FRAME_TIMEOUT, self.is_resumed.subscribe().wait_for(|is_so| *is_so))
-                .await,
-        );
+        drop(timeout(FIRST_FRAME_TIMEOUT, is_resumed.subscribe().wait_for(|is_so| *is_so)).await);
         if self.find(first.head.tunnel).is_some_and(|shared| !shared.allows(peer)) {
             drop(timeout(EXCLUDED_TIMEOUT, exclude(&mut stream)).await);
             return Err(io::Error::other(NOT_ALLOWED));
@@ -136,16 +138,6 @@ impl Tunnels {
             return Err(NOT_ALLOWED.to_owned());
         }
         shared.admit(peer).map(|()| shared)
-    }
-
-    pub(super) fn lans_of(&self, name: &str) -> Option<Arc<Lans>> {
-        self.lock().get(name)?.open.as_ref().ok()?.lans.clone()
-    }
-
-    fn find(&self, name: &str) -> Option<Arc<Shared>> {
-        let running = self.lock();
-        let open = running.get(name)?.open.as_ref().ok()?;
-        Some(Arc::clone(&open.shared))
     }
 }
 

@@ -47,6 +47,7 @@ mod scan_verb;
 mod service;
 mod signal;
 mod site;
+mod table;
 mod tcp;
 mod transport;
 mod types;
@@ -58,28 +59,24 @@ mod waiting;
 mod way;
 
 use carried::Carried;
+use closing::Closer;
 pub use device_types::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
-use file::File;
-use info::info;
-use ordering::Ordering;
-use parking_lot::{Mutex, MutexGuard};
+use devices::RuleEditor;
+use file::Store;
+use opening::Opener;
 pub use part::CAPABILITY;
-use reachability::Reachability;
 use request::check;
 use running::Shared;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
-use synod_api::{Code, ErrorBody, error};
+use std::time::Duration;
 use synod_capability::Host;
 use synod_net::Net;
-use synod_store::folder::{NETWORK, write_json};
-use synod_store::json::read_or_default;
+use synod_store::folder::NETWORK;
 use synod_udp_shim::network::monitor::Monitor;
-use synod_udp_shim::network::{self, Kept, Mode, Network};
-use synod_udp_shim::site::Slots;
-use tokio::sync::Notify;
+use synod_udp_shim::network::{self, Mode, Network};
+use table::Table;
 use tokio::task::AbortHandle;
 use transport::{IPV6, TTL, UDP};
 pub use types::{
@@ -91,30 +88,21 @@ use upkeep::firewall;
 /// A record has 64 items. What tunnels carry fills it up to so many, which leaves room for other capabilities.
 const MAX_ITEMS: usize = 56;
 
-/// The node's tunnels.
-#[derive(Default)]
+/// The node's tunnels. It orders the steps of a change, which its parts carry out.
 pub(crate) struct Tunnels {
     root: PathBuf,
-    /// The process that holds the privileges; none if this process has its own.
-    monitor: Option<Arc<Monitor>>,
     /// The task that waits for the monitor's end.
     monitor_watch: OnceLock<AbortHandle>,
-    running: Mutex<BTreeMap<String, Running>>,
-    /// Group memberships of removed tunnels, kept for applications that depend on them.
-    kept: Arc<Mutex<Kept>>,
+    store: Store,
+    table: Arc<Table>,
+    opener: Opener,
+    closer: Closer,
     /// Held while a tunnel is added or removed.
     changing: tokio::sync::Mutex<()>,
-    reachability: Arc<Reachability>,
-    /// The places in this node's block of transit addresses, which the tunnels that serve LANs share.
-    slots: Arc<Mutex<Slots>>,
     /// The datagrams of agents that other nodes are to send.
     agents: agents::Queues,
     net: OnceLock<Weak<Net>>,
     host: OnceLock<Arc<dyn Host>>,
-    /// Which datagrams the node's stop has kept from their spaces.
-    lost_at_stop: Mutex<Vec<String>>,
-    /// Notified when a peer's tunnels have changed.
-    peers_changed: Arc<Notify>,
     /// Whether the kept tunnels have been opened. The node is in the network before.
     is_resumed: tokio::sync::watch::Sender<bool>,
 }
@@ -154,23 +142,72 @@ impl Tunnels {
                 }
             }
         }
-        Self { root: root.to_owned(), monitor, ..Self::default() }
+        Self {
+            root: root.to_owned(),
+            monitor_watch: OnceLock::new(),
+            store: Store::new(root),
+            table: Arc::default(),
+            opener: Opener::new(root, monitor),
+            closer: Closer::default(),
+            changing: Default::default(),
+            agents: Default::default(),
+            net: OnceLock::new(),
+            host: OnceLock::new(),
+            is_resumed: Default::default(),
+        }
     }
 
-    /// Whether tunnels are configured.
-    fn are_configured(&self) -> bool {
-        self.read().is_ok_and(|file| !file.tunnels.is_empty())
+    /// Starts a task that closes all tunnels when the monitor ends.
+    fn watch_monitor(self: &Arc<Self>) {
+        let Some(monitor) = self.opener.monitor() else { return };
+        let (tunnels, end) = (Arc::downgrade(self), monitor.end());
+        let task = async move {
+            if monitor::wait_for_end(end).await
+                && let Some(tunnels) = tunnels.upgrade()
+            {
+                let why = monitor::why_ended(tunnels.opener.monitor());
+                tracing::error!("tunnels: {why}");
+                tunnels.fail_all(&why).await;
+            }
+        };
+        // It cannot fail: this is called once.
+        drop(self.monitor_watch.set(tokio::spawn(task).abort_handle()));
+    }
+
+    /// Closes all tunnels with an error.
+    async fn fail_all(&self, why: &str) {
+        let _changing = self.changing.lock().await;
+        let open = self.table.fail_all(why);
+        self.closer.close(open).await;
+    }
+
+    /// Closes all tunnels. They are opened again at the next start.
+    async fn shut_down(&self) {
+        let _changing = self.changing.lock().await;
+        let open = self.table.take_all();
+        if let Some(watch) = self.monitor_watch.get() {
+            watch.abort();
+        }
+        self.closer.close_at_stop(open, || self.drain_time()).await;
+    }
+
+    fn drain_time(&self) -> Duration {
+        self.host.get().map(|it| it.drain_time()).unwrap_or_default()
+    }
+
+    fn device_rules(&self) -> RuleEditor<'_> {
+        RuleEditor::new(&self.changing, &self.store, &self.table)
     }
 
     /// Opens the configured tunnels. Those that fail show their errors, and are tried again at the next start, or
     /// [when a card is up](waiting).
     async fn open_configured(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>) {
         let changing = self.changing.lock().await;
-        let file = match self.read() {
+        let file = match self.store.read() {
             Ok(mut file) => {
                 file.next_boot();
                 file.tunnels.clone().iter().for_each(|it| file.bind(it, &**host, false));
-                self.write(&file).map(|()| file)
+                self.store.write(&file).map(|()| file)
             }
             Err(e) => Err(e),
         };
@@ -179,44 +216,20 @@ impl Tunnels {
             Err(e) => return tracing::error!("cannot open any tunnel: {}", e.message),
         };
         for request in &file.tunnels.clone() {
-            let open = self.reopen(net, host, request, &file, None).await.map_err(|e| e.message);
+            let open =
+                self.opener.reopen(net, host, request, &file, None).await.map_err(|e| e.message);
             if let Err(why) = &open {
                 tracing::error!("tunnel {}: {why}", request.name);
             }
             if open.as_ref().is_ok_and(|open| file.note_mode(request, open.mode()))
-                && let Err(e) = self.write(&file)
+                && let Err(e) = self.store.write(&file)
             {
                 tracing::error!("tunnel {}: {}", request.name, e.message);
             }
-            let running = Running { request: request.clone(), open };
-            self.lock().insert(request.name.clone(), running);
+            self.table.insert(Running { request: request.clone(), open });
             self.open_later(net, host, &request.name);
         }
         drop(changing);
-    }
-
-    /// A tunnel that has mirrored goes on doing so if it can. The test of the firewall, which chooses the capture, comes
-    /// from a made-up address, and fails where only the peers are admitted.
-    async fn reopen(
-        &self,
-        net: &Arc<Net>,
-        host: &Arc<dyn Host>,
-        request: &TunnelRequest,
-        file: &File,
-        ordering: Option<&Arc<Ordering>>,
-    ) -> Result<Open, ErrorBody> {
-        if request.capture.is_none() && file.mirrored.contains(&request.name) {
-            let mirror =
-                TunnelRequest { capture: Some(Mode::Mirror.to_string()), ..request.clone() };
-            if let Ok(open) = self.open(net, host, &mirror, file, ordering).await {
-                return Ok(open);
-            }
-        }
-        self.open(net, host, request, file, ordering).await
-    }
-
-    fn list(&self) -> Vec<TunnelInfo> {
-        self.lock().values().map(info).collect()
     }
 
     /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, [`TTL`],
@@ -224,10 +237,10 @@ impl Tunnels {
     fn record_items(&self) -> Vec<String> {
         // A peer drops what it has queued for a node whose record lacks the tunnel.
         let requests: Vec<TunnelRequest> = if *self.is_resumed.borrow() {
-            let running = self.lock();
+            let running = self.table.lock();
             running.values().filter(|it| it.open.is_ok()).map(|it| it.request.clone()).collect()
         } else {
-            self.read().map(|file| file.tunnels).unwrap_or_default()
+            self.store.read().map(|file| file.tunnels).unwrap_or_default()
         };
         let has_ipv6 = requests.iter().flat_map(|request| &request.groups).any(IpAddr::is_ipv6);
         let names = requests.iter().map(|request| request.name.clone());
@@ -239,43 +252,9 @@ impl Tunnels {
         // After the names, which matter more if the record is full.
         items.extend([TTL, UDP].into_iter().filter(|_| !requests.is_empty()).map(str::to_owned));
         let carried = requests.iter().filter_map(|it| Carried::of(&check(it).ok()?).item(&it.name));
-        let orders = self.lock().values().filter_map(origins::item).collect::<Vec<_>>();
+        let orders = self.table.lock().values().filter_map(origins::item).collect::<Vec<_>>();
         items.extend(orders.into_iter().chain(carried).take(MAX_ITEMS.saturating_sub(items.len())));
         items
-    }
-
-    /// The warnings that `synod status` shows.
-    fn warnings(&self) -> Vec<String> {
-        let running = self.lock();
-        let warning = |running: &Running| match &running.open {
-            Ok(Open { shared, lans, .. }) => {
-                let of_space = shared.admitted.trouble().map(|why| why.message);
-                let of_lans = || lans.as_ref()?.troubles().into_iter().next();
-                of_space.or_else(of_lans).or_else(|| shared.ordering.as_ref()?.warning())
-            }
-            Err(why) => Some(why.clone()),
-        };
-        running
-            .iter()
-            .filter_map(|(name, running)| Some(format!("tunnel {name}: {}", warning(running)?)))
-            .collect()
-    }
-
-    fn read(&self) -> Result<File, ErrorBody> {
-        let path = self.path();
-        read_or_default(&path).map_err(|e| error(Code::Disk, format!("{}: {e}", path.display())))
-    }
-
-    fn write(&self, file: &File) -> Result<(), ErrorBody> {
-        write_json(&self.path(), file).map(drop).map_err(|e| error(Code::Disk, e.to_string()))
-    }
-
-    fn path(&self) -> PathBuf {
-        self.root.join("tunnels.json")
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Running>> {
-        self.running.lock()
     }
 }
 

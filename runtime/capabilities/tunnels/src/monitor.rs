@@ -1,36 +1,15 @@
 //! Tunnels of a node whose [monitor](Monitor) holds the privileges, in a process of its own. If the monitor ends before
 //! the node, all tunnels are closed, and the next start undoes the monitor's changes to the kernel.
 
-use super::Tunnels;
 use rustix::event::{PollFd, PollFlags, poll};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_udp_shim::network::monitor::{Monitor, Restored};
 use synod_udp_shim::network::{Mode, Network, NetworkSpec};
 use tokio::sync::oneshot;
-
-impl Tunnels {
-    /// Starts a task that closes all tunnels when the monitor ends.
-    pub(super) fn watch_monitor(self: &Arc<Self>) {
-        let Some(monitor) = &self.monitor else { return };
-        let task = wait_for_end(Arc::downgrade(self), monitor.end());
-        // It cannot fail: this is called once.
-        drop(self.monitor_watch.set(tokio::spawn(task).abort_handle()));
-    }
-
-    /// Closes all tunnels with an error.
-    async fn fail_all(&self, why: &str) {
-        let _changing = self.changing.lock().await;
-        let mut open = Vec::new();
-        for running in self.lock().values_mut() {
-            open.extend(std::mem::replace(&mut running.open, Err(why.to_owned())).ok());
-        }
-        self.close(open).await;
-    }
-}
 
 /// Undoes the changes that a killed node of this data folder has left in the kernel. Returns the result for each state
 /// file.
@@ -72,7 +51,14 @@ fn monitor_ended(why: &str) -> String {
     )
 }
 
-async fn wait_for_end(tunnels: Weak<Tunnels>, end: io::Result<OwnedFd>) {
+/// What is said of the tunnels after the monitor has ended.
+pub(super) fn why_ended(monitor: Option<&Arc<Monitor>>) -> String {
+    let why = monitor.and_then(|monitor| monitor.ended());
+    monitor_ended(&why.unwrap_or_else(|| "it has ended".to_owned()))
+}
+
+/// Waits until the monitor has ended. Returns false if it cannot be watched.
+pub(super) async fn wait_for_end(end: io::Result<OwnedFd>) -> bool {
     let (sender, ended) = oneshot::channel();
     // This takes a thread of its own: tokio waits for other descriptors than sockets only with unsafe code.
     let wait = move || {
@@ -85,11 +71,8 @@ async fn wait_for_end(tunnels: Weak<Tunnels>, end: io::Result<OwnedFd>) {
         Err(e) => Err(e),
     };
     if let Err(e) = ended {
-        return tracing::error!("cannot watch the process that holds the node's privileges: {e}");
+        tracing::error!("cannot watch the process that holds the node's privileges: {e}");
+        return false;
     }
-    let Some(tunnels) = tunnels.upgrade() else { return };
-    let why = tunnels.monitor.as_ref().and_then(|monitor| monitor.ended());
-    let why = monitor_ended(&why.unwrap_or_else(|| "it has ended".to_owned()));
-    tracing::error!("tunnels: {why}");
-    tunnels.fail_all(&why).await;
+    true
 }

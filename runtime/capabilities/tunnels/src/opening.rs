@@ -1,28 +1,86 @@
 //! Opens a tunnel, and starts its tasks.
+//!
+//! The [`Opener`] holds what all tunnels of a node share, and hands it to each. It neither stores nor lists a tunnel: the
+//! caller puts the result into the table, and closes it in the end, since dropping it does not stop its tasks.
 
 use super::admitted::Admitted;
 use super::file::File;
 use super::ordering::Ordering;
+use super::reachability::Reachability;
 use super::request::{check, idle_timeout, short_hash, tcp_ports, transport};
 use super::running::{self, Shared};
 use super::transport::Topic;
 use super::udp::Udp;
-use super::{Open, Tunnels, beacons, lan, monitor, tcp, upkeep};
+use super::{Open, beacons, lan, monitor, tcp, upkeep};
 use crate::types::TunnelRequest;
+use parking_lot::Mutex;
 use std::io;
 use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::Host;
 use synod_core::datagrams::Capturer;
 use synod_net::Net;
 use synod_store::folder::NETWORK;
-use synod_udp_shim::network::{self, Injector, NetworkSpec};
-use synod_udp_shim::site::{RESERVED, SiteSpec};
+use synod_udp_shim::network::monitor::Monitor;
+use synod_udp_shim::network::{self, Injector, Mode, NetworkSpec};
+use synod_udp_shim::site::{RESERVED, SiteSpec, Slots};
 use synod_udp_shim::tunnel::{Tunnel, virtual_address};
+use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_blocking};
 
-impl Tunnels {
+pub(super) struct Opener {
+    root: PathBuf,
+    /// The process that holds the privileges; none if this process has its own.
+    monitor: Option<Arc<Monitor>>,
+    reachability: Arc<Reachability>,
+    /// The places in this node's block of transit addresses, which the tunnels that serve LANs share.
+    slots: Arc<Mutex<Slots>>,
+    /// Notified when a peer's tunnels have changed.
+    peers_changed: Arc<Notify>,
+}
+
+impl Opener {
+    pub(super) fn new(root: &Path, monitor: Option<Arc<Monitor>>) -> Self {
+        Self {
+            root: root.to_owned(),
+            monitor,
+            reachability: Arc::default(),
+            slots: Arc::default(),
+            peers_changed: Arc::default(),
+        }
+    }
+
+    pub(super) fn monitor(&self) -> Option<&Arc<Monitor>> {
+        self.monitor.as_ref()
+    }
+
+    /// Has the open tunnels look again at which peers take part.
+    pub(super) fn notify_peers_changed(&self) {
+        self.peers_changed.notify_waiters();
+    }
+
+    /// A tunnel that has mirrored goes on doing so if it can. The test of the firewall, which chooses the capture, comes
+    /// from a made-up address, and fails where only the peers are admitted.
+    pub(super) async fn reopen(
+        &self,
+        net: &Arc<Net>,
+        host: &Arc<dyn Host>,
+        request: &TunnelRequest,
+        file: &File,
+        ordering: Option<&Arc<Ordering>>,
+    ) -> Result<Open, ErrorBody> {
+        if request.capture.is_none() && file.mirrored.contains(&request.name) {
+            let mirror =
+                TunnelRequest { capture: Some(Mode::Mirror.to_string()), ..request.clone() };
+            if let Ok(open) = self.open(net, host, &mirror, file, ordering).await {
+                return Ok(open);
+            }
+        }
+        self.open(net, host, request, file, ordering).await
+    }
+
     pub(super) async fn open(
         &self,
         net: &Arc<Net>,

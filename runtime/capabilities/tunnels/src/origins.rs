@@ -4,7 +4,8 @@
 //! Nodes say that in an item of their records in the directory: `>NAME SPACE SITE`, with the beginning of the space's id.
 //! That is no valid name of a tunnel, so nodes that do not know such items ignore them.
 
-use super::{Open, Running, Tunnels};
+use super::table::Table;
+use super::{Open, Running};
 use crate::types::TunnelRequest;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -47,46 +48,43 @@ fn short(space: &[u8; 32]) -> String {
     hex(&space[..8])
 }
 
-impl Tunnels {
-    /// Whether a member of a space orders datagrams into it, or is not known not to.
-    pub(super) fn is_ordered_into(&self, space: &Space) -> bool {
-        if self.lock().values().any(|it| it.open.as_ref().is_ok_and(|it| orders(it, space))) {
-            return true;
-        }
-        let Some(net) = self.net.get().and_then(Weak::upgrade) else { return false };
-        let (membership, id) = (space.membership(), short(&space.id()));
-        let peers =
-            membership.members().values().filter_map(|it| PeerId::from_bytes(&it.peer).ok());
-        peers.filter(|peer| *peer != net.me()).any(|peer| {
-            net.record_of(peer).is_none_or(|record| match space.level() < SITES_AND_IPV6 {
-                // Earlier releases do not say what their tunnels do.
-                true => !record.tunnels.is_empty(),
-                false => record.tunnels.iter().filter_map(|it| read(it)).any(|it| it[1] == id),
-            })
+/// Whether a member of a space orders datagrams into it, or is not known not to.
+pub(super) fn is_ordered_into(table: &Table, net: Option<&Weak<Net>>, space: &Space) -> bool {
+    if table.lock().values().any(|it| it.open.as_ref().is_ok_and(|it| orders(it, space))) {
+        return true;
+    }
+    let Some(net) = net.and_then(Weak::upgrade) else { return false };
+    let (membership, id) = (space.membership(), short(&space.id()));
+    let peers = membership.members().values().filter_map(|it| PeerId::from_bytes(&it.peer).ok());
+    peers.filter(|peer| *peer != net.me()).any(|peer| {
+        net.record_of(peer).is_none_or(|record| match space.level() < SITES_AND_IPV6 {
+            // Earlier releases do not say what their tunnels do.
+            true => !record.tunnels.is_empty(),
+            false => record.tunnels.iter().filter_map(|it| read(it)).any(|it| it[1] == id),
         })
-    }
+    })
+}
 
-    /// Where a datagram for a group comes from, if a tunnel carries the group.
-    pub(super) fn origin_of(
-        &self,
-        space: &Space,
-        group: SocketAddrV4,
-        source: Ipv4Addr,
-    ) -> Option<Origin> {
-        let mut all = self.lock();
-        let mut open =
-            all.values_mut().filter_map(|it| Some((&it.request, it.open.as_mut().ok()?)));
-        let (request, open) = open.find(|(_, it)| it.shared.carries(group.into()))?;
-        if open.origins.since.is_none_or(|at| at.elapsed() >= KEEP_TIME) {
-            open.origins = Known { all: BTreeMap::new(), since: Some(Instant::now()) };
-        }
-        if let Some(known) = open.origins.all.get(&(space.id(), source)) {
-            return Some(known.clone());
-        }
-        let origin = find(&*self.net.get()?.upgrade()?, (request, open), space, source);
-        open.origins.all.insert((space.id(), source), origin.clone());
-        Some(origin)
+/// Where a datagram for a group comes from, if a tunnel carries the group.
+pub(super) fn origin_of(
+    table: &Table,
+    net: Option<&Weak<Net>>,
+    space: &Space,
+    group: SocketAddrV4,
+    source: Ipv4Addr,
+) -> Option<Origin> {
+    let mut all = table.lock();
+    let mut open = all.values_mut().filter_map(|it| Some((&it.request, it.open.as_mut().ok()?)));
+    let (request, open) = open.find(|(_, it)| it.shared.carries(group.into()))?;
+    if open.origins.since.is_none_or(|at| at.elapsed() >= KEEP_TIME) {
+        open.origins = Known { all: BTreeMap::new(), since: Some(Instant::now()) };
     }
+    if let Some(known) = open.origins.all.get(&(space.id(), source)) {
+        return Some(known.clone());
+    }
+    let origin = find(&*net?.upgrade()?, (request, open), space, source);
+    open.origins.all.insert((space.id(), source), origin.clone());
+    Some(origin)
 }
 
 fn find(

@@ -1,6 +1,7 @@
 //! The registration of the tunnels with the node.
 
-use super::{Tunnels, doctor, metrics, routes, verbs};
+use super::table::Table;
+use super::{Tunnels, agents, doctor, metrics, origins, routes, verbs};
 use futures_util::future::BoxFuture;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
@@ -20,20 +21,20 @@ pub static CAPABILITY: Capability = Capability {
 
 impl Part for Tunnels {
     fn needs_network(&self) -> bool {
-        self.are_configured()
+        self.store.has_tunnels()
     }
 
     fn resume(self: Arc<Self>, host: Arc<dyn Host>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.watch_monitor();
             if let Some(courier) = host.courier() {
-                courier.deliver_to(Arc::<Self>::downgrade(&self));
+                courier.deliver_to(Arc::<Table>::downgrade(&self.table));
             }
             self.host.get_or_init(|| Arc::clone(&host));
-            if let Err(e) = self.read() {
+            if let Err(e) = self.store.read() {
                 tracing::error!("cannot open any tunnel: {}", e.message);
             }
-            if self.are_configured()
+            if self.store.has_tunnels()
                 && let Ok(net) = host.net().await
             {
                 self.open_configured(&net, &host).await;
@@ -64,27 +65,29 @@ impl Part for Tunnels {
         host: Arc<dyn Host>,
         call: Call,
     ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
-        Box::pin(async move { self.send_for_agent(&*host, call).await.map(|()| Term::EMPTY) })
+        Box::pin(async move {
+            agents::send(&self.table, &self.agents, &*host, call).await.map(|()| Term::EMPTY)
+        })
     }
 
     fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin> {
-        self.origin_of(space, group, source)
+        origins::origin_of(&self.table, self.net.get(), space, group, source)
     }
 
     fn may_order(&self, space: &Space) -> Option<bool> {
-        Some(self.is_ordered_into(space))
+        Some(origins::is_ordered_into(&self.table, self.net.get(), space))
     }
 
     fn lost_at_stop(&self) -> Vec<String> {
-        self.lost_at_stop.lock().clone()
+        self.closer.lost_at_stop()
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.warnings()
+        self.table.warnings()
     }
 
     fn write_metrics(&self, metrics: &mut Metrics) {
-        metrics::write(metrics, &self.list());
+        metrics::write(metrics, &self.table.list());
     }
 
     fn shut_down(&self) -> BoxFuture<'_, ()> {

@@ -30,7 +30,7 @@ pub(super) fn router(tunnels: Arc<Tunnels>, host: Arc<dyn Host>) -> Routes {
 }
 
 async fn list(State((tunnels, _)): State<Node>) -> Json<Vec<TunnelInfo>> {
-    Json(tunnels.list())
+    Json(tunnels.table.list())
 }
 
 async fn add(
@@ -60,10 +60,10 @@ async fn check(
         request.rules.iter().all(|rule| known.rules.contains(rule))
             && *known == TunnelRequest { rules: known.rules.clone(), ..request.clone() }
     };
-    let exists = tunnels.lock().get(&request.name).is_some_and(|it| is_same(&it.request));
+    let exists = tunnels.table.lock().get(&request.name).is_some_and(|it| is_same(&it.request));
     if !exists {
         super::request::transport(&request)?;
-        tunnels.check_here(&request, true)?;
+        tunnels.table.check_here(&request, true)?;
     }
     Ok(Json(json!({ "exists": exists })))
 }
@@ -72,7 +72,7 @@ async fn scan(
     State((tunnels, _)): State<Node>,
     JsonBody(request): JsonBody<ScanRequest>,
 ) -> Answer<Scan> {
-    Ok(Json(super::scan::scan(tunnels.monitor.clone(), request).await?))
+    Ok(Json(super::scan::scan(tunnels.opener.monitor().cloned(), request).await?))
 }
 
 async fn remove(
@@ -84,7 +84,7 @@ async fn remove(
 }
 
 async fn devices(State((tunnels, _)): State<Node>) -> Json<Vec<TunnelDevice>> {
-    Json(tunnels.devices())
+    Json(tunnels.table.devices())
 }
 
 async fn set_rule(
@@ -92,7 +92,7 @@ async fn set_rule(
     name: Result<Path<String>, PathRejection>,
     JsonBody(rule): JsonBody<DeviceRule>,
 ) -> Answer<DeviceRule> {
-    Ok(Json(tunnels.set_rule(&name?.0, rule).await?))
+    Ok(Json(tunnels.device_rules().set_rule(&name?.0, rule).await?))
 }
 
 async fn forget(
@@ -100,6 +100,6 @@ async fn forget(
     name: Result<Path<String>, PathRejection>,
     JsonBody(request): JsonBody<ForgetDevice>,
 ) -> Answer<Value> {
-    tunnels.forget_device(&name?.0, &request.device).await?;
+    tunnels.device_rules().forget_device(&name?.0, &request.device).await?;
     Ok(Json(json!({})))
 }

@@ -29,9 +29,9 @@ impl Service for Tunnels {
         Box::pin(async move {
             match protocol {
                 reachability::STREAM => reachability::serve(stream).await,
-                agents::STREAM => self.serve_agents(peer, stream).await,
-                tcp::STREAM => self.serve_tcp(peer, stream).await,
-                _ => self.serve_frames(peer, stream).await,
+                agents::STREAM => agents::serve(&self.table, &self.host, peer, stream).await,
+                tcp::STREAM => tcp::serve(&self.table, peer, stream).await,
+                _ => self.table.serve_frames(peer, stream, &self.is_resumed).await,
             }
         })
     }
@@ -42,7 +42,7 @@ impl Service for Tunnels {
         from: PeerId,
         bytes: &[u8],
     ) -> Option<Result<(), String>> {
-        Some(self.receive_gossiped(from, transport::tunnel_of_topic(topic)?, bytes))
+        Some(self.table.receive_gossiped(from, transport::tunnel_of_topic(topic)?, bytes))
     }
 
     fn describe(&self, record: &mut Record) {
@@ -51,7 +51,7 @@ impl Service for Tunnels {
 
     fn record_changed(&self, before: Option<&Record>, now: &Record) {
         if before.map_or(&[][..], |before| &before.tunnels) != now.tunnels {
-            self.peers_changed.notify_waiters();
+            self.opener.notify_peers_changed();
         }
     }
 }

@@ -4,8 +4,8 @@
 //! A stream that is dropped reads like one that was closed. So the bytes go in messages, and an empty one says that a
 //! program has closed its direction. Any other end resets the connection, lest a part be taken for the whole.
 
-use super::Tunnels;
 use super::running::Shared;
+use super::table::Table;
 use rustix::net::sockopt::{ip_original_dst, set_socket_linger};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -127,23 +127,21 @@ async fn deliver(mut peer: impl AsyncRead + Unpin, mut client: WriteHalf<'_>) ->
     }
 }
 
-impl Tunnels {
-    /// Connects a peer to a program of this host.
-    pub(super) async fn serve_tcp(&self, peer: PeerId, mut stream: Stream) -> io::Result<()> {
-        let Target { tunnel, port } = receive_json(&mut stream).await?;
-        let connected = match self.admit(peer, &tunnel) {
-            Ok(shared) if shared.has_tcp(port) => connect(&shared, peer, port)
-                .await
-                .map(|client| (shared, client))
-                .map_err(|e| format!("port {port}: {e}")),
-            Ok(_) => Err(format!("the tunnel has no port {port} for TCP here")),
-            Err(why) => Err(why),
-        };
-        let reply: Result<(), &String> = connected.as_ref().map(drop);
-        send_json(&mut stream, &reply).await?;
-        let (shared, mut client) = connected.map_err(io::Error::other)?;
-        copy(&shared, &mut client, &mut stream).await
-    }
+/// Connects a peer to a program of this host.
+pub(super) async fn serve(table: &Table, peer: PeerId, mut stream: Stream) -> io::Result<()> {
+    let Target { tunnel, port } = receive_json(&mut stream).await?;
+    let connected = match table.admit(peer, &tunnel) {
+        Ok(shared) if shared.has_tcp(port) => connect(&shared, peer, port)
+            .await
+            .map(|client| (shared, client))
+            .map_err(|e| format!("port {port}: {e}")),
+        Ok(_) => Err(format!("the tunnel has no port {port} for TCP here")),
+        Err(why) => Err(why),
+    };
+    let reply: Result<(), &String> = connected.as_ref().map(drop);
+    send_json(&mut stream, &reply).await?;
+    let (shared, mut client) = connected.map_err(io::Error::other)?;
+    copy(&shared, &mut client, &mut stream).await
 }
 
 /// Connects to a program that listens on all addresses of this host, or on one that applications have sent from. The

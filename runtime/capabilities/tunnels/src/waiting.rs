@@ -18,11 +18,9 @@ impl Tunnels {
     /// Has a tunnel that could not be opened wait for a card, if one may help. Other captures are not tried again: `join`
     /// would take the port of a program that restarts.
     pub(super) fn open_later(self: &Arc<Self>, net: &Arc<Net>, host: &Arc<dyn Host>, name: &str) {
-        let Some(request) = self.closed(name).filter(takes_mirror) else { return };
-        if cards(&request).is_empty()
-            && let Some(running) = self.lock().get_mut(name)
-        {
-            running.open = Err(NO_CARD.to_owned());
+        let Some(request) = self.table.closed(name).filter(takes_mirror) else { return };
+        if cards(&request).is_empty() {
+            self.table.set_open(name, Err(NO_CARD.to_owned()));
         }
         tokio::spawn(Arc::clone(self).wait(Arc::clone(net), Arc::clone(host), request.name));
     }
@@ -33,7 +31,7 @@ impl Tunnels {
         loop {
             tokio::time::sleep(UPKEEP_INTERVAL).await;
             let _changing = self.changing.lock().await;
-            let Some(request) = self.closed(&name) else { return };
+            let Some(request) = self.table.closed(&name) else { return };
             let now = cards(&request);
             // The default route, which chooses the card, comes a moment after the address.
             let is_settled = std::mem::replace(&mut last, now.clone()) == now;
@@ -41,7 +39,8 @@ impl Tunnels {
                 continue;
             }
             tried = now;
-            let open = async { self.open(&net, &host, &request, &self.read()?, None).await };
+            let open =
+                async { self.opener.open(&net, &host, &request, &self.store.read()?, None).await };
             let open = open.await.map_err(|e| e.message);
             match &open {
                 Ok(_) => {
@@ -49,17 +48,9 @@ impl Tunnels {
                 }
                 Err(why) => tracing::error!("tunnel {name}: {why}"),
             }
-            if let Some(running) = self.lock().get_mut(&name) {
-                running.open = open;
-            }
+            self.table.set_open(&name, open);
             net.announce();
         }
-    }
-
-    /// The options of a tunnel that is configured and not open.
-    fn closed(&self, name: &str) -> Option<TunnelRequest> {
-        let running = self.lock();
-        running.get(name).filter(|one| one.open.is_err()).map(|one| one.request.clone())
     }
 }
 

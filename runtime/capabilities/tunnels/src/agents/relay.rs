@@ -7,14 +7,16 @@
 //!
 //! With IPv6, both addresses are 0.0.0.0 there, and follow before the payload (16 bytes each).
 
-use crate::Tunnels;
+use super::send_here;
+use crate::table::Table;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
+use synod_capability::Host;
 use synod_net::framing::{read_message, write_message};
 use synod_net::{Net, Place};
 use synod_udp_shim::MAX_DATAGRAM_BYTES;
@@ -128,27 +130,31 @@ async fn write_all(net: Weak<Net>, place: &Place, mut waiting: Receiver<Queued>)
     }
 }
 
-impl Tunnels {
-    /// Sends the datagrams of a peer's agents, as long as the peer is a member of their spaces.
-    pub(crate) async fn serve_agents(&self, peer: PeerId, mut stream: Stream) -> io::Result<()> {
-        let max_len = HEAD_BYTES + 32 + MAX_DATAGRAM_BYTES;
-        let mut message = timeout(PEER_TIMEOUT, read_message(&mut stream, max_len)).await??;
-        let mut reported = None;
-        loop {
-            let one = Outgoing::decode(&message).ok_or(io::ErrorKind::InvalidData)?;
-            let mut spaces = self.host.get().map(|it| it.spaces()).unwrap_or_default();
-            spaces.retain(|it| it.id() == one.space && it.admits(&peer.to_bytes()));
-            let sent = self.send_here(
-                &spaces.pop().ok_or(io::ErrorKind::PermissionDenied)?,
-                Some(peer),
-                &one,
-            );
-            if let Some(why) = sent.err().filter(|why| reported.as_ref() != Some(why)) {
-                tracing::warn!("nothing was sent to {} for an agent of {peer}: {why}", one.to);
-                reported = Some(why);
-            }
-            message = read_message(&mut stream, max_len).await?;
+/// Sends the datagrams of a peer's agents, as long as the peer is a member of their spaces.
+pub(crate) async fn serve(
+    table: &Table,
+    host: &OnceLock<Arc<dyn Host>>,
+    peer: PeerId,
+    mut stream: Stream,
+) -> io::Result<()> {
+    let max_len = HEAD_BYTES + 32 + MAX_DATAGRAM_BYTES;
+    let mut message = timeout(PEER_TIMEOUT, read_message(&mut stream, max_len)).await??;
+    let mut reported = None;
+    loop {
+        let one = Outgoing::decode(&message).ok_or(io::ErrorKind::InvalidData)?;
+        let mut spaces = host.get().map(|it| it.spaces()).unwrap_or_default();
+        spaces.retain(|it| it.id() == one.space && it.admits(&peer.to_bytes()));
+        let sent = send_here(
+            table,
+            &spaces.pop().ok_or(io::ErrorKind::PermissionDenied)?,
+            Some(peer),
+            &one,
+        );
+        if let Some(why) = sent.err().filter(|why| reported.as_ref() != Some(why)) {
+            tracing::warn!("nothing was sent to {} for an agent of {peer}: {why}", one.to);
+            reported = Some(why);
         }
+        message = read_message(&mut stream, max_len).await?;
     }
 }
 

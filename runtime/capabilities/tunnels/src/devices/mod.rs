@@ -1,13 +1,15 @@
-//! What the owner of a box does with its devices: lists them, sets rules for them, and has them forgotten.
+//! What the owner of a box does with its devices: sets rules for them, and has them forgotten.
 
 pub(crate) mod verbs;
 
-use crate::Tunnels;
 use crate::device_rules::{policy, share_rules, wrong};
-use crate::device_types::{DeviceRule, TunnelDevice};
+use crate::device_types::DeviceRule;
+use crate::file::Store;
 use crate::lan::Lans;
+use crate::table::Table;
 use synod_api::{Code, ErrorBody, error};
 use synod_udp_shim::site::{AddressRange, Device, FarDevice, Selector};
+use tokio::sync::Mutex;
 
 /// What the owner has named.
 enum Named {
@@ -81,11 +83,17 @@ fn remove_rules(rules: &mut Vec<DeviceRule>, selector: Selector, devices: &[Devi
     rules.len() < before
 }
 
-impl Tunnels {
-    pub(crate) fn devices(&self) -> Vec<TunnelDevice> {
-        let all: Vec<_> =
-            self.lock().values().filter_map(|it| it.open.as_ref().ok()?.lans.clone()).collect();
-        all.iter().flat_map(|lans| lans.devices()).collect()
+/// Changes the rules for devices in the file and in the running tunnels, without closing them.
+pub(crate) struct RuleEditor<'a> {
+    /// Keeps other changes of the file out.
+    changing: &'a Mutex<()>,
+    store: &'a Store,
+    table: &'a Table,
+}
+
+impl<'a> RuleEditor<'a> {
+    pub(crate) fn new(changing: &'a Mutex<()>, store: &'a Store, table: &'a Table) -> Self {
+        Self { changing, store, table }
     }
 
     /// Replaces the rule of a device. Returns the rule as it is stored.
@@ -146,7 +154,7 @@ impl Tunnels {
         change: impl FnOnce(&mut Vec<DeviceRule>, Option<&Lans>) -> Result<T, ErrorBody>,
     ) -> Result<T, ErrorBody> {
         let _changing = self.changing.lock().await;
-        let mut file = self.read()?;
+        let mut file = self.store.read()?;
         let Some(request) = file.tunnels.iter_mut().find(|it| it.name == tunnel) else {
             let text = format!(
                 "there is no tunnel {tunnel}: `synod tunnel list` shows this node's tunnels"
@@ -159,16 +167,16 @@ impl Tunnels {
                  that serves the LAN"
             )));
         }
-        let result = change(&mut request.rules, self.lans_of(tunnel).as_deref())?;
+        let result = change(&mut request.rules, self.table.lans_of(tunnel).as_deref())?;
         let (policy, changed) = (policy(&request.rules)?, request.clone());
         let sharing = file.tunnels.iter_mut().filter(|it| share_rules(it, &changed));
         sharing.for_each(|it| it.rules.clone_from(&changed.rules));
-        self.write(&file)?;
+        self.store.write(&file)?;
         for request in file.tunnels.iter().filter(|it| share_rules(it, &changed)) {
-            if let Some(running) = self.lock().get_mut(&request.name) {
+            if let Some(running) = self.table.lock().get_mut(&request.name) {
                 running.request.rules.clone_from(&request.rules);
             }
-            if let Some(lans) = self.lans_of(&request.name) {
+            if let Some(lans) = self.table.lans_of(&request.name) {
                 lans.change(|site| site.set_policy(policy.clone()));
                 lans.update_rules().await;
             }
