@@ -6,6 +6,7 @@ use super::mirror::{self, Mirror, ScriptInterfaces};
 use super::multicast_interface::MulticastInterface;
 use super::own_rules::{Damage, OwnRules};
 use super::programs::{execute, run};
+use super::remark::FIREWALL_DROPS;
 use super::rule_watch::RuleWatch;
 use super::rules::{Redirected, Tool, are_chains_complete, nft};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
@@ -17,9 +18,6 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-
-/// The beginning of what is said if the probe fails.
-pub(super) const FIREWALL_DROPS: &str = "a firewall of this host drops what comes to";
 
 /// What the rules do.
 #[derive(Debug)]

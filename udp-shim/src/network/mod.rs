@@ -55,6 +55,7 @@ mod owned_table;
 mod prefix;
 mod probe;
 mod programs;
+mod remark;
 mod retained;
 mod rule_watch;
 mod rules;
@@ -95,12 +96,13 @@ use crate::tunnel::{Family, Groups, SUBNET_BROADCAST};
 use claim::Claim;
 use firewall_watch::Prober;
 use interface_sender::InterfaceSender;
-use kernel_config::{FIREWALL_DROPS, KernelConfig};
+use kernel_config::KernelConfig;
 use membership::Membership;
 use monitor::{Lease, PortBinder};
-use multicast_interface::{MulticastInterface, NO_INTERFACE};
+use multicast_interface::MulticastInterface;
 use open::Opened;
 use parking_lot::Mutex;
+use remark::{Cause, NO_INTERFACE, Remark};
 use socket2::Socket;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -136,6 +138,12 @@ pub enum NetworkError {
     /// Something that the mode needs is missing.
     #[error("{0}")]
     Cannot(String),
+    /// No network interface can carry multicast.
+    #[error("{NO_INTERFACE}")]
+    NoInterface,
+    /// A firewall drops what `mirror` would deliver. The text says what it drops.
+    #[error("{0}; if it admits the peers' addresses, add the tunnel with `--capture mirror`")]
+    FirewallDrops(String),
     /// A group cannot be joined.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -179,6 +187,8 @@ pub struct Network {
     /// The address at which sockets listen to the broadcasts of a subnet, if they do.
     subnet_broadcast: Option<IpAddr>,
     remarks: Vec<String>,
+    /// One for each of the remarks.
+    causes: Vec<Cause>,
     captures: Vec<Capture>,
     beacons: Option<BeaconSocket>,
     injector: Arc<Injector>,
@@ -207,7 +217,7 @@ impl Network {
     fn with(
         spec: &NetworkSpec,
         mode: Mode,
-        (mut remarks, mut captures): (Vec<String>, Vec<Capture>),
+        (mut remarks, mut captures): (Vec<Remark>, Vec<Capture>),
         (members, raws, binder): (Vec<Socket>, Vec<Socket>, Option<PortBinder>),
         installed: Installed,
     ) -> Result<Self, NetworkError> {
@@ -222,12 +232,12 @@ impl Network {
             }
         };
         let groups = spec.groups.ipv4();
-        let is_heard = !remarks.iter().any(|remark| remark.contains(FIREWALL_DROPS));
+        let is_heard = !remarks.iter().any(|remark| remark.cause == Cause::FirewallDrops);
         let segment = Arc::new(LocalSegment::new(mode, spec.groups.groups(), is_heard, onward)?);
         let beacons = BeaconSocket::of(&spec.groups, &segment)?;
         let injector = Arc::new(Injector::new(members, spec.ttl, raw, sender, segment, binder));
         if let Some(group) = groups.first() {
-            remarks.extend(loopback_problem(*group)?);
+            remarks.extend(loopback_problem(*group)?.map(Remark::plain));
         }
         let has_lo = spec.groups.has_lo();
         for capture in &mut captures {
@@ -247,6 +257,7 @@ impl Network {
             Installed::ByMonitor { lease } => Prober::Monitor(lease.probe()),
         });
         let firewall = prober.map(|prober| Arc::new(FirewallWatch::new(prober)));
+        let (causes, remarks) = remarks.into_iter().map(|it| (it.cause, it.text)).unzip();
         Ok(Self {
             installed,
             mode,
@@ -255,6 +266,7 @@ impl Network {
             beacon_group,
             subnet_broadcast,
             remarks,
+            causes,
             captures,
             beacons,
             injector,
@@ -276,8 +288,8 @@ impl Network {
     /// These remarks, and those on what has changed since: interfaces, routes, the firewall, and the groups' members.
     pub fn current_remarks(&self) -> Vec<String> {
         let groups: Vec<IpAddr> = self.groups.iter().copied().map(IpAddr::V4).collect();
-        let current = |remark: &String| {
-            if !remark.ends_with(NO_INTERFACE) || MulticastInterface::of(&groups).is_err() {
+        let current = |(remark, cause): (&String, &Cause)| {
+            if *cause != Cause::NoInterface || MulticastInterface::of(&groups).is_err() {
                 return remark.clone();
             }
             // It does not change by itself: running programs have joined on `lo`, and may hear nothing elsewhere.
@@ -287,11 +299,9 @@ impl Network {
                 self.mode
             )
         };
-        let mut remarks: Vec<String> = self.remarks.iter().map(current).collect();
+        let mut remarks: Vec<String> = self.remarks.iter().zip(&self.causes).map(current).collect();
         remarks.extend(obstacles::loopback_down());
-        if self.mode.has_segment()
-            && !remarks.iter().any(|remark| remark.starts_with(obstacles::NO_ROUTE_LED))
-        {
+        if self.mode.has_segment() && !self.causes.contains(&Cause::NoRoute) {
             remarks.extend(obstacles::missing_route(&groups));
         }
         remarks.extend(self.firewall.as_ref().and_then(|firewall| firewall.blocked()));

@@ -12,9 +12,6 @@ pub(super) struct MulticastInterface {
     pub(super) index: u32,
 }
 
-/// The reason why there is none.
-pub(super) const NO_INTERFACE: &str = "this host has no network interface but lo that is up";
-
 /// Every interface has a route to the IPv6 groups. So the routes to these decide: the group of all IPv4 hosts, and an
 /// address for documentation, which stands for any IPv6 host.
 const OTHER_DESTINATIONS: [IpAddr; 2] = [
@@ -41,7 +38,7 @@ impl MulticastInterface {
         let found = all.clone().find(|one| by_route == Some(one.index));
         let found = found
             .or_else(|| all.find(|one| one.is_up && one.is_multicast && one.has_address()))
-            .ok_or_else(|| NetworkError::Cannot(NO_INTERFACE.to_owned()))?;
+            .ok_or(NetworkError::NoInterface)?;
         Ok(Self { name: found.name.to_string(), index: found.index })
     }
 

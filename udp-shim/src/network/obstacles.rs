@@ -6,9 +6,6 @@ use crate::interface::Interfaces;
 use crate::spec::Interface;
 use std::net::{IpAddr, Ipv4Addr};
 
-/// The beginning of the remark on a group that had no route when it was joined.
-pub(super) const NO_ROUTE_LED: &str = "no route led to";
-
 /// Says that `lo` is down, if it is.
 pub(super) fn loopback_down() -> Option<String> {
     let is_up = Interfaces::list().ok()?.find(&Interface::Name("lo".into()))?.is_up;

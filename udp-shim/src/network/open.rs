@@ -1,11 +1,11 @@
 //! Opens what a tunnel needs privileges for: the sockets that capture and send, routes, rules and claims.
 
 use super::claim::{CLEANUP_TIMEOUT, Claim, claim_error};
-use super::kernel_config::{FIREWALL_DROPS, KernelConfig, Rules};
+use super::kernel_config::{KernelConfig, Rules};
 use super::local_segment::routes_of_host;
 use super::mirror::Mirror;
 use super::multicast_interface::MulticastInterface;
-use super::obstacles::NO_ROUTE_LED;
+use super::remark::{Cause, NO_ROUTE_LED, Remark};
 use super::rules::Redirected;
 use super::sockets::{raw_sender, segment_sender};
 use super::{
@@ -33,7 +33,7 @@ const LO_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 #[derive(Debug)]
 pub(super) struct Opened {
     pub(super) mode: Mode,
-    pub(super) remarks: Vec<String>,
+    pub(super) remarks: Vec<Remark>,
     /// One for each destination, in order, or one for each family.
     pub(super) captures: Vec<Capture>,
     /// The raw sockets, which send intercepted datagrams again, or send from other hosts' addresses.
@@ -52,13 +52,14 @@ impl Opened {
             .map_err(|(what, e)| claim_error(&what, e))?;
         let mut opened = Self::best(spec)?;
         opened.claims = claims;
-        opened.remarks.extend(leftovers.and_then(|leftovers| match leftovers {
+        let remark = leftovers.and_then(|leftovers| match leftovers {
             Ok(leftovers) if leftovers.is_empty() => None,
             Ok(leftovers) => {
                 Some(format!("removed what a killed node had left in the kernel: {leftovers}"))
             }
             Err(e) => Some(format!("cannot check for kernel changes left by killed nodes: {e}")),
-        }));
+        });
+        opened.remarks.extend(remark.map(Remark::plain));
         Ok(opened)
     }
 
@@ -91,9 +92,7 @@ impl Opened {
     fn with_fallback(mode: Mode, spec: &NetworkSpec) -> Result<Self, NetworkError> {
         match (Self::by(mode, spec), mode.fallback()) {
             // The other modes capture a broadcast when it comes back in, which the firewall prevents as well.
-            (Err(why), _)
-                if spec.groups.has_broadcast() && why.to_string().contains(FIREWALL_DROPS) =>
-            {
+            (Err(why @ NetworkError::FirewallDrops(_)), _) if spec.groups.has_broadcast() => {
                 Err(NetworkError::Cannot(format!("broadcast cannot be carried while {why}")))
             }
             (Err(why), Some(next)) => {
@@ -101,10 +100,10 @@ impl Opened {
                 if opened.mode == next {
                     let (by, better) = (next.name(), mode.name());
                     let cost = if next == Mode::Redirect { REDIRECT_COST } else { "" };
-                    let remark = format!(
+                    let text = format!(
                         "it captures by {by}{cost}, because {better} is unavailable: {why}"
                     );
-                    opened.remarks.insert(0, remark);
+                    opened.remarks.insert(0, Remark { cause: Cause::of(&why), text });
                 }
                 Ok(opened)
             }
@@ -159,17 +158,20 @@ impl Opened {
         for to in destinations(spec)? {
             let join = match Join::open(&JoinSpec::new(actual(spec, to)?, Interface::ByRoute)) {
                 Err(JoinError::NoRoute(_)) => {
-                    remarks.push(format!(
+                    let text = format!(
                         "{NO_ROUTE_LED} {0} when the tunnel was opened: until there is a route, \
                          its datagrams are not carried, except by `--lo`; `ip route add {0}/32 \
                          dev lo` lets applications that choose no interface send",
                         to.ip()
-                    ));
+                    );
+                    remarks.push(Remark { cause: Cause::NoRoute, text });
                     Join::open(&JoinSpec::new(to, Interface::Name("lo".into())))?
                 }
                 join => join?,
             };
-            remarks.extend(join.warnings().iter().map(|warning| format!("{to}: {warning}")));
+            remarks.extend(
+                join.warnings().iter().map(|warning| Remark::plain(format!("{to}: {warning}"))),
+            );
             let capture = Capture::joined(to, Mode::Join, join.into_socket());
             captures.push(capture.map_err(kernel(format!("opening a socket for {to}")))?);
         }
@@ -215,7 +217,7 @@ impl Opened {
             &spec.state,
             (Rules::Redirect(redirects), tcp_script(spec)),
         )?;
-        let config = Some(config);
+        let (config, remarks) = (Some(config), remarks.into_iter().map(Remark::plain).collect());
         Ok(Self { remarks, captures, raws, config, ..Self::empty(Mode::Redirect) })
     }
 
@@ -253,10 +255,9 @@ impl Opened {
             KernelConfig::install(state, &spec.state, (rules, tcp_script(spec)))?;
         // The fallback delivers on `lo`, which the firewall may allow.
         if let (Some(why), None) = (config.probe()?, spec.capture) {
-            return Err(NetworkError::Cannot(format!(
-                "{why}; if it admits the peers' addresses, add the tunnel with `--capture mirror`"
-            )));
+            return Err(NetworkError::FirewallDrops(why));
         }
+        let remarks = remarks.into_iter().map(Remark::plain).collect();
         Ok(Self { remarks, captures, raws, config: Some(config), ..Self::empty(Mode::Mirror) })
     }
 

@@ -6,6 +6,7 @@ use super::transport::{receive, send};
 use crate::join::{Join, JoinError};
 use crate::network::lan::TapSpec;
 use crate::network::open::destinations;
+use crate::network::remark::Remark;
 use crate::network::{
     Capture, DeviceSpec, Gateway, Installed, Network, NetworkError, NetworkSpec, OpenDevice,
     join_on_lo,
@@ -228,6 +229,7 @@ impl Monitor {
         let binder = Some(PortBinder { monitor: Arc::downgrade(self), id });
         let installed = Installed::ByMonitor { lease };
         let raws = fds.map(Into::into).collect();
+        let remarks = remarks.into_iter().map(Remark::from_monitor).collect();
         Network::with(spec, mode, (remarks, captures), (members, raws, binder), installed)
     }
 

@@ -11,7 +11,6 @@ use crate::network::open::Opened;
 use crate::network::upkeep::{Rounds, UPKEEP_INTERVAL};
 use crate::network::{Capture, Gateways, NetworkSpec, OpenDevice, raise_open_files, restore};
 use crate::privileges::{self, NEEDED};
-
 use crate::sys;
 use crate::tunnel::is_virtual;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -293,7 +292,7 @@ impl Server {
         let raws = opened_raws.len() as u8;
         let captures = std::mem::take(&mut opened.captures).into_iter().map(Capture::into_fd);
         let fds = captures.chain(opened_raws.into_iter().map(OwnedFd::from)).collect::<Vec<_>>();
-        let remarks = std::mem::take(&mut opened.remarks);
+        let remarks = opened.remarks.drain(..).map(|remark| remark.text).collect();
         self.last = self.last.wrapping_add(1);
         let (id, mode) = (self.last, opened.mode);
         self.open.insert(id, (name, opened));
