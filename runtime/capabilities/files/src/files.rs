@@ -23,7 +23,7 @@ use synod_net::Net;
 /// The files of a node.
 pub(crate) struct Files {
     pub(crate) store: Arc<Store>,
-    server: Server,
+    pub(crate) server: Server,
     pub(crate) counters: Counters,
     pub(crate) jobs: Jobs,
     /// Held by whoever writes the pieces of a hash.

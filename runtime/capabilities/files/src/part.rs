@@ -32,7 +32,9 @@ impl Service for Files {
     }
 
     fn serve(self: Arc<Self>, net: Arc<Net>, peer: PeerId, _: &str, stream: Stream) -> Serving {
-        Box::pin(async move { self.answer(net, peer, stream).await })
+        Box::pin(
+            async move { self.server.answer(&self.store, &self.counters, net, peer, stream).await },
+        )
     }
 
     fn describe(&self, record: &mut Record) {

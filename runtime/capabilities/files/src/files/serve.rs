@@ -1,10 +1,13 @@
 //! Answering peers.
+//!
+//! Any peer may ask, so the [`Server`] bounds what they can take: searches, open readers, and bytes a second. The caller
+//! hands it each stream that a peer has opened, with the store to serve from.
 
-use super::Files;
 use crate::access::may_have;
+use crate::metrics::Counters;
 use crate::pace::Pace;
 use crate::pieces::MAX_ENCODED_BYTES;
-use crate::store::Opened;
+use crate::store::{Opened, Store};
 use crate::types::{Audience, Hash, Offer, Wanted};
 use crate::wire::{Answer, MAX_OFFERS, MAX_REQUEST_BYTES, Request, STEP_BYTES, STEP_TIMEOUT};
 use parking_lot::Mutex;
@@ -14,6 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use synod_bridge::{PeerId, Stream};
+use synod_capability::blocking;
 use synod_net::framing::read_message;
 use synod_net::{Net, send_json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -62,16 +66,12 @@ impl Server {
         readers.insert(peer, own + 1);
         Some(Slot(self, peer))
     }
-}
 
-async fn in_time<T>(io: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    timeout(STEP_TIMEOUT, io).await.map_err(|_| io::Error::from(ErrorKind::TimedOut))?
-}
-
-impl Files {
     /// Serves a stream that a peer has opened.
     pub(crate) async fn answer(
         &self,
+        store: &Arc<Store>,
+        counters: &Counters,
         net: Arc<Net>,
         peer: PeerId,
         mut stream: Stream,
@@ -79,26 +79,28 @@ impl Files {
         let request = in_time(read_message(&mut stream, MAX_REQUEST_BYTES)).await?;
         match serde_json::from_slice(&request)? {
             Request::Find { wanted, tokens } => {
-                let offers = self.offers(net, peer, wanted, tokens).await?;
+                let offers = self.offers(store, net, peer, wanted, tokens).await?;
                 send_json(&mut stream, &offers).await?;
                 in_time(stream.shutdown()).await
             }
             Request::Read { audience, hash, tokens } => {
                 let may = || may_have(&net, peer, &tokens)(&audience);
-                self.serve_pieces(peer, (&audience, hash), may, stream).await
+                self.serve_pieces(store, counters, peer, (&audience, hash), may, stream).await
             }
         }
     }
 
     async fn offers(
         &self,
+        store: &Arc<Store>,
         net: Arc<Net>,
         peer: PeerId,
         wanted: Wanted,
         tokens: Vec<[u8; 16]>,
     ) -> io::Result<Vec<Offer>> {
-        let _turn = self.server.searches.acquire().await;
-        let found = self.in_store(move |store| {
+        let _turn = self.searches.acquire().await;
+        let store = Arc::clone(store);
+        let found = blocking(move || {
             let may = may_have(&net, peer, &tokens);
             let held = store.select(Some(&wanted), MAX_OFFERS, |offer| may(&offer.audience));
             Ok(held.into_iter().filter(|held| held.is_whole).map(|held| held.offer).collect())
@@ -108,17 +110,19 @@ impl Files {
 
     async fn serve_pieces(
         &self,
+        store: &Arc<Store>,
+        counters: &Counters,
         peer: PeerId,
         (audience, hash): (&Audience, Hash),
         may: impl Fn() -> bool,
         mut stream: Stream,
     ) -> io::Result<()> {
-        let Some(_slot) = self.server.admit(peer) else {
+        let Some(_slot) = self.admit(peer) else {
             return send_json(&mut stream, &Answer::Busy).await;
         };
-        let (store, of) = (Arc::clone(&self.store), audience.clone());
+        let (shared, of) = (Arc::clone(store), audience.clone());
         let opened = match may() {
-            true => spawn_blocking(move || store.open(&of, hash).ok()).await?,
+            true => spawn_blocking(move || shared.open(&of, hash).ok()).await?,
             false => None,
         };
         let Some(opened) = opened.map(Arc::new) else {
@@ -134,7 +138,7 @@ impl Files {
                 let Some(piece) = next_request(&mut requests).await.filter(|_| may()) else {
                     break;
                 };
-                let (opened, store, of) = (opened.clone(), self.store.clone(), audience.clone());
+                let (opened, store, of) = (opened.clone(), store.clone(), audience.clone());
                 let encoded = spawn_blocking(move || match store.stored(&of, hash) {
                     (_, true) => encode(&opened, piece).inspect_err(|_| {
                         if piece < opened.content.pieces()
@@ -152,10 +156,10 @@ impl Files {
         };
         let write = async {
             while let Ok(Some((piece, message))) = timeout(STEP_TIMEOUT, pieces.recv()).await {
-                if self.send(&mut out, &message).await.is_err() {
+                if self.send(store, &mut out, &message).await.is_err() {
                     break;
                 }
-                self.counters.sent.fetch_add(opened.content.piece_bytes(piece), Relaxed);
+                counters.sent.fetch_add(opened.content.piece_bytes(piece), Relaxed);
             }
         };
         // A peer that has what it needs just goes away, so only what `read` finds is an error.
@@ -165,11 +169,16 @@ impl Files {
         }
     }
 
-    async fn send(&self, out: &mut (impl AsyncWrite + Unpin), message: &[u8]) -> io::Result<()> {
+    async fn send(
+        &self,
+        store: &Store,
+        out: &mut (impl AsyncWrite + Unpin),
+        message: &[u8],
+    ) -> io::Result<()> {
         for step in message.chunks(STEP_BYTES) {
-            let (rate, now) = (self.store.room.limits().rate, self.server.started.elapsed());
+            let (rate, now) = (store.room.limits().rate, self.started.elapsed());
             if rate > 0 {
-                let wait = self.server.pace.lock().book(now, step.len(), rate);
+                let wait = self.pace.lock().book(now, step.len(), rate);
                 if wait > Duration::ZERO {
                     sleep(wait).await;
                 }
@@ -178,6 +187,10 @@ impl Files {
         }
         in_time(out.flush()).await
     }
+}
+
+async fn in_time<T>(io: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(STEP_TIMEOUT, io).await.map_err(|_| io::Error::from(ErrorKind::TimedOut))?
 }
 
 async fn next_request(requests: &mut (impl AsyncRead + Unpin)) -> Option<u64> {
