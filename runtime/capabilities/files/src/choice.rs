@@ -53,7 +53,7 @@ pub(crate) fn check_origin(
 fn shown(hash: Hash, same: &[&FileInfo]) -> String {
     let listed = |all: BTreeSet<String>| some_of(&Vec::from_iter(all));
     let size = bytes(same.first().map_or(0, |file| file.bytes));
-    let audiences = listed(same.iter().map(|file| file.audience.clone()).collect());
+    let audiences = listed(same.iter().map(|file| file.audience.to_string()).collect());
     match listed(same.iter().flat_map(|file| file.nodes.clone()).collect()).as_str() {
         "" => format!("{hash} ({size}, {audiences})"),
         nodes => format!("{hash} ({size}, {audiences}, on {nodes})"),

@@ -1,7 +1,7 @@
 //! Offers as people see them.
 
 use crate::names::printable;
-use crate::types::{Audience, FileInfo, Kind, Offer};
+use crate::types::{Audience, AudienceName, FileInfo, Kind, Offer};
 use synod_capability::Host;
 
 /// Returns the function that shows offers, with the names that their spaces have on this node.
@@ -10,11 +10,11 @@ pub(crate) fn describer(host: &dyn Host) -> impl Fn(Offer, Option<u64>) -> FileI
     move |offer, stored| {
         let audience = match &offer.audience {
             Audience::Space(id) => match spaces.iter().find(|space| space.id() == id.0) {
-                Some(space) => format!("space {}", space.name()),
-                None => format!("space {id}"),
+                Some(space) => AudienceName::Space(space.name().to_owned()),
+                None => AudienceName::Space(id.to_string()),
             },
-            Audience::Group(name) => format!("group {}", printable(name)),
-            Audience::Open => "open".to_owned(),
+            Audience::Group(name) => AudienceName::Group(printable(name)),
+            Audience::Open => AudienceName::Open,
         };
         let Offer { hash, name, kind, size, total, .. } = offer;
         // People do not count the manifest.

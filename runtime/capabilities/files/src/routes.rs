@@ -9,8 +9,8 @@ use crate::names::MAX_NAME_BYTES;
 use crate::pace::MIN_RATE;
 use crate::sweep;
 use crate::types::{
-    Audience, Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange, LimitsInfo,
-    Offer, Removal, Searched, ShareQuery, Wanted,
+    Audience, AudienceName, Fetched, Fetching, FileInfo, FileRequest, Hash, Limits, LimitsChange,
+    LimitsInfo, Offer, Removal, Searched, ShareQuery, Wanted,
 };
 use axum::Json;
 use axum::body::Body;
@@ -251,7 +251,8 @@ async fn remove(
     let held = files.in_store(move |store| Ok(store.select(Some(&selected), usize::MAX, |_| true)));
     let mut held = held.await?;
     if let Some(audience) = &audience {
-        held.retain(|held| describe(held.offer.clone(), None).audience == *audience);
+        let audience = AudienceName::from(audience.clone());
+        held.retain(|held| describe(held.offer.clone(), None).audience == audience);
     }
     let known: Vec<FileInfo> = held.iter().map(|held| describe(held.offer.clone(), None)).collect();
     let hash = only_hash(&wanted, &known)?.ok_or_else(|| {

@@ -135,6 +135,45 @@ impl fmt::Display for Wanted {
     }
 }
 
+/// An [`Audience`] as people name it. In JSON it is its text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub(crate) enum AudienceName {
+    Space(String),
+    Group(String),
+    Open,
+    /// A kind that only a later release knows.
+    Unknown(String),
+}
+
+impl fmt::Display for AudienceName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Space(name) => write!(f, "space {name}"),
+            Self::Group(name) => write!(f, "group {name}"),
+            Self::Open => f.write_str("open"),
+            Self::Unknown(text) => f.write_str(text),
+        }
+    }
+}
+
+impl From<AudienceName> for String {
+    fn from(name: AudienceName) -> Self {
+        name.to_string()
+    }
+}
+
+impl From<String> for AudienceName {
+    fn from(text: String) -> Self {
+        match text.split_once(' ') {
+            Some(("space", name)) => Self::Space(name.to_owned()),
+            Some(("group", name)) => Self::Group(name.to_owned()),
+            None if text == "open" => Self::Open,
+            _ => Self::Unknown(text),
+        }
+    }
+}
+
 /// A file, a folder or a blob, as the API shows it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct FileInfo {
@@ -143,7 +182,8 @@ pub(crate) struct FileInfo {
     pub(crate) kind: Kind,
     pub(crate) bytes: u64,
     /// `open`, `group NAME` or `space NAME`.
-    pub(crate) audience: String,
+    #[schemars(with = "String")]
+    pub(crate) audience: AudienceName,
     /// The bytes that this node has of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) stored: Option<u64>,
@@ -158,7 +198,7 @@ pub(crate) struct FileInfo {
 impl FileInfo {
     /// Whether only members can have offered it.
     pub(crate) fn is_for_space(&self) -> bool {
-        self.audience.starts_with("space ")
+        matches!(self.audience, AudienceName::Space(_))
     }
 }
 

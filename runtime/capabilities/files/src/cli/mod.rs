@@ -6,7 +6,9 @@ mod output;
 mod remove;
 mod share;
 
-use crate::types::{FileInfo, Kind, LimitsChange, LimitsInfo, Searched, unasked_text};
+use crate::types::{
+    AudienceName, FileInfo, Kind, LimitsChange, LimitsInfo, Searched, unasked_text,
+};
 use clap::{Args, Subcommand};
 pub(crate) use get::{Get, fetch};
 use remove::Remove;
@@ -82,10 +84,10 @@ impl File {
                     say(format_args!("shared {name} ({size}): {}", file.audience));
                 }
                 remark_namesakes(&client, &file).await?;
-                if let Some(group) = file.audience.strip_prefix("group ") {
-                    remark_empty_group(&client, group).await;
-                } else if let Some(space) = file.audience.strip_prefix("space ") {
-                    remark_on_space(&client, space).await;
+                match &file.audience {
+                    AudienceName::Group(group) => remark_empty_group(&client, group).await,
+                    AudienceName::Space(space) => remark_on_space(&client, space).await,
+                    AudienceName::Open | AudienceName::Unknown(_) => {}
                 }
             }
             Self::List => {
@@ -185,7 +187,13 @@ fn print(files: &[FileInfo], last: &str, out: &mut Out) -> Result<(), Failure> {
             Some(stored) => format!("{} %", u128::from(stored) * 100 / u128::from(file.bytes)),
             None => file.nodes.join(", "),
         };
-        table.row([name, bytes(file.bytes), file.audience.clone(), place, file.hash.to_string()]);
+        table.row([
+            name,
+            bytes(file.bytes),
+            file.audience.to_string(),
+            place,
+            file.hash.to_string(),
+        ]);
     }
     table.print(out)
 }

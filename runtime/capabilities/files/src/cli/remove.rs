@@ -1,7 +1,7 @@
 //! `synod file rm`.
 
 use super::name_or_hash;
-use crate::types::{FileInfo, Kind, Removal};
+use crate::types::{AudienceName, FileInfo, Kind, Removal};
 use clap::Args;
 use synod_cli::table::bytes;
 use synod_cli::{CallError, Client, Failure, Out, Verdict, say, units};
@@ -42,9 +42,10 @@ pub(super) struct Remove {
 
 impl Remove {
     pub(super) async fn run(self, client: &Client, out: &mut Out) -> Result<Verdict, Failure> {
-        let audience = (self.space.map(|name| format!("space {name}")))
-            .or(self.group.map(|name| format!("group {name}")))
-            .or(self.open.then(|| "open".to_owned()));
+        let audience = (self.space.map(AudienceName::Space))
+            .or(self.group.map(AudienceName::Group))
+            .or(self.open.then_some(AudienceName::Open))
+            .map(String::from);
         let removal = Removal { file: self.file, audience, force: self.force };
         let removed = client
             .post::<Vec<FileInfo>>("/v1/files/remove", &removal)
