@@ -206,7 +206,7 @@ fn switch<'a>(
     Box::pin(async move {
         check_name(name)?;
         if !dry_run {
-            space.check_unrestricted().map_err(|why| why.body())?;
+            space.voters().check_unrestricted().map_err(|why| why.body())?;
         }
         let expect = || agents.context.expected.add(name, Some(space), new.begun.unwrap_or(0));
         let _expected = (!dry_run).then(expect);

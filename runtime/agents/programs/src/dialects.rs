@@ -62,7 +62,7 @@ pub async fn key_rule_of(
 
 /// Refuses a handler of `datagram/2` while a member may run Synod 0.4, which would take the agent over and skip its datagrams.
 pub async fn check_datagram_forms(space: &Space, forms: &[String]) -> Result<(), ErrorBody> {
-    match wants_details(forms) && !space.has_level(Level::FOURTH).await {
+    match wants_details(forms) && !space.levels().has_level(Level::FOURTH).await {
         true => Err(too_new(space, "the program has a handler of datagram/2", Level::FOURTH)),
         false => Ok(()),
     }
@@ -70,11 +70,12 @@ pub async fn check_datagram_forms(space: &Space, forms: &[String]) -> Result<(),
 
 /// Whether the space can store invariants and key rules with their dialect.
 pub async fn has_dialects(space: &Space) -> bool {
-    space.has_level(Level::THIRD).await
+    space.levels().has_level(Level::THIRD).await
 }
 
 fn too_new(space: &Space, what: &str, needed: Level) -> ErrorBody {
-    let how = space.level_remark().unwrap_or_else(|| "see `synod space members`".to_owned());
+    let how =
+        space.levels().level_remark().unwrap_or_else(|| "see `synod space members`".to_owned());
     let text = format!("{what}, so it needs feature level {needed}: {how}");
     error(Code::Refused, text)
 }

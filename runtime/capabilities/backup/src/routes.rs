@@ -97,7 +97,7 @@ async fn backup(
         known.extend(programs.await.unwrap_or_default());
         // Before the reader, which then contains all commands up to there, and they are committed.
         let index = space.feed().applied();
-        let reader = space.reader().await;
+        let reader = space.log_server().reader().await;
         let reader =
             reader.ok_or_else(|| ApiError::new(Code::Stopping, "the node is going down"))?;
         opened.push((SpaceEntry::new(space.name(), space.id(), Some(index)), reader));

@@ -106,7 +106,7 @@ fn is_left(data: &Path, id: Hash) -> bool {
 
 /// Returns which of the blobs the facts of a space name. `None` if that is not known, or of no consequence.
 async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, BTreeSet<Hash>)> {
-    let retention = space.retention();
+    let retention = space.retention().in_force();
     if retention == Retention::Everything || space.subjects().lacks_keys() {
         return None;
     }

@@ -83,8 +83,8 @@ pub(super) fn check(
     }
     // A space that is new here gets its level in a moment.
     let needs_level = request.site.is_some() || request.groups.iter().any(IpAddr::is_ipv6);
-    match space.check_level(SITES_AND_IPV6) {
-        Err(why) if needs_level && space.level_remark().is_some() => {
+    match space.levels().check_level(SITES_AND_IPV6) {
+        Err(why) if needs_level && space.levels().level_remark().is_some() => {
             Err(error(Code::Refused, format!("--order with --site or a group of IPv6: {why}")))
         }
         _ => Ok(()),
@@ -272,7 +272,7 @@ impl Ordering {
     async fn propose(&self, proposer: &mut Proposer) -> Result<bool, String> {
         let space = self.writable_space(&*proposer.host)?;
         if self.needs_level.load(Relaxed) {
-            space.raise_if_alone(SITES_AND_IPV6).map_err(|why| why.to_string())?;
+            space.proposer().raise_if_alone(SITES_AND_IPV6).map_err(|why| why.to_string())?;
         }
         if proposer.session_of.is_some_and(|(id, _)| id != space.id()) {
             // The name is that of another space by now.
@@ -328,7 +328,7 @@ impl Ordering {
         let space = self.space.find(host).map_err(|why| why.message)?;
         space.check_writes().map_err(|why| why.to_string())?;
         if self.needs_level.load(Relaxed) {
-            space.check_level(SITES_AND_IPV6).map_err(|why| why.to_string())?;
+            space.levels().check_level(SITES_AND_IPV6).map_err(|why| why.to_string())?;
         }
         Ok(space)
     }

@@ -131,7 +131,9 @@ async fn make(
     match tokens.host().zip(space.as_ref()).map(|(host, name)| host.space(name)) {
         Some(Ok(space))
             if keeps_tokens(&space)
-                || !space.is_alone() && !space.is_observed() && space.level_remark().is_none() =>
+                || !space.is_alone()
+                    && !space.is_observed()
+                    && space.levels().level_remark().is_none() =>
         {
             let (secret, token) = tokens.shared.make(&space, request).await?;
             return Ok(Json(TokenInfo { shared: true, ..info(Some(secret), token) }));

@@ -224,7 +224,7 @@ async fn start(
             Err(why) => why,
         };
         let shared = node.spaces.get(request.space.as_deref()).ok().filter(|it| !it.is_alone());
-        let is_full = shared.is_some_and(|it| it.why_disk_is_low().is_some());
+        let is_full = shared.is_some_and(|it| it.proposer().why_disk_is_low().is_some());
         let until = match why.code {
             // This may be the first of several nodes that are being restarted.
             Code::NoQuorum => "a majority of its space's voters is reachable",

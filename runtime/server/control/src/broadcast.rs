@@ -18,7 +18,8 @@ pub(super) async fn broadcast(
     JsonInSpace(request): JsonInSpace<BroadcastRequest>,
 ) -> Reply<Broadcasted> {
     require_proof(visitor.is_some(), request.once)?;
-    let as_written = node.spaces.get(request.space.as_deref()).is_ok_and(|it| it.wants_spellings());
+    let as_written =
+        node.spaces.get(request.space.as_deref()).is_ok_and(|it| it.levels().wants_spellings());
     let term = read_term(&bound(&request.term, &request.bindings)?, as_written)?;
     let warning = if is_ground(&term) { None } else { request.warning() };
     let BroadcastRequest { space, once, wait, .. } = request;

@@ -22,7 +22,7 @@ async fn facts(
     JsonInSpace(request): JsonInSpace<FactsRequest>,
 ) -> Result<Response, ApiError> {
     let space = node.spaces.get(request.space.as_deref())?;
-    let pattern = read_text(&request.pattern, space.wants_spellings())?;
+    let pattern = read_text(&request.pattern, space.levels().wants_spellings())?;
     Ok(match request.all {
         true => {
             let parts =

@@ -83,7 +83,7 @@ pub(super) async fn lines(
 
 /// A topic belongs to no space.
 fn wants_spellings(node: &Node) -> bool {
-    node.spaces.all().values().any(|space| space.wants_spellings())
+    node.spaces.all().values().any(|space| space.levels().wants_spellings())
 }
 
 fn term(line: &[u8], as_written: bool) -> Result<Option<Bytes>, ApiError> {

@@ -60,7 +60,7 @@ async fn command(
     JsonInSpace(request): JsonInSpace<WorkflowCommandRequest>,
 ) -> Result<Response, ApiError> {
     let space = node.spaces.get(request.space.as_deref())?;
-    let read = |text: &str| read_text(text, space.wants_spellings());
+    let read = |text: &str| read_text(text, space.levels().wants_spellings());
     let (key, term) = (read(&request.key)?, request.term.as_deref().map(read).transpose()?);
     slot.listen()?;
     let prepared =

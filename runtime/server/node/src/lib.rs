@@ -111,7 +111,7 @@ impl Jobs {
         if self.awaits_agent.load(Ordering::Relaxed) {
             return Vec::new();
         }
-        self.spaces.all().into_values().filter(|it| it.check_confirmed().is_ok()).collect()
+        self.spaces.all().into_values().filter(|it| it.voters().check_confirmed().is_ok()).collect()
     }
 }
 
@@ -264,7 +264,7 @@ impl Node {
             let spaces: Vec<Space> = self.spaces.all().into_values().collect();
             let secured = async {
                 for space in &spaces {
-                    space.secure_state().await;
+                    space.scrubber().secure_state().await;
                     drop(destroy_left_keys(&self.spaces, space).await);
                 }
             };

@@ -43,7 +43,7 @@ async fn observe(node: &Node) -> Observed {
 
 async fn observe_space(space: &Space) -> ObservedSpace {
     let refusal = space.check_reads(Reading::Newest).err().map(|why| why.to_string());
-    let (observer, full_disk) = (space.observer_status(), space.why_disk_is_low());
+    let (observer, full_disk) = (space.observer_status(), space.proposer().why_disk_is_low());
     let (is_observer, has_leader) = (observer.is_some(), space.leader().leader.is_some());
     // Where the leader is unlikely to answer, the question would only delay the result.
     let may_answer = refusal.is_none() && full_disk.is_none() && (has_leader || is_observer);

@@ -23,12 +23,12 @@ pub fn retain(
             (setting, own_settings(node, &space).await)
         } else {
             let changed = space.clone();
-            let done = spawn_blocking(move || changed.retain(setting.0)).await;
+            let done = spawn_blocking(move || changed.retention().set_own(setting.0)).await;
             let done = done.map_err(|e| error(Code::Disk, e.to_string()))?;
             done.map_err(|e| error(Code::Disk, e.to_string()))?;
-            (Setting(Some(space.retention())), Vec::new())
+            (Setting(Some(space.retention().in_force())), Vec::new())
         };
-        if shown.0.unwrap_or_else(|| space.retention()) == Retention::Everything {
+        if shown.0.unwrap_or_else(|| space.retention().in_force()) == Retention::Everything {
             behind.clear();
         }
         let space = space.name().to_owned();

@@ -90,7 +90,7 @@ impl HeadPublisher {
 
     /// Publishes the current head. Returns false if the space has not answered where its log ends.
     async fn publish(&mut self, net: &Net, duty: Duty) -> bool {
-        let Some(place) = self.space.place().await else { return false };
+        let Some(place) = self.space.log_server().place().await else { return false };
         let last = self.schedule.last().copied();
         let mut entries = Vec::new();
         if let (Duty::Publishes, Some(last)) = (duty, last) {
@@ -113,7 +113,7 @@ impl HeadPublisher {
         if last <= after || last - after > MAX_ANNOUNCED as u64 {
             return Vec::new();
         }
-        let Some(reader) = self.space.reader().await else { return Vec::new() };
+        let Some(reader) = self.space.log_server().reader().await else { return Vec::new() };
         let read = move || reader.read(after + 1, last + 1, MAX_ANNOUNCED_BYTES);
         let read = tokio::task::spawn_blocking(read).await;
         let entries = read.ok().and_then(Result::ok).unwrap_or_default();
@@ -131,7 +131,7 @@ impl Net {
 
     /// This node's part in publishing the heads of a space; none if the space has no observers.
     fn duty(&self, space: &Space) -> Duty {
-        if !self.is_observed(&space.id()) || !space.can_sign() {
+        if !self.is_observed(&space.id()) || !space.log_server().can_sign() {
             return Duty::None;
         }
         let (membership, me) = (space.membership(), self.me.to_bytes());

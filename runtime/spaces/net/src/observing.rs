@@ -226,7 +226,9 @@ async fn send_request(
     let mut received = ReceivedSnapshot::begin(space, bytes)?;
     snapshot::receive_file(&mut stream, &mut received, bytes).await?;
     let space = space.clone();
-    let checked = tokio::task::spawn_blocking(move || space.check_snapshot(received, head)).await;
+    let checked =
+        tokio::task::spawn_blocking(move || space.log_server().check_snapshot(received, head))
+            .await;
     checked.map_err(io::Error::other)
 }
 
@@ -242,7 +244,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
     };
     let answer = match request {
         Request::Entries { before, chain } => behind(net, &space, before, chain).await,
-        Request::Index if space.can_sign() => {
+        Request::Index if space.log_server().can_sign() => {
             space.read_index().await.map_or(Answer::Gone, Answer::Index)
         }
         Request::Index => Answer::Busy,
@@ -252,7 +254,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
 }
 
 async fn behind(net: &Net, space: &Space, before: u64, chain: [u8; 32]) -> Answer {
-    match space.entries_after(before, chain).await {
+    match space.log_server().entries_after(before, chain).await {
         Some(ServedEntries::ToSign(Found::Entries(entries, place))) => {
             let before = place.at.index - entries.len() as u64;
             Answer::Piece(Piece { head: net.head(space, place), before, entries })
@@ -265,7 +267,11 @@ async fn behind(net: &Net, space: &Space, before: u64, chain: [u8; 32]) -> Answe
 }
 
 async fn send_snapshot(net: &Net, space: &Space, stream: &mut Stream) -> io::Result<()> {
-    let found = if space.can_sign() { space.newest_snapshot().await } else { None };
+    let found = if space.log_server().can_sign() {
+        space.log_server().newest_snapshot().await
+    } else {
+        None
+    };
     let Some((place, path)) = found else {
         return with_timeout(write_message(stream, &Answer::Gone.encode())).await;
     };

@@ -1,7 +1,9 @@
 //! The changes of a space's facts as a stream, for clients of the control API.
 
-use super::Space;
-use std::sync::Arc;
+use super::feed::Feed;
+use super::shared::Shared;
+use super::subjects::SpaceSubjects;
+use std::sync::{Arc, Weak};
 use synod_api::{ChangeEvent, FactChange, json};
 use synod_core::apply::{Change, Effect};
 use synod_core::kb::Indicator;
@@ -13,52 +15,49 @@ const MAX_EVENTS: usize = 64;
 /// The size of the changes that are read from the feed at once, in bytes.
 const READ_BYTES: usize = 1 << 20;
 
-impl Space {
-    /// Streams the changes of the facts of one predicate, or of all, after an index or from now on. The stream ends
-    /// when the receiver is dropped.
-    pub fn watch(
-        &self,
-        predicate: Option<Indicator>,
-        after: Option<u64>,
-    ) -> mpsc::Receiver<ChangeEvent> {
-        let (sender, receiver) = mpsc::channel(MAX_EVENTS);
-        let (feed, subjects) = (Arc::clone(self.feed()), Arc::clone(self.subjects()));
-        let mut applied = feed.follow();
-        let begun = feed.applied();
-        let mut at = after.unwrap_or(begun);
-        let watch = feed.watched().watch(predicate.clone(), None);
-        let shared = Arc::downgrade(&self.inner.shared);
-        tokio::spawn(async move {
-            let _watch = watch;
-            loop {
-                let Some(next) = subjects.changes_after(&feed, at, READ_BYTES, begun) else {
-                    drop(sender.send(ChangeEvent::Missed { after: at }).await);
-                    return;
-                };
-                let is_spelled = shared.upgrade().is_some_and(|it| it.spellings.get());
-                for change in &next.changes {
-                    for event in events(change, predicate.as_ref(), is_spelled) {
-                        if sender.send(event).await.is_err() {
-                            return;
-                        }
+/// Starts the task that sends them.
+pub(super) fn start(
+    feed: Arc<Feed>,
+    subjects: Arc<SpaceSubjects>,
+    shared: Weak<Shared>,
+    predicate: Option<Indicator>,
+    after: Option<u64>,
+) -> mpsc::Receiver<ChangeEvent> {
+    let (sender, receiver) = mpsc::channel(MAX_EVENTS);
+    let mut applied = feed.follow();
+    let begun = feed.applied();
+    let mut at = after.unwrap_or(begun);
+    let watch = feed.watched().watch(predicate.clone(), None);
+    tokio::spawn(async move {
+        let _watch = watch;
+        loop {
+            let Some(next) = subjects.changes_after(&feed, at, READ_BYTES, begun) else {
+                drop(sender.send(ChangeEvent::Missed { after: at }).await);
+                return;
+            };
+            let is_spelled = shared.upgrade().is_some_and(|it| it.spellings.get());
+            for change in &next.changes {
+                for event in events(change, predicate.as_ref(), is_spelled) {
+                    if sender.send(event).await.is_err() {
+                        return;
                     }
-                }
-                at = next.to;
-                if next.more {
-                    continue;
-                }
-                tokio::select! {
-                    reached = applied.wait_for(|applied| *applied > at) => {
-                        if reached.is_err() {
-                            return;
-                        }
-                    }
-                    () = sender.closed() => return,
                 }
             }
-        });
-        receiver
-    }
+            at = next.to;
+            if next.more {
+                continue;
+            }
+            tokio::select! {
+                reached = applied.wait_for(|applied| *applied > at) => {
+                    if reached.is_err() {
+                        return;
+                    }
+                }
+                () = sender.closed() => return,
+            }
+        }
+    });
+    receiver
 }
 
 fn events(change: &Change, wanted: Option<&Indicator>, is_spelled: bool) -> Vec<ChangeEvent> {

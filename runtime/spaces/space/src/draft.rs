@@ -72,14 +72,14 @@ pub async fn commit_or_find(
         let why = format!("a term is not in canonical form: {e}");
         return Ok(Committed::Refused(error(Code::Refused, why)));
     }
-    let mut ended = space.commit_with_index(command.encode()).await;
+    let mut ended = space.proposer().commit_with_index(command.encode()).await;
     // Sealed writes may leave no room for the answers, or even for the records.
     if let Some((_, Ended::NotProposed(NotProposed::TooLarge))) = ended
         && let Command::Transact(transaction) = &mut command
         && (!std::mem::take(&mut transaction.on_commit.answers).is_empty()
             || transaction.ops.iter().any(|op| RunNote::in_op(op).is_some()))
     {
-        ended = space.commit_with_index(encode_fitted(command)).await;
+        ended = space.proposer().commit_with_index(encode_fitted(command)).await;
     }
     let (at, ended) = ended.unzip();
     Ok(match ended {

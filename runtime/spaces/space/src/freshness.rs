@@ -1,12 +1,13 @@
 //! Whether reads of this node's own state may be stale. A member behind a slow link hears its leader and is far behind, and one
 //! that was paused does not know it yet. So a read has the leader confirm the state if it has not done that lately.
+//!
+//! [`Freshness`] only keeps the times. The caller asks the leader when that is due, and reports how it went.
 
-use super::Space;
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long a confirmation counts, and how long one is waited for.
-const FRESH_FOR: Duration = Duration::from_secs(2);
+pub(super) const FRESH_FOR: Duration = Duration::from_secs(2);
 
 pub(super) struct Freshness(Mutex<Confirmed>);
 
@@ -19,56 +20,57 @@ struct Confirmed {
 }
 
 impl Freshness {
-    pub(super) fn new() -> Self {
-        Self(Mutex::new(Confirmed { at: Instant::now(), missed: None, is_new: true }))
+    pub(super) fn new(now: Instant) -> Self {
+        Self(Mutex::new(Confirmed { at: now, missed: None, is_new: true }))
+    }
+
+    /// Whether a read should have the state confirmed first.
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        let Confirmed { at, missed, is_new } = *self.0.lock();
+        missed.map_or(is_new || now - at >= FRESH_FOR, |at| now - at >= FRESH_FOR)
+    }
+
+    /// Called when the leader has answered a request that was sent at this time.
+    pub(super) fn confirm(&self, asked: Instant) {
+        let mut confirmed = self.0.lock();
+        *confirmed = Confirmed { at: asked.max(confirmed.at), missed: None, is_new: false };
+    }
+
+    /// Called when a confirmation was waited for in vain.
+    pub(super) fn miss(&self, now: Instant) {
+        self.0.lock().missed = Some(now);
+    }
+
+    /// The age of the last confirmation, if one was missed since.
+    pub(super) fn unconfirmed_for(&self) -> Option<Duration> {
+        let Confirmed { at, missed, .. } = *self.0.lock();
+        missed.map(|_| at.elapsed())
     }
 }
 
-/// A read of this node's own state that has begun.
-#[derive(Clone)]
-pub struct LocalRead {
-    space: Space,
-    at_start: Option<Duration>,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl LocalRead {
-    /// For how many milliseconds others may have written what the read lacks, if that is more than a moment. A node that
-    /// has caught up meanwhile has still read its old state.
-    pub fn stale_ms(&self) -> Option<u64> {
-        let stale = self.at_start.max(self.space.stale_for())?;
-        Some(u64::try_from(stale.as_millis()).unwrap_or(u64::MAX))
-    }
-}
-
-impl Space {
-    /// To be awaited before a read of this node's own state.
-    pub async fn begin_local_read(&self) -> LocalRead {
-        self.confirm_state().await;
-        LocalRead { space: self.clone(), at_start: self.stale_for() }
+    #[test]
+    fn a_confirmation_counts_for_a_while_and_a_late_answer_does_not_shorten_that() {
+        let start = Instant::now();
+        let freshness = Freshness::new(start);
+        assert!(freshness.is_due(start), "a space that was just opened may be far behind");
+        freshness.confirm(start + FRESH_FOR);
+        freshness.confirm(start);
+        assert!(!freshness.is_due(start + FRESH_FOR * 3 / 2));
+        assert!(freshness.is_due(start + FRESH_FOR * 2));
     }
 
-    async fn confirm_state(&self) {
-        let is_due = {
-            let Confirmed { at, missed, is_new } = *self.inner.freshness.0.lock();
-            missed.map_or(is_new || at.elapsed() >= FRESH_FOR, |at| at.elapsed() >= FRESH_FOR)
-        };
-        if !is_due || self.is_alone() || self.leaderless_for().is_some() {
-            return;
-        }
-        let asked = Instant::now();
-        let is_confirmed =
-            matches!(tokio::time::timeout(FRESH_FOR, self.read_index()).await, Ok(Some(_)));
-        let mut confirmed = self.inner.freshness.0.lock();
-        match is_confirmed {
-            true => {
-                *confirmed = Confirmed { at: asked.max(confirmed.at), missed: None, is_new: false }
-            }
-            false => confirmed.missed = Some(Instant::now()),
-        }
-    }
-
-    fn stale_for(&self) -> Option<Duration> {
-        let Confirmed { at, missed, .. } = *self.inner.freshness.0.lock();
-        self.leaderless_for().max(missed.map(|_| at.elapsed()))
+    #[test]
+    fn after_a_miss_reads_are_stale_and_do_not_wait_again_at_once() {
+        let start = Instant::now();
+        let freshness = Freshness::new(start);
+        freshness.miss(start);
+        assert!(freshness.unconfirmed_for().is_some() && !freshness.is_due(start));
+        assert!(freshness.is_due(start + FRESH_FOR));
+        freshness.confirm(start);
+        assert_eq!(freshness.unconfirmed_for(), None);
     }
 }

@@ -139,7 +139,7 @@ impl Space {
                     snapshots: status.counts.snapshots,
                 }),
                 followers: BTreeMap::new(),
-                writes: self.inner.latency.times(),
+                writes: self.proposer().latency().times(),
                 sync_ms: shared
                     .syncs
                     .median()

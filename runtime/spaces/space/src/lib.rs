@@ -12,6 +12,7 @@
 mod agenda;
 mod apply_thread;
 mod availability;
+mod bases;
 mod change_stream;
 mod clock;
 mod confirming;
@@ -26,7 +27,6 @@ mod info;
 mod latency;
 mod levels;
 mod links;
-mod low_disk;
 mod mailbox;
 pub mod newest;
 mod observing;
@@ -39,8 +39,8 @@ mod proposal;
 mod proposing;
 mod queue;
 pub mod rates;
+mod reading;
 mod received_snapshot;
-mod registry;
 mod replace_file;
 mod reserving;
 mod retention;
@@ -53,47 +53,45 @@ mod sharing;
 mod spellings;
 mod subjects;
 mod syncs;
-mod tables;
 #[cfg(test)]
 mod tests;
-mod time;
 mod voters;
 mod wall_clock;
 mod watched;
+mod writing;
 
-use crate::latency::Latency;
 use crate::rates::Meter;
 pub use agenda::Summaries;
-use apply_thread::{ApplyInput, Replica, peek};
+use apply_thread::ApplyInput;
 pub use availability::{Reading, Restrictions, Unavailable};
+pub use bases::{Base, Bases};
 use bytes::Bytes;
 pub use draft::{Committed, commit_command, commit_draft, commit_or_find};
 pub use feed::{Changes, Feed, Published};
-pub use freshness::LocalRead;
-use futures_util::future::BoxFuture;
 pub use high_water::SyncedEnd;
 pub use history::History;
+pub use levels::Levels;
 pub use links::Answered;
 pub use links::{Done, Lane, Links, NoLinks, Offer};
 use mailbox::Sender;
-use observing::ObserverShared;
-pub use observing::ServedEntries;
+pub use observing::{LogServer, ServedEntries};
+use observing::{ObserverShared, ObserverStatus};
 pub use open::{ELECTION_TIMEOUT, FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
 use order_thread::OrderInput;
 pub use order_thread::closed_index;
 use parking_lot::Mutex;
-pub use past::Base;
 pub use polling::BUSY_POLL;
 pub use progress::MemberProgress;
 pub use proposal::{Ended, MAX_PROPOSAL_BYTES, MAX_PROPOSALS, NotProposed, Reply, unknown_outcome};
-pub use proposing::{proposal_error, refusal_error};
+pub use proposing::{Proposer, proposal_error, refusal_error};
+pub use reading::LocalRead;
 pub use received_snapshot::ReceivedSnapshot;
-pub use reserving::Reserved;
-use scrub::Scrubber;
+pub use reserving::{Reservations, Reserved};
+pub use retention::Retainer;
+pub use scrub::Scrubber;
 pub use session::NodeSession;
 pub use shared::Leader;
 use shared::Shared;
-use std::any::Any;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -101,10 +99,9 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 pub use subjects::SpaceSubjects;
-use synod_core::apply::{Membership, State};
+use synod_core::apply::Membership;
 use synod_core::group::LeaderRequest;
-use synod_core::group::observer::Places;
-use synod_core::kb::catch_damage;
+use synod_core::level::Level;
 use synod_core::member::Input;
 pub use synod_core::member::MarkSchedule;
 use synod_core::order::{Position, SnapshotMeta};
@@ -112,6 +109,7 @@ use synod_core::subject::KeyRing;
 use synod_store::past::PastError;
 use synod_store::snapshots::Snapshots;
 use tokio::sync::oneshot;
+pub use voters::Voters;
 pub use watched::{Watch, Watched};
 
 /// How long the leader may take to carry out a request.
@@ -124,9 +122,6 @@ const INDEX_TIMEOUT: Duration = Duration::from_secs(5);
 /// The error of a request that an observer cannot carry out.
 pub const OBSERVER_ERROR: &str = "this node only observes the space: do it on a member, or join as one: `synod space \
     leave` here, then `synod space join TICKET`";
-
-/// One attempt to read the state.
-type Inspection = Box<dyn FnOnce(&mut State) -> Box<dyn Any + Send> + Send>;
 
 /// The handle to an open space. Cheap to clone.
 #[derive(Clone)]
@@ -150,21 +145,23 @@ struct Inner {
     node_session: NodeSession,
     unused_ids: tokio::sync::Mutex<std::ops::Range<u64>>,
     schedule_session: NodeSession,
-    unasked: confirming::Unasked,
+    proposer: Arc<Proposer>,
+    reservations: Arc<Reservations>,
+    levels: Levels,
+    voters: Voters,
+    retention: Retainer,
+    bases: Bases,
+    log_server: Arc<LogServer>,
+    confirmer: Arc<confirming::Confirmer>,
     freshness: freshness::Freshness,
     hearsay: hearsay::Hearsay,
     /// Set if this node is an observer.
     observer: Option<Arc<ObserverShared>>,
-    /// Log positions at which the chain is known, for serving observers.
-    places: Mutex<Places>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     meter: Meter,
-    latency: Latency,
     was_sole_voter: bool,
     /// When it was opened, and its index then.
     opened: (Instant, u64),
-    /// Whether the space is this node's alone, whatever members its log names.
-    is_alone: bool,
 }
 
 impl Space {
@@ -193,6 +190,78 @@ impl Space {
         &self.inner.subjects
     }
 
+    /// The way of commands into the log.
+    pub fn proposer(&self) -> &Proposer {
+        &self.inner.proposer
+    }
+
+    /// The queue in which transactions take turns.
+    pub fn reservations(&self) -> &Arc<Reservations> {
+        &self.inner.reservations
+    }
+
+    /// What the feature level allows.
+    pub fn levels(&self) -> &Levels {
+        &self.inner.levels
+    }
+
+    /// Who votes, and what is known against the members.
+    pub fn voters(&self) -> &Voters {
+        &self.inner.voters
+    }
+
+    /// How much of the history is kept.
+    pub fn retention(&self) -> &Retainer {
+        &self.inner.retention
+    }
+
+    /// The files with which engines begin.
+    pub fn bases(&self) -> &Bases {
+        &self.inner.bases
+    }
+
+    /// The checks of the snapshot and the tables.
+    pub fn scrubber(&self) -> &Arc<Scrubber> {
+        &self.inner.scrubber
+    }
+
+    /// The log as observers get it.
+    pub fn log_server(&self) -> &Arc<LogServer> {
+        &self.inner.log_server
+    }
+
+    /// The level up to which commands may be proposed.
+    pub fn level(&self) -> Level {
+        self.inner.levels.level()
+    }
+
+    /// The time by the clocks of the voters, in microseconds since 1970.
+    pub fn time(&self) -> u64 {
+        self.inner.shared.clock.time()
+    }
+
+    /// The time, if it is sure enough to delete by.
+    pub fn sure_time(&self) -> Option<u64> {
+        self.inner.shared.clock.sure_time(self.retention().in_force())
+    }
+
+    /// Whether this node is an observer of the space.
+    pub fn is_observed(&self) -> bool {
+        self.inner.observer.is_some()
+    }
+
+    /// Receives gossip about the space, as an observer.
+    pub fn receive_gossip(&self, from: Bytes, bytes: Bytes) {
+        if self.inner.shared.enter_inbox(bytes.len()) {
+            drop(self.inner.order.send(OrderInput::Gossip { from, bytes }));
+        }
+    }
+
+    /// How far this node has come, if it is an observer.
+    pub fn observer_status(&self) -> Option<ObserverStatus> {
+        Some(self.inner.observer.as_ref()?.status(self.name()))
+    }
+
     /// Whether this node lacks keys that another member can bring. The only member of an imported space has to do without.
     pub fn expects_keys(&self) -> bool {
         self.subjects().awaits_keys() && self.membership().members().len() > 1
@@ -216,65 +285,6 @@ impl Space {
         install.await.unwrap_or_else(|| Err(io::Error::other("the space is being closed")))
     }
 
-    /// Passes the state to a function, between two commands. `None` if the space is closed. If the function meets a
-    /// damaged table, a clone of it gets the rebuilt state.
-    pub async fn read_state<T: Send + 'static>(
-        &self,
-        with: impl FnOnce(&State) -> T + Clone + Send + 'static,
-    ) -> Option<T> {
-        self.read_state_mut(|state| with(state)).await
-    }
-
-    /// As [`Space::read_state`], for functions that may build indexes in the state.
-    pub async fn read_state_mut<T: Send + 'static>(
-        &self,
-        with: impl FnOnce(&mut State) -> T + Clone + Send + 'static,
-    ) -> Option<T> {
-        let reading = move || -> Inspection {
-            let with = with.clone();
-            Box::new(move |state| Box::new(with(state)))
-        };
-        self.read_untyped(Box::new(reading)).await?.downcast().ok().map(|read| *read)
-    }
-
-    /// Has no type parameter, so it is compiled once and not for each of its hundreds of callers.
-    fn read_untyped(
-        &self,
-        reading: Box<dyn Fn() -> Inspection + Send>,
-    ) -> BoxFuture<'_, Option<Box<dyn Any + Send>>> {
-        Box::pin(async move {
-            loop {
-                let (with, (sender, result)) = (reading(), oneshot::channel());
-                let inspect =
-                    move |state: &mut State| drop(sender.send(catch_damage(|| with(state))));
-                self.inner.apply.send(ApplyInput::Inspect(Box::new(inspect))).ok()?;
-                if let Ok(Ok(read)) = result.await {
-                    return Some(read);
-                }
-                self.wait_for_rebuild().await;
-            }
-        })
-    }
-
-    /// Passes the state to a function on this thread, unless another one has it. That saves two wake-ups, and is for
-    /// functions that take microseconds.
-    pub fn peek_state<T>(&self, with: impl FnOnce(&State) -> Option<T>) -> Option<T> {
-        peek(&self.inner.replica, |Replica { applier, .. }| match applier.is_torn() {
-            true => None,
-            false => catch_damage(|| with(applier.state())).ok()?,
-        })
-    }
-
-    /// Waits until this node has applied an index. Returns false after a timeout.
-    pub async fn wait_for_index(&self, index: u64) -> bool {
-        if self.inner.feed.applied() >= index {
-            return true;
-        }
-        let mut applied = self.inner.feed.follow();
-        let reached = applied.wait_for(|applied| *applied >= index);
-        matches!(tokio::time::timeout(INDEX_TIMEOUT, reached).await, Ok(Ok(_)))
-    }
-
     /// Whether this node was the only voter when the space was opened.
     pub fn was_sole_voter(&self) -> bool {
         self.inner.was_sole_voter
@@ -287,20 +297,17 @@ impl Space {
 
     /// For how long this node has heard no leader; none if it hears one. For an observer, the age of its state.
     pub fn leaderless_for(&self) -> Option<Duration> {
-        match self.observer_status() {
-            Some(status) => Some(status.age),
-            None => self.inner.shared.leaderless_for(),
-        }
+        observing::leaderless_for(&self.inner.shared, self.inner.observer.as_deref())
     }
 
     /// Whether the space is this node's alone. Its log may name members all the same: those of where it was exported.
     pub fn is_alone(&self) -> bool {
-        self.inner.is_alone
+        self.inner.shared.is_alone
     }
 
     /// The membership, according to what this node has applied.
     pub fn membership(&self) -> Arc<Membership> {
-        if self.is_alone() { Arc::default() } else { self.inner.shared.membership() }
+        self.inner.shared.membership_in_force()
     }
 
     /// Whether this node knows that the space goes on without it. It hears of no further removal then.
@@ -505,9 +512,9 @@ impl Space {
         self.inner.shared.recheck_disk();
         self.inner.scrubber.tick(now);
         self.inner.meter.sample(now, self.inner.feed.applied());
-        self.enforce_retention();
+        self.inner.retention.enforce();
         self.inner.subjects.flush_soon();
-        self.remove_silent_reservations();
+        self.inner.reservations.remove_silent();
     }
 
     /// Closes the space: waits for pending proposals, then marks the log as complete. Blocks until the threads have

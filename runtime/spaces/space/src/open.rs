@@ -5,6 +5,7 @@ mod stored;
 
 use super::apply_thread::{ApplyDriver, ApplyInput, ApplyThread, Replica};
 use super::clock;
+use super::confirming::Confirmer;
 use super::fatal::exit_on_panic;
 use super::high_water::{HighWater, end_of};
 use super::links::Links;
@@ -17,6 +18,7 @@ use super::scrub::Scrubber;
 use super::session::NodeSession;
 use super::sharing::Sharing;
 use super::subjects::SpaceSubjects;
+use super::{Bases, Levels, LogServer, Proposer, Reservations, Retainer, Voters};
 use super::{Feed, Inner, Leader, MarkSchedule, Shared, Space};
 use crate::order_thread::reporter;
 use bytes::Bytes;
@@ -237,7 +239,7 @@ impl OpenSpace {
         self.me.generation = config.generation;
         let (last, through) = (opened.log.last().index, opened.through);
         let was_sole_voter = opened.members.is_sole_voter(self.me.member);
-        let Parts { mut inner, inputs, disk, writer, apply_thread } = self.build(opened);
+        let Parts { mut inner, inputs, disk, writer, apply_thread } = self.build(opened, None);
         inner.was_sole_voter = was_sole_voter;
         let boot = self.boot();
         let LocalMember { member, peer, contacts, key, generation } = self.me;
@@ -299,13 +301,13 @@ impl OpenSpace {
         let place = Place { at, chain: opened.state.place() };
         let members = opened.members.clone();
         self.me.generation = opened.state.membership().generation();
-        let Parts { mut inner, inputs, disk, writer, apply_thread } = self.build(opened);
+        let observer_shared = Arc::new(ObserverShared::new(Arc::clone(&self.links), &anchor));
+        let Parts { mut inner, inputs, disk, writer, apply_thread } =
+            self.build(opened, Some(Arc::clone(&observer_shared)));
         inner.shared.set_observed();
         inner.shared.set_applied(at.index, place.chain.index);
         inner.shared.set_leader(Leader { role: "observer", term: at.term, leader: None });
         let boot = self.boot();
-        let observer_shared = Arc::new(ObserverShared::new(self.links, &anchor));
-        inner.observer = Some(Arc::clone(&observer_shared));
         let memory = super::observing::memory::read(&disk);
         let observer_thread = ObserverThread {
             id: self.id,
@@ -329,12 +331,12 @@ impl OpenSpace {
     }
 
     /// Connects what members and observers have in common.
-    fn build(&self, opened: Opened) -> Parts {
+    fn build(&self, opened: Opened, observer: Option<Arc<ObserverShared>>) -> Parts {
         let Opened { disk, log, state, feed, subjects, snapshots, through, members, .. } = opened;
         let LocalMember { member, generation, .. } = self.me;
         let membership = state.membership().clone();
-        let ids = (member, generation);
-        let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids));
+        let (ids, is_alone) = ((member, generation), self.me.peer.is_empty());
+        let shared = Arc::new(Shared::new(disk.clone(), self.min_free, membership, ids, is_alone));
         shared.clock.set_log_time(state.time());
         shared.queue.follow(&state);
         shared.agenda.replace(&state);
@@ -376,32 +378,62 @@ impl OpenSpace {
             orders: Some(orders),
         };
         let writer = LogWriter::new(log, Arc::clone(&shared));
+        let replica = Arc::downgrade(&apply_thread.replica);
+        let levels = Levels::new(shared.clone(), feed.clone());
+        let scrubber =
+            Scrubber::new(self.name.clone(), shared.clone(), snapshots.clone(), apply.clone());
+        let proposer = Proposer::new(shared.clone(), feed.clone(), subjects.clone(), order.clone());
+        let (scrubber, proposer) = (Arc::new(scrubber), Arc::new(proposer));
+        let node_session = NodeSession::new(self.node.clone(), self.seed);
         let inner = Inner {
+            reservations: Arc::new(Reservations::new(
+                node_session.label().to_owned(),
+                shared.clone(),
+                levels.clone(),
+                proposer.clone(),
+                observer.clone(),
+            )),
+            log_server: Arc::new(LogServer::new(
+                (self.name.clone(), self.id),
+                shared.clone(),
+                snapshots.clone(),
+                scrubber.clone(),
+                (order.clone(), apply.clone()),
+                observer.clone(),
+            )),
+            bases: Bases::new(
+                feed.clone(),
+                sharing.clone(),
+                snapshots.clone(),
+                scrubber.clone(),
+                apply.clone(),
+            ),
+            retention: Retainer::new(shared.clone(), feed.clone(), order.clone(), apply.clone()),
+            voters: Voters::new(shared.clone(), order.clone()),
+            confirmer: Arc::new(Confirmer::new(order.clone(), apply.clone(), replica.clone())),
+            levels,
+            proposer,
             name: self.name.clone(),
             id: self.id,
             order,
             sharing,
-            scrubber: Arc::new(Scrubber::new(Arc::clone(&snapshots), apply.clone())),
+            scrubber,
             apply,
-            replica: Arc::downgrade(&apply_thread.replica),
+            replica,
             opened: (Instant::now(), feed.applied()),
             feed,
             subjects,
             shared,
             snapshots,
-            unasked: Default::default(),
-            freshness: super::freshness::Freshness::new(),
+            freshness: super::freshness::Freshness::new(Instant::now()),
             hearsay: Default::default(),
             unused_ids: Default::default(),
-            node_session: NodeSession::new(self.node.clone(), self.seed),
+            node_session,
             schedule_session: NodeSession::new(SENDER.to_owned(), self.seed.map(|byte| !byte)),
-            observer: None,
-            places: Default::default(),
+            observer,
             threads: Default::default(),
             meter: Default::default(),
-            latency: Default::default(),
             was_sole_voter: false,
-            is_alone: self.me.peer.is_empty(),
         };
         Parts { inner, inputs, disk, writer, apply_thread }
     }

@@ -1,9 +1,21 @@
 //! Hands commands to the order thread.
+//!
+//! A command that is in the log cannot be taken back, so [`Proposer`] first checks that this member may write it, seals
+//! what it says of subjects, and checks its level. A caller that gets no outcome must assume that the command may still
+//! be applied, and send only the same bytes again.
 
+use super::feed::Feed;
+use super::latency::Latency;
+use super::levels::Levels;
+use super::mailbox::Sender;
 use super::order_thread::OrderInput;
 use super::proposal::Pending;
-use super::{Ended, NotProposed, Reply, Space, Unavailable};
+use super::shared::Shared;
+use super::subjects::SpaceSubjects;
+use super::voters::Voters;
+use super::{Ended, NotProposed, Reply, Unavailable};
 use bytes::Bytes;
+use std::sync::Arc;
 use std::sync::mpsc::SendError;
 use std::time::Instant;
 use synod_api::{Code, ErrorBody, Reason, error};
@@ -13,40 +25,73 @@ use synod_core::level::Level;
 use synod_core::member::Input;
 use synod_core::runs::encode_fitted;
 use synod_core::subject::SealError;
+use synod_store::folder::require_level;
 use tokio::sync::oneshot;
 
-impl Space {
+/// The room on the disk that a command may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    /// What is above the reserve.
+    Usual,
+    /// The reserve as well, for the small commands that get a space out of this state.
+    Reserve,
+}
+
+/// The way of this node's commands into a space's log.
+pub struct Proposer {
+    shared: Arc<Shared>,
+    feed: Arc<Feed>,
+    subjects: Arc<SpaceSubjects>,
+    order: Sender<OrderInput>,
+    levels: Levels,
+    voters: Voters,
+    latency: Latency,
+}
+
+impl Proposer {
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        feed: Arc<Feed>,
+        subjects: Arc<SpaceSubjects>,
+        order: Sender<OrderInput>,
+    ) -> Self {
+        let levels = Levels::new(Arc::clone(&shared), Arc::clone(&feed));
+        let voters = Voters::new(Arc::clone(&shared), order.clone());
+        Self { shared, feed, subjects, order, levels, voters, latency: Latency::default() }
+    }
+
+    /// How long commits have taken.
+    pub(super) fn latency(&self) -> &Latency {
+        &self.latency
+    }
+
     /// Proposes a command, with what it says of subjects sealed. The result is sent to `reply`, unless this returns an error.
     pub fn propose(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
-        match self.check_writes() {
+        match self.shared.restrictions().check_writes() {
             // `check_proposer` knows which commands an unconfirmed space takes.
             Ok(()) | Err(Unavailable::Unconfirmed(_)) => self.propose_on_any_disk(command, reply),
             Err(why) => Err(why.into()),
         }
     }
 
-    /// As [`Space::propose`], for callers that have decided whether writes are allowed.
-    pub(super) fn propose_on_any_disk(
-        &self,
-        command: Bytes,
-        reply: Reply,
-    ) -> Result<(), NotProposed> {
+    /// As [`Self::propose`], for callers that have decided whether writes are allowed.
+    fn propose_on_any_disk(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         self.check_proposer(&command)?;
         let mut command = self.sealed(command)?;
-        if self.level() >= Level::FOURTH {
+        if self.levels.level() >= Level::FOURTH {
             command = Command::compressed_if_of_workflows(command);
         }
         self.provide_level(&command)?;
         self.enqueue(command, reply)
     }
 
-    pub(super) fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
+    fn enqueue(&self, command: Bytes, reply: Reply) -> Result<(), NotProposed> {
         if command.len() > synod_core::command::MAX_COMMAND_BYTES {
             return Err(NotProposed::TooLarge);
         }
-        let pending = Pending::try_new(&self.inner.shared.pending, command.len(), reply);
+        let pending = Pending::try_new(&self.shared.pending, command.len(), reply);
         let pending = pending.ok_or(NotProposed::Busy)?;
-        self.inner.order.send(Input::Propose(command, pending).into()).map_err(|e| {
+        self.order.send(Input::Propose(command, pending).into()).map_err(|e| {
             if let SendError(OrderInput::Member(Input::Propose(_, pending))) = e {
                 pending.cancel();
             }
@@ -55,13 +100,13 @@ impl Space {
     }
 
     fn sealed(&self, bytes: Bytes) -> Result<Bytes, NotProposed> {
-        if !self.inner.subjects.is_used() {
+        if !self.subjects.is_used() {
             return Ok(bytes);
         }
         // The keys are those of this index or of a later one.
-        let applied = self.inner.feed.applied();
+        let applied = self.feed.applied();
         let Ok(command) = Command::decode(&bytes) else { return Ok(bytes) };
-        match self.inner.subjects.seal(&command, applied) {
+        match self.subjects.seal(&command, applied) {
             Ok(sealed) => Ok(sealed.map_or(bytes, encode_fitted)),
             Err(why @ SealError::NoKeys) => Err(Unavailable::NoKeys(why.to_string()).into()),
             Err(SealError::Term(_)) => Err(NotProposed::TooLarge),
@@ -73,17 +118,17 @@ impl Space {
         self.commit_encoded(command.encode()).await
     }
 
-    /// As [`Space::commit`], for an encoded command, which the caller may have to send again.
+    /// As [`Self::commit`], for an encoded command, which the caller may have to send again.
     pub async fn commit_encoded(&self, command: Bytes) -> Option<Ended> {
         self.commit_with_index(command).await.map(|(_, ended)| ended)
     }
 
     /// How long a commit takes, if that is slow and one has just succeeded.
     pub fn slow_commit(&self) -> Option<std::time::Duration> {
-        self.inner.latency.slow()
+        self.latency.slow()
     }
 
-    /// As [`Space::commit_encoded`], with the command's own index. That of its outcome is an earlier one if another
+    /// As [`Self::commit_encoded`], with the command's own index. That of its outcome is an earlier one if another
     /// command has used its number.
     pub async fn commit_with_index(&self, command: Bytes) -> Option<(Option<u64>, Ended)> {
         let (begun, (sender, ended)) = (Instant::now(), oneshot::channel());
@@ -91,12 +136,95 @@ impl Space {
             Ok(()) => {
                 let ended = ended.await.ok();
                 if let Some((_, Ended::Applied(_))) = ended {
-                    self.inner.latency.add(begun.elapsed());
+                    self.latency.add(begun.elapsed());
                 }
                 ended
             }
             Err(why) => Some((None, Ended::NotProposed(why))),
         }
+    }
+
+    /// Refuses what this member may not propose.
+    fn check_proposer(&self, command: &Bytes) -> Result<(), Unavailable> {
+        // Only new members can confirm the space.
+        if !Command::may_change_members(command) {
+            self.voters.check_confirmed()?;
+        }
+        self.voters
+            .check_unrestricted()
+            .or_else(|why| synod_core::restricted::may_propose(command).then_some(()).ok_or(why))
+    }
+
+    /// Checks the level of a command that is about to be proposed.
+    fn provide_level(&self, command: &Bytes) -> Result<(), NotProposed> {
+        if self.shared.membership().level() == Level::SUPPORTED {
+            return Ok(());
+        }
+        let level = Command::level_of(command);
+        self.levels.check_level(level).map_err(|why| match why {
+            Unavailable::Level(why)
+                if Command::decode(command).is_ok_and(|it| it.has_spelling()) =>
+            {
+                Unavailable::Level(format!(
+                    "a term has a spelling of SWI-Prolog, such as [a,b] or \"\": {why}"
+                ))
+            }
+            why => why,
+        })?;
+        self.raise_if_alone(level)
+    }
+
+    /// Raises a space without members before a command that needs a level. Most commands show that themselves.
+    pub fn raise_if_alone(&self, level: Level) -> Result<(), NotProposed> {
+        let membership = self.shared.membership();
+        if level <= membership.level() || !self.shared.is_alone {
+            return Ok(());
+        }
+        // A space without members waits for nobody, so it can stay empty, and open to older builds, until now.
+        let level = Level::SUPPORTED;
+        let promised = require_level(self.shared.disk().root(), level);
+        promised.map_err(|e| Unavailable::DiskFull(e.to_string()))?;
+        let raise = Command::Raise { level, last_id: membership.last_id() };
+        self.enqueue(raise.encode(), Reply::Once(oneshot::channel().0))
+    }
+
+    /// Looks at the disk, and returns why writes are refused if that is for lack of room.
+    pub fn why_disk_is_low(&self) -> Option<String> {
+        self.shared.recheck_disk();
+        match self.shared.restrictions().check_writes() {
+            Err(Unavailable::DiskFull(why)) => Some(why),
+            _ => None,
+        }
+    }
+
+    /// Releases an agent. This small command may use the room that is kept free, since no other node could take over an
+    /// agent that cannot write here. `None` means that the outcome is unknown.
+    pub async fn release_agent(&self, agent: String, epoch: u64) -> Option<Ended> {
+        self.commit_using(Room::Reserve, &Command::Release { agent, epoch }).await
+    }
+
+    /// As [`Self::commit`], with a choice of the room that the command may use.
+    pub(super) async fn commit_using(&self, room: Room, command: &Command) -> Option<Ended> {
+        if room == Room::Usual {
+            return self.commit(command).await;
+        }
+        let (sender, ended) = oneshot::channel();
+        let proposed = match self.shared.restrictions().check_writes() {
+            Ok(()) | Err(Unavailable::DiskFull(_)) => {
+                self.propose_on_any_disk(command.encode(), Reply::Once(sender))
+            }
+            Err(why) => Err(NotProposed::from(why)),
+        };
+        match proposed {
+            Ok(()) => ended.await.ok().map(|(_, ended)| ended),
+            Err(why) => Some(Ended::NotProposed(why)),
+        }
+    }
+
+    /// Sets the time of the log to the present, on a person's word that the clocks are right.
+    pub async fn correct_time(&self) -> Option<Ended> {
+        self.shared.clock.believe();
+        self.commit(&Command::CorrectTime).await
     }
 }
 

@@ -2,8 +2,14 @@
 //!
 //! Nobody waits without a bound. A node renews its reservations, and those who wait remove one that falls silent. The
 //! node itself ends one whose holder takes too long.
+//!
+//! [`Reservations`] reads the queue that this node has applied. A caller keeps its [`Reserved`] until it has committed.
 
-use super::{Ended, Reply, Space};
+use super::levels::Levels;
+use super::observing::{ObserverShared, leaderless_for};
+use super::proposing::Proposer;
+use super::shared::Shared;
+use super::{Ended, Reply};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -24,7 +30,7 @@ const UNWANTED_SILENCE: Duration = Duration::from_secs(60);
 
 /// A reservation of this node. Dropping it ends it.
 pub struct Reserved {
-    space: Space,
+    reservations: Arc<Reservations>,
     id: u64,
     /// Each is sent once for a run of the holder, so few can wait.
     orders: mpsc::UnboundedSender<Order>,
@@ -48,8 +54,8 @@ impl Reserved {
         let (reply, is_queued) = oneshot::channel();
         drop(self.orders.send(Order::Reserve(wanted.clone(), reply)));
         is_queued.await == Ok(true)
-            && self.space.wait_behind(Some(self.id), wanted, |_| true).await
-            && self.space.inner.shared.queue.has(self.id)
+            && self.reservations.wait_behind(Some(self.id), wanted, |_| true).await
+            && self.reservations.shared.queue.has(self.id)
     }
 
     /// Has it give up its place after a time, or not.
@@ -58,52 +64,61 @@ impl Reserved {
     }
 }
 
-impl Space {
+/// The reservations of a space, as this node makes them and waits for them.
+pub struct Reservations {
+    /// This node's name in its reservations.
+    node: String,
+    shared: Arc<Shared>,
+    levels: Levels,
+    proposer: Arc<Proposer>,
+    observer: Option<Arc<ObserverShared>>,
+}
+
+impl Reservations {
+    pub(super) fn new(
+        node: String,
+        shared: Arc<Shared>,
+        levels: Levels,
+        proposer: Arc<Proposer>,
+        observer: Option<Arc<ObserverShared>>,
+    ) -> Self {
+        Self { node, shared, levels, proposer, observer }
+    }
+
     /// Returns a reservation that has no place yet. `None` if the space's level has no reservations.
-    pub fn reservation(&self) -> Option<Reserved> {
-        if self.level() < Level::SECOND {
+    pub fn reservation(self: &Arc<Self>) -> Option<Reserved> {
+        if self.levels.level() < Level::SECOND {
             return None;
         }
         let (id, (orders, received)) = (RandomState::new().hash_one(()), mpsc::unbounded_channel());
-        tokio::spawn(self.clone().keep_reserved(id, received));
-        Some(Reserved { space: self.clone(), id, orders })
+        tokio::spawn(Arc::clone(self).keep_reserved(id, received));
+        Some(Reserved { reservations: Arc::clone(self), id, orders })
     }
 
     /// Whether any keys are reserved.
     pub fn is_contended(&self) -> bool {
-        self.inner.shared.queue.has_reader_before(None)
+        self.shared.queue.has_reader_before(None)
     }
 
     /// The keys that are reserved for reading.
     pub fn reserved_reads(&self) -> BTreeSet<u64> {
-        self.inner.shared.queue.reads()
+        self.shared.queue.reads()
     }
 
     /// Whether a draft may write what is reserved before `own`: a cheap test.
     pub fn may_have_to_wait(&self, own: Option<u64>, draft: &Draft) -> bool {
-        self.inner.shared.queue.has_reader_before(own)
+        self.shared.queue.has_reader_before(own)
             && !draft.ops.iter().all(|op| matches!(op, Op::Emit { .. } | Op::Note { .. }))
-    }
-
-    /// Returns the keys that a draft writes.
-    pub async fn writes_of(&self, draft: Arc<Draft>) -> Wanted {
-        let writes = self.read_state_mut(move |state| state.written_keys(&draft)).await;
-        Wanted { writes: writes.unwrap_or_default(), ..Wanted::default() }
     }
 
     /// Whether a reservation before `own` excludes what is wanted.
     pub fn has_to_wait(&self, own: Option<u64>, wanted: &Wanted) -> bool {
-        !self.inner.shared.queue.ahead(own, wanted).is_empty()
-    }
-
-    /// Waits for those who have by now reserved what a draft writes.
-    pub async fn give_way(&self, draft: Draft) {
-        self.give_way_for(None, &self.writes_of(Arc::new(draft)).await).await;
+        !self.shared.queue.ahead(own, wanted).is_empty()
     }
 
     /// Waits for the reservations before `own` that exclude what is wanted by now.
     pub async fn give_way_for(&self, own: Option<u64>, wanted: &Wanted) {
-        let ahead = self.inner.shared.queue.ahead(own, wanted);
+        let ahead = self.shared.queue.ahead(own, wanted);
         let was_there = |id| ahead.iter().any(|(it, _)| it.reservation.id == id);
         self.wait_behind(None, wanted, was_there).await;
     }
@@ -115,7 +130,7 @@ impl Space {
         wanted: &Wanted,
         counts: impl Fn(u64) -> bool,
     ) -> bool {
-        let queue = &self.inner.shared.queue;
+        let queue = &self.shared.queue;
         let silence = if wanted.lock.is_some() { LOCK_SILENCE } else { SILENCE };
         loop {
             let changed = queue.changed.notified();
@@ -126,7 +141,7 @@ impl Space {
             match silence.checked_sub(heard.elapsed()) {
                 Some(left) => drop(timeout(left, changed).await),
                 // Without a leader it had no way to renew, and the removal would wait in vain.
-                None if self.leaderless_for().is_some() => return false,
+                None if self.is_leaderless() => return false,
                 None if self.is_committed(&removal(&first)).await => {}
                 None => return false,
             }
@@ -134,7 +149,7 @@ impl Space {
     }
 
     /// Proposes all commands of a reservation, one at a time, so that no renewal follows its end.
-    async fn keep_reserved(self, id: u64, mut orders: mpsc::UnboundedReceiver<Order>) {
+    async fn keep_reserved(self: Arc<Self>, id: u64, mut orders: mpsc::UnboundedReceiver<Order>) {
         let (mut held, mut end, mut due) = (None, None::<Instant>, Instant::now() + RENEW_INTERVAL);
         loop {
             let mut reply = None;
@@ -145,7 +160,7 @@ impl Space {
                     continue;
                 }
                 Ok(Some(Order::Reserve(wanted, to))) => {
-                    let node = self.inner.node_session.label().to_owned();
+                    let node = self.node.clone();
                     held = Some(Command::Reserve(Reservation { id, node, wanted }));
                     reply = Some(to);
                 }
@@ -165,25 +180,31 @@ impl Space {
     }
 
     async fn unreserve(&self, id: u64) {
-        if self.inner.shared.queue.has(id) {
+        if self.shared.queue.has(id) {
             // If this fails, it falls silent.
-            self.commit(&Command::Unreserve { id, seen: u64::MAX }).await;
+            self.proposer.commit(&Command::Unreserve { id, seen: u64::MAX }).await;
         }
     }
 
     /// Removes what dead nodes have left in the queue. Time without a leader does not count against the holder of a lock.
-    pub(super) fn remove_silent_reservations(&self) {
-        let queue = &self.inner.shared.queue;
-        if self.leaderless_for().is_some() {
+    pub(super) fn remove_silent(&self) {
+        let queue = &self.shared.queue;
+        if self.is_leaderless() {
             return queue.excuse_locks();
         }
         for silent in queue.take_silent(UNWANTED_SILENCE) {
-            drop(self.propose(removal(&silent).encode(), Reply::Once(oneshot::channel().0)));
+            drop(
+                self.proposer.propose(removal(&silent).encode(), Reply::Once(oneshot::channel().0)),
+            );
         }
     }
 
+    fn is_leaderless(&self) -> bool {
+        leaderless_for(&self.shared, self.observer.as_deref()).is_some()
+    }
+
     async fn is_committed(&self, command: &Command) -> bool {
-        matches!(self.commit(command).await, Some(Ended::Applied(Outcome::Committed(_))))
+        matches!(self.proposer.commit(command).await, Some(Ended::Applied(Outcome::Committed(_))))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The node's own session in a space, for clients that have none.
 
-use super::low_disk::Room;
+use super::proposing::Room;
 use super::{Ended, Space};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,7 +83,7 @@ impl NodeSession {
             *self.numbers() = Numbers { late, ..Numbers::default() };
         }
         let (label, nonce) = (self.label.clone(), self.nonce);
-        match space.commit_using(room, &Command::OpenSession { label, nonce }).await {
+        match space.proposer().commit_using(room, &Command::OpenSession { label, nonce }).await {
             Some(Ended::Applied(Outcome::Committed(session))) => {
                 *id = Some(session);
                 Ok(session)

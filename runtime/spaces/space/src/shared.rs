@@ -74,6 +74,8 @@ pub(super) struct Shared {
     incoming: Mutex<BTreeSet<u64>>,
     /// This node's Raft id.
     pub(super) me: u64,
+    /// Whether the space is this node's alone, whatever members its log names.
+    pub(super) is_alone: bool,
     generation: AtomicU64,
     /// The highest generation that a peer has reported, or 0.
     reported_generation: AtomicU64,
@@ -113,6 +115,7 @@ impl Shared {
         min_free: u64,
         membership: Membership,
         (me, generation): (u64, u64),
+        is_alone: bool,
     ) -> Self {
         let leader = Leader { role: "follower", term: 0, leader: None };
         Self {
@@ -139,6 +142,7 @@ impl Shared {
             progress: Mutex::default(),
             incoming: Mutex::default(),
             me,
+            is_alone,
             generation: AtomicU64::new(generation),
             reported_generation: AtomicU64::new(0),
             restrictions: Mutex::default(),
@@ -322,6 +326,11 @@ impl Shared {
 
     pub(super) fn membership(&self) -> Arc<Membership> {
         Arc::clone(&self.membership.read())
+    }
+
+    /// The membership that counts on this node: an empty one if the space is its alone.
+    pub(super) fn membership_in_force(&self) -> Arc<Membership> {
+        if self.is_alone { Arc::default() } else { self.membership() }
     }
 
     pub(super) fn set_membership(&self, membership: Membership) {

@@ -4,7 +4,7 @@ mod group;
 
 use super::*;
 use std::path::Path;
-use synod_core::apply::Outcome;
+use synod_core::apply::{Outcome, State};
 use synod_core::command::{Command, Op, Origin, Transaction};
 use synod_term::Term;
 
@@ -89,7 +89,7 @@ async fn nothing_is_acknowledged_while_the_log_is_not_in_its_place() {
                 assert_eq!(space.feed().applied(), seq, "it was written");
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            assert!(space.why_disk_is_low().unwrap().contains("removed or replaced"));
+            assert!(space.proposer().why_disk_is_low().unwrap().contains("removed or replaced"));
             std::fs::rename(&aside, &log).unwrap();
         };
         let command = transaction(id, seq, vec![event(1)]);

@@ -49,7 +49,7 @@ impl Prepared {
             let quoted = |term: &Term| {
                 let mut text = String::new();
                 let options = WriteOptions {
-                    short_rationals: space.wants_spellings(),
+                    short_rationals: space.levels().wants_spellings(),
                     ..WriteOptions::CANONICAL
                 };
                 write(term, &mut text, options);

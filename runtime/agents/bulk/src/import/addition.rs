@@ -253,7 +253,7 @@ impl Import<'_> {
             };
             let len = self.admit().await?;
             let draft = self.draft(len, replaced, reads).await?;
-            if !self.is_contended && space.may_have_to_wait(None, &draft) {
+            if !self.is_contended && space.reservations().may_have_to_wait(None, &draft) {
                 space.give_way(draft.clone()).await;
             }
             match batches::commit(space, draft).await? {
@@ -288,7 +288,7 @@ impl Import<'_> {
             .filter(|row| !row.is_present)
             .map(|row| Op::Assert { end: End::Last, fact: row.fact.clone() })
             .collect();
-        if !self.space.keeps_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
+        if !self.space.levels().keeps_spellings() && rows.iter().any(|row| is_spelled(&row.fact)) {
             spellings::normalize(&mut ops);
             self.has_lost_spellings = true;
         }

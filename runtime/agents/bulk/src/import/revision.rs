@@ -106,7 +106,7 @@ async fn key_of(
     let arguments = arguments.ok_or_else(wrong)?;
     let look = space.read_state(move |state| schema::columns_of(state.kb(), &of));
     let record = look.await.ok_or_else(stopping)?;
-    Ok(Some(Key { arguments, record, keeps_spellings: space.keeps_spellings() }))
+    Ok(Some(Key { arguments, record, keeps_spellings: space.levels().keeps_spellings() }))
 }
 
 type ByPredicate = BTreeMap<Indicator, Vec<Row>>;
@@ -114,7 +114,7 @@ type ByPredicate = BTreeMap<Indicator, Vec<Row>>;
 /// Returns all rows as the space would store them, and whether one has lost its spelling by that.
 async fn receive(space: &Space, rows: &mut Rows) -> Result<(ByPredicate, bool), ErrorBody> {
     let (mut all, mut bytes, mut has_lost) = (ByPredicate::new(), 0, false);
-    let keeps_spellings = space.keeps_spellings();
+    let keeps_spellings = space.levels().keeps_spellings();
     while let next @ [_, ..] = rows.peek(MAX_BYTES).await? {
         for mut row in next.iter().cloned() {
             if !keeps_spellings && spelling::is_spelled(&row.fact) {
@@ -181,7 +181,7 @@ impl Revision<'_> {
             return Ok(difference);
         }
         // The watches and rebuilds of an older member would miss the exchange.
-        if !space.has_level(Level::THIRD).await {
+        if !space.levels().has_level(Level::THIRD).await {
             let why = "replacements and updates of this size need feature level 3: upgrade all members of the space, see `synod space members`";
             return Err(error(Code::Refused, why));
         }

@@ -66,7 +66,7 @@ pub(super) async fn warnings(
         };
         warnings.push(format!("no program of the space declares {of} as replicated yet{meant}"));
     }
-    if has_lost_spellings && (space.wants_spellings() || !warnings.is_empty()) {
+    if has_lost_spellings && (space.levels().wants_spellings() || !warnings.is_empty()) {
         let text = "terms such as [a,b] and \"\" are stored in normal form, as \"ab\" and []: only a space with an \
                     agent on SWI-Prolog and feature level 2 keeps them apart";
         warnings.push(text.to_owned());

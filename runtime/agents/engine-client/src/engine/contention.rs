@@ -92,8 +92,10 @@ impl Contention {
     /// Whether a draft writes what others have reserved before.
     pub async fn has_to_wait(&self, draft: &Draft) -> bool {
         let (space, own) = (&self.space, self.reservation());
-        space.may_have_to_wait(own, draft)
-            && space.has_to_wait(own, &space.writes_of(Arc::new(draft.clone())).await)
+        space.reservations().may_have_to_wait(own, draft)
+            && space
+                .reservations()
+                .has_to_wait(own, &space.writes_of(Arc::new(draft.clone())).await)
     }
 
     /// Waits until a draft may be proposed. Returns what the engine is told instead, if it is out of date by then.
@@ -131,7 +133,8 @@ impl Contention {
     async fn wait_for_turn(&mut self, draft: &Arc<Draft>) -> bool {
         let Attempts { reserved, wanted, runs, duration, has_called } = &mut self.attempts;
         if reserved.is_none() || *runs >= MAX_RESERVED_RUNS {
-            (*reserved, *wanted, *runs) = (self.space.reservation(), Wanted::default(), 0);
+            (*reserved, *wanted, *runs) =
+                (self.space.reservations().reservation(), Wanted::default(), 0);
         }
         let Some(reserved) = reserved else { return false };
         wanted.reads.extend(&draft.reads);
@@ -142,7 +145,7 @@ impl Contention {
         }
         // Of too many writes, those matter that others read.
         if wanted.writes.len() > MAX_RESERVED_KEYS {
-            let contended = self.space.reserved_reads();
+            let contended = self.space.reservations().reserved_reads();
             let (first, rest): (Vec<u64>, Vec<u64>) = wanted
                 .writes
                 .iter()

@@ -132,7 +132,7 @@ impl Engine {
         start: Start,
     ) -> io::Result<Self> {
         let subject_changes = start.subjects.as_ref().map_or(0, |subjects| subjects.changes);
-        let damaged_tables = space.damaged_tables();
+        let damaged_tables = space.scrubber().damaged_tables();
         let (stderr, theirs) = io::pipe()?;
         let template = Arc::clone(template);
         let spawn = move || (template.spawn_for(&start, theirs.into()), start);
@@ -437,10 +437,10 @@ impl Engine {
             return EngineError::Dead(death);
         }
         let space = self.space.clone();
-        let verify = || tokio::spawn(async move { space.verify_tables().await });
+        let verify = || tokio::spawn(async move { space.scrubber().verify_tables().await });
         drop(self.verifying.get_or_insert_with(verify).await);
         self.verifying = None;
-        if death == Death::Damaged || self.space.damaged_tables() > self.damaged_tables {
+        if death == Death::Damaged || self.space.scrubber().damaged_tables() > self.damaged_tables {
             return EngineError::Damaged;
         }
         EngineError::Dead(death)

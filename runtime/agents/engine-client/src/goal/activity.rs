@@ -10,7 +10,7 @@ use synod_term::Term;
 /// Returns the result of an attempt, or the next attempt.
 pub fn ops_after(activity: &Activity, outcome: Result<Term, Failed>, space: &Space) -> Vec<Op> {
     let outcome = match outcome {
-        outcome if space.keeps_spellings() => outcome,
+        outcome if space.levels().keeps_spellings() => outcome,
         Ok(value) => Ok(value.normalized()),
         Err(failed) => Err(Failed { why: failed.why.normalized(), ..failed }),
     };

@@ -107,7 +107,7 @@ pub(crate) async fn keep(
             Committed::At(_) => return Ok(Term::atom("true")),
             Committed::Refused(why) => return Err(resource_error_term(&why.message)),
             Committed::NotProposed(NotProposed::Unavailable(Unavailable::Level(why)))
-                if space.level_remark().is_some() =>
+                if space.levels().level_remark().is_some() =>
             {
                 return Err(resource_error_term(&why));
             }

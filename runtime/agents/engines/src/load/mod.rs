@@ -313,7 +313,7 @@ async fn start_at_present(
     space: &Space,
     role: Role,
 ) -> Result<(Start, synod_space::Base), LoadError> {
-    let base = space.base().await.map_err(LoadError::NoBase)?;
+    let base = space.bases().newest().await.map_err(LoadError::NoBase)?;
     Ok((
         first_frame(definition, role, context, space, base.path.as_deref(), space.feed().applied()),
         base,

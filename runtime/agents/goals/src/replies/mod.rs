@@ -68,7 +68,7 @@ impl Replies {
         let deadline =
             Instant::now() + Duration::from_millis(wait.timeout_ms.unwrap_or(DEFAULT_WAIT_MS));
         let mut awaited = Awaited::new(index, event, wait.agent);
-        awaited.is_spelled = space.wants_spellings();
+        awaited.is_spelled = space.levels().wants_spellings();
         loop {
             let behind = match self.followers.wait(space, awaited, deadline).await {
                 Some(Woken::Decided(reply)) => return reply,

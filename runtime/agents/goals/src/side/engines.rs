@@ -18,8 +18,8 @@ pub(super) fn conditions(context: &Context, agent: &AgentHandle) -> Conditions {
     Conditions {
         is_toplevel: options.toplevel,
         acts_itself: !options.sandbox || options.allow_net || !options.allow_write.is_empty(),
-        slow_commit: agent.space.slow_commit(),
-        is_contended: agent.space.is_contended(),
+        slow_commit: agent.space.proposer().slow_commit(),
+        is_contended: agent.space.reservations().is_contended(),
     }
 }
 
@@ -64,10 +64,11 @@ pub(super) async fn start_in_past(
     let mut attempts = 0;
     loop {
         attempts += 1;
-        let (may_retry, damaged) = (attempts < MAX_ATTEMPTS, agent.space.damaged_tables());
+        let (may_retry, damaged) =
+            (attempts < MAX_ATTEMPTS, agent.space.scrubber().damaged_tables());
         let base = agent.space.write_state_at(index).await.map_err(|e| e.body())?;
         match load_past(context, agent, &base, index).await {
-            Err(_) if may_retry && agent.space.damaged_tables() > damaged => {}
+            Err(_) if may_retry && agent.space.scrubber().damaged_tables() > damaged => {}
             loaded => return loaded.map_err(|e| e.body()),
         }
     }

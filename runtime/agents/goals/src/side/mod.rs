@@ -38,7 +38,7 @@ pub fn solve(
     goal: Goal,
 ) -> Result<mpsc::Receiver<SideEvent>, ErrorBody> {
     agent.space.check_reads(Reading::Own).map_err(|why| why.body())?;
-    agent.space.check_confirmed().map_err(|why| why.body())?;
+    agent.space.voters().check_confirmed().map_err(|why| why.body())?;
     let (events, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
     tokio::spawn(attend(agent.clone(), Arc::clone(context), goal, events));
     Ok(receiver)

@@ -136,8 +136,10 @@ impl Runner {
                 return Ok(Response::Turn(draft));
             }
             Step::Glance(draft) => {
-                let is_reserved = space.may_have_to_wait(None, &draft)
-                    && space.has_to_wait(None, &space.writes_of(Arc::new(draft.clone())).await);
+                let is_reserved = space.reservations().may_have_to_wait(None, &draft)
+                    && space
+                        .reservations()
+                        .has_to_wait(None, &space.writes_of(Arc::new(draft.clone())).await);
                 return Ok(if is_reserved { Response::Reserved } else { Response::Turn(draft) });
             }
             Step::Commit(Proposal { draft, goals, answers }) => {

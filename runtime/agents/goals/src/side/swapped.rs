@@ -57,9 +57,10 @@ pub(super) fn refusal(agent: &AgentHandle) -> Verdict {
 /// Waits for a swap that came before the reservation `own`, and makes a draft conflict with the exchange.
 pub(super) async fn give_way(agent: &AgentHandle, own: Option<u64>, draft: &mut Draft) {
     let key = || rebuilt::swap_key(&agent.definition.name);
-    if agent.space.is_contended() {
+    if agent.space.reservations().is_contended() {
         agent
             .space
+            .reservations()
             .give_way_for(own, &Wanted { writes: [key()].into(), ..Wanted::default() })
             .await;
     }

@@ -56,6 +56,6 @@ pub(super) async fn release_rebuild(here: &str, space: &Space, name: &str) {
         && node == here
     {
         // If it stays held, the other node says to drop it here.
-        drop(space.release_agent(format!("{name}{REBUILD_SUFFIX}"), epoch).await);
+        drop(space.proposer().release_agent(format!("{name}{REBUILD_SUFFIX}"), epoch).await);
     }
 }

@@ -71,7 +71,7 @@ pub(super) async fn release_orphans(context: &Context, space: &Space) {
         });
         if !is_tended && space.leader().leader.is_some() {
             let space = space.clone();
-            tokio::spawn(async move { space.release_agent(name, epoch).await });
+            tokio::spawn(async move { space.proposer().release_agent(name, epoch).await });
         }
     }
 }

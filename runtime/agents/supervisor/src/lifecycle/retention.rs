@@ -17,7 +17,7 @@ use synod_space::Space;
 /// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
 /// start with the node.
 pub async fn hold_retention(agents: &Agents, space: &Space) {
-    if space.retention() == Retention::Everything {
+    if space.retention().in_force() == Retention::Everything {
         return;
     }
     let look = space.read_state(|state| {
@@ -30,7 +30,7 @@ pub async fn hold_retention(agents: &Agents, space: &Space) {
         is_of_this_node(&agents.context, space, whole_name(name))
             && (name.ends_with(REBUILD_SUFFIX) || has_event_from(space, *cursor))
     });
-    space.keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
+    space.retention().keep_from(waiting.map(|(_, cursor)| cursor.index).fold(index + 1, u64::min));
 }
 
 /// `name` is the one in the space, which for an instance of `agent(each)` ends with its node.
@@ -72,7 +72,7 @@ pub async fn agents_behind(space: &Space) -> Vec<AgentBehind> {
 
 /// Warns of the agents with facts that run on no node, and whose next command this node no longer has.
 pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
-    if space.has_changes_from(1) {
+    if space.retention().has_changes_from(1) {
         return Vec::new();
     }
     let look = space.read_state(|state| {
@@ -85,7 +85,7 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
             .collect::<Vec<_>>()
     });
     let idle = look.await.unwrap_or_default().into_iter();
-    let overtaken = idle.filter(|(_, next)| !space.has_changes_from(*next));
+    let overtaken = idle.filter(|(_, next)| !space.retention().has_changes_from(*next));
     let warning = |(name, next): (String, u64)| {
         format!(
             "{name} is not running, and retention has deleted commands on this node that the \

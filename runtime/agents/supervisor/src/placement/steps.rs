@@ -78,7 +78,11 @@ pub(super) async fn write(
             });
             // If its owner has started it meanwhile, it is claimed again.
             if let Some(epoch) = look.await.flatten() {
-                space.release_agent(name.to_owned(), epoch).await.ok_or_else(stopping)?;
+                space
+                    .proposer()
+                    .release_agent(name.to_owned(), epoch)
+                    .await
+                    .ok_or_else(stopping)?;
             }
             Ok(())
         }

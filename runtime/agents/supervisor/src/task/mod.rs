@@ -187,7 +187,7 @@ impl Task {
                 let seal =
                     subjects.map(|of| -> Seal { Box::new(move |it| of.seal_text(it, &about)) });
                 self.handle.log.set_seal(seal);
-                space.wait_for_indexes().await;
+                space.bases().wait_for_indexes().await;
                 let (changes, watched) =
                     (engine.changes()?, engine.watched(whole_name(&self.name)));
                 let (is_fixed, locates) = (false, true);

@@ -108,14 +108,18 @@ async fn place(context: Arc<Context>, agent: AgentHandle, program: Program) {
                 definition.name
             )),
             () if lacks.is_some() => lacks,
-            () if space.why_disk_is_low().is_some() => Some("its disk is full".to_owned()),
+            () if space.proposer().why_disk_is_low().is_some() => {
+                Some("its disk is full".to_owned())
+            }
             () if space.subjects().lacks_keys() => Some("it lacks the keys of subjects".to_owned()),
             () => space.check_requests().err().map(|why| why.to_string()),
         };
         if obstacle.is_none() {
             let (now, begun) = (Time::ZERO + origin.elapsed(), partitions.known().main.0);
             let own = (node, &here.into_keys().collect(), begun);
-            for n in placement.wanted(now, &seats, own, |index| space.has_changes_from(index)) {
+            for n in placement
+                .wanted(now, &seats, own, |index| space.retention().has_changes_from(index))
+            {
                 let (requests, receiver) = mpsc::channel(MAX_REQUESTS);
                 let handle = agent.of_partition(n, requests.clone());
                 if partitions.add(n, &Partition { status: Arc::clone(&handle.status), requests }) {

@@ -75,7 +75,9 @@ impl Task {
             Question::Claim(it) => {
                 let claimed = self.claim(agent, it).await;
                 Answer::Claim(
-                    claimed.map_err(|why| (why, self.handle.space.why_disk_is_low().is_some())),
+                    claimed.map_err(|why| {
+                        (why, self.handle.space.proposer().why_disk_is_low().is_some())
+                    }),
                 )
             }
         }
@@ -163,7 +165,7 @@ impl Task {
                 Verdict::Again(text)
             }
             // No member holds the level back, so it is about to rise.
-            N::Unavailable(U::Level(_)) if self.handle.space.level_remark().is_none() => {
+            N::Unavailable(U::Level(_)) if self.handle.space.levels().level_remark().is_none() => {
                 Verdict::Again(text)
             }
             N::Unavailable(U::DiskFull(_)) => Verdict::DiskFull(text),
@@ -181,7 +183,10 @@ impl Task {
             return;
         }
         // Without a quorum, the leader releases the agent when it notices that this node is gone.
-        drop(timeout(SHUTDOWN_TIMEOUT, space.release_agent(self.name.clone(), epoch)).await);
+        drop(
+            timeout(SHUTDOWN_TIMEOUT, space.proposer().release_agent(self.name.clone(), epoch))
+                .await,
+        );
     }
 }
 
@@ -194,7 +199,8 @@ pub(super) async fn standing(
 ) -> Standing {
     let (agent, node, here) = (agent.to_owned(), node.to_owned(), space.clone());
     let look = space.read_state(move |state| {
-        let mut standing = Standing::of(state, &agent, |index| here.has_changes_from(index));
+        let mut standing =
+            Standing::of(state, &agent, |index| here.retention().has_changes_from(index));
         standing.is_wanted =
             Seen::of(state, &agent).deployment.pending().is_some_and(|it| it.hash == hex(&program));
         standing.is_rebuilt = is_outdated(state, &agent, &node, program);
@@ -312,7 +318,7 @@ async fn claim_migrated(
     };
     // Another node may have migrated the facts just before the claim.
     if let Err(why) = check_claimed_shapes(handle, loaded).await {
-        drop(timeout(SHUTDOWN_TIMEOUT, handle.space.release_agent(agent, epoch)).await);
+        drop(timeout(SHUTDOWN_TIMEOUT, handle.space.proposer().release_agent(agent, epoch)).await);
         return Err(why);
     }
     Ok((epoch, cursor))

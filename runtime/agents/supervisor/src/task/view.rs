@@ -33,7 +33,7 @@ impl View for Task {
     }
 
     fn keeps_spellings(&self) -> bool {
-        self.handle.space.keeps_spellings()
+        self.handle.space.levels().keeps_spellings()
     }
 
     fn uses_agenda(&self) -> bool {
@@ -45,7 +45,11 @@ impl View for Task {
     }
 
     fn members_changed_in_cut_log(&self) -> Option<u64> {
-        self.handle.space.is_log_cut().then(|| self.handle.space.membership().changed_at())
+        self.handle
+            .space
+            .retention()
+            .is_log_cut()
+            .then(|| self.handle.space.membership().changed_at())
     }
 
     fn is_stopping(&self) -> bool {
@@ -72,7 +76,7 @@ impl View for Task {
     }
 
     fn slow_commit(&self) -> Option<std::time::Duration> {
-        self.handle.space.slow_commit()
+        self.handle.space.proposer().slow_commit()
     }
 
     fn is_far_back(&self, index: u64) -> bool {

@@ -170,7 +170,7 @@ impl Exchange {
             }
         };
         let space = &self.space;
-        if self.giving_way.take().is_none() && space.may_have_to_wait(None, &draft) {
+        if self.giving_way.take().is_none() && space.reservations().may_have_to_wait(None, &draft) {
             let space = space.clone();
             self.giving_way = Some(Box::pin(async move { space.give_way(draft).await }));
             self.waiting = Some(proposal);

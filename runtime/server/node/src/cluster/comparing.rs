@@ -161,17 +161,17 @@ impl Cluster {
                 let (sightings, apart) = {
                     let mut roll = self.roll.lock();
                     let sightings = roll.compare(&space, net);
-                    space.set_listed(roll.listed());
+                    space.voters().set_listed(roll.listed());
                     let apart = roll.apart(&sightings);
                     (sightings, apart)
                 };
                 self.confirmation.judge(&space, &sightings, apart).await;
                 // A space that is joined anew after damage has lost its settings.
                 let voters = synod_core::group::VoterTarget { count: voters, is_odd: false };
-                if space.target_voters() != voters && Instant::now() >= next_setting {
+                if space.voters().target() != voters && Instant::now() >= next_setting {
                     next_setting = Instant::now() + UPKEEP_INTERVAL;
                     if let Ok(Err(e)) =
-                        spawn_blocking(move || space.set_target_voters(voters)).await
+                        spawn_blocking(move || space.voters().set_target(voters)).await
                     {
                         tracing::warn!("the number of voters of {name} was not stored: {e}");
                     }

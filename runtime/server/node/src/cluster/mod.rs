@@ -91,7 +91,7 @@ impl Cluster {
         let (count, votes) =
             (voters.clone().count(), voters.clone().any(|it| it.node == spaces.folder.name));
         // The space itself gives the reason, and says what to do.
-        if space.check_confirmed().is_err() {
+        if space.voters().check_confirmed().is_err() {
             return Some(format!("this replica does not serve the space {name}"));
         }
         (count < *wanted && !votes)

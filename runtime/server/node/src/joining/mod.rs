@@ -110,7 +110,7 @@ impl Memberships {
             self.spaces.folder.become_member(name, &member)?;
             let space = self.open_as_member(name, id, folder, &member, &net).await?;
             propose_founder(space.clone(), member, net).await;
-            space.wait_for_level().await;
+            space.levels().wait_for_level().await;
             self.members_of(name).await
         })
     }

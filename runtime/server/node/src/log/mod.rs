@@ -216,7 +216,7 @@ pub async fn place(space: &Space, at: At) -> Result<LogPlace, ErrorBody> {
 
 /// Sets the time of a space's log to the present, and returns the place of that command.
 pub async fn correct_time(space: &Space) -> Result<LogPlace, ErrorBody> {
-    let index = committed(space.correct_time().await)?;
+    let index = committed(space.proposer().correct_time().await)?;
     place(space, At::Index(index)).await
 }
 

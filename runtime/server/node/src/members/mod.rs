@@ -96,7 +96,7 @@ impl Roster<'_> {
             observers: observers(&spaces.folder.name, space, net, index),
             remarks: remarks
                 .chain(two_histories(spaces, space.name()))
-                .chain(space.level_remark())
+                .chain(space.levels().level_remark())
                 .collect(),
         })
     }

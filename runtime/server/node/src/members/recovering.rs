@@ -62,7 +62,8 @@ pub fn recover<'a>(
         if let Some(confirmation) = confirmation {
             confirmation.check_recovery()?;
             // A restored space leads itself, and lacks only the word of a person.
-            if space.check_confirmed().is_err() && has_leader(space, Duration::ZERO).await {
+            if space.voters().check_confirmed().is_err() && has_leader(space, Duration::ZERO).await
+            {
                 confirmation.recover(space).await?;
                 return roster.list().await;
             }

@@ -38,7 +38,7 @@ pub fn set_voters<'a>(
         }
         let setting = space.clone();
         let set = spawn_blocking(move || {
-            setting.set_target_voters(VoterTarget { count: voters, is_odd: odd })
+            setting.voters().set_target(VoterTarget { count: voters, is_odd: odd })
         })
         .await;
         set.map_err(|e| error(Code::Disk, e.to_string()))?

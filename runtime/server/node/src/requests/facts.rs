@@ -137,7 +137,7 @@ impl FactReaders {
             }
         };
         let stale_ms = local.and_then(|read| read.stale_ms());
-        Ok((found, Context { stale_ms, is_spelled: space.wants_spellings(), columns }))
+        Ok((found, Context { stale_ms, is_spelled: space.levels().wants_spellings(), columns }))
     }
 }
 

@@ -69,7 +69,7 @@ pub async fn broadcast(
         ));
     }
     let mut ops = vec![Op::Emit { event: term }];
-    if !space.keeps_spellings() {
+    if !space.levels().keeps_spellings() {
         spellings::normalize(&mut ops);
     }
     if is_awaited {
@@ -202,7 +202,7 @@ pub fn propose(
     Draft { version, reads, mut ops }: Draft,
     reply: &mpsc::UnboundedSender<(u64, Option<Ended>)>,
 ) -> Result<(), NotProposed> {
-    if !space.keeps_spellings() {
+    if !space.levels().keeps_spellings() {
         spellings::normalize(&mut ops);
     }
     let origin = Origin::Session { id: session, seq, acked };

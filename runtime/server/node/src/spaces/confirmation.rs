@@ -57,9 +57,9 @@ impl Confirmation {
         let proof = proof.unwrap_or_default();
         let mut known = self.known.lock();
         *known = Known { space: space.id(), proof, ..Known::default() };
-        space.set_listed(Listed::default());
+        space.voters().set_listed(Listed::default());
         let why = "this replica is comparing its space with that of the others: try again";
-        space.set_unconfirmed((!proof.serves()).then(|| why.to_owned()));
+        space.voters().set_unconfirmed((!proof.serves()).then(|| why.to_owned()));
     }
 
     /// Opens or closes the space to requests. `apart` names the replicas that have another one.
@@ -80,7 +80,7 @@ impl Confirmation {
             if let Some(why) = why.as_ref().filter(|_| is_news) {
                 tracing::error!("the space {} is not served: {why}", space.name());
             }
-            space.set_unconfirmed(why);
+            space.voters().set_unconfirmed(why);
             (before, proof)
         };
         if proof != before
@@ -104,7 +104,7 @@ impl Confirmation {
         {
             let mut known = self.known.lock();
             known.proof = Proof::Recovered;
-            space.set_unconfirmed(None);
+            space.voters().set_unconfirmed(None);
         }
         self.save().await.map_err(|e| {
             let file = self.file.display();

@@ -6,7 +6,6 @@ use std::time::Instant;
 use synod_core::disk_forecast::{Forecast, Growth, Sample};
 use synod_core::log::disk::Disk;
 use synod_core::time::Time;
-use synod_space::Space;
 use synod_store::FsDisk;
 
 /// The samples since the node started.
@@ -25,7 +24,7 @@ impl Spaces {
     /// Called at regular intervals.
     pub(crate) fn sample_disk(&self) {
         let Ok(free) = FsDisk::new(self.folder.root()).free_space() else { return };
-        let logs = self.all().values().map(Space::log_bytes).sum();
+        let logs = self.all().values().map(|it| it.retention().log_bytes()).sum();
         let at = Time::ZERO + self.disk.origin.elapsed();
         self.disk.growth.lock().add(Sample { at, free, logs });
     }

@@ -69,7 +69,7 @@ pub(crate) fn loss_warnings(spaces: &Spaces) -> Vec<String> {
         )
     });
     let elsewhere = spaces.all().into_iter().filter_map(|(name, space)| {
-        let nodes = Some(space.others_with_lost_writes().join(", ")).filter(|it| !it.is_empty())?;
+        let nodes = Some(space.voters().others_with_lost_writes().join(", ")).filter(|it| !it.is_empty())?;
         Some(format!(
             "{DATA_LOSS}{name} has lost committed writes, as when a voter was started from an old copy. They are \
              kept on {nodes}: `synod status` there says how to read them, and how to end this warning"
@@ -81,5 +81,5 @@ pub(crate) fn loss_warnings(spaces: &Spaces) -> Vec<String> {
 /// Has the other members of a space warn for as long as this node keeps writes that it has lost.
 pub(crate) fn report_lost_writes(spaces: &Spaces, space: &Space) {
     let is_its = |folder: &PathBuf| genesis_id(folder).is_ok_and(|id| id == space.id());
-    space.set_lost_writes(spaces.folder.with_lost_writes().iter().any(is_its));
+    space.voters().set_lost_writes(spaces.folder.with_lost_writes().iter().any(is_its));
 }

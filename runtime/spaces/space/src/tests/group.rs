@@ -147,7 +147,7 @@ impl Cluster {
         let (peer, node) = (peer("a"), "a".to_owned());
         let admit = Admit { peer, node, nonce: [0; 16], ticket: None, after: 0 };
         committed(first.commit(&Command::Admit(admit)).await);
-        first.wait_for_level().await;
+        first.levels().wait_for_level().await;
         let issue = IssueTicket { hash: TICKET, until: u64::MAX, uses: 99, is_restricted: false };
         committed(first.commit(&Command::IssueTicket(issue)).await);
         first
@@ -301,7 +301,7 @@ async fn who_waits_for_a_full_or_hung_disk_says_that_its_state_may_be_stale() {
     let (cluster, [_a, _b, c]) = Cluster::three().await;
     // Apart from the members' threads, whose own writes would end the wait.
     let disk = c.inner.shared.disk().clone();
-    let shared = Shared::new(disk, 0, (*c.membership()).clone(), (FOUNDER, 0));
+    let shared = Shared::new(disk, 0, (*c.membership()).clone(), (FOUNDER, 0), false);
     ["a", "b", "c"].into_iter().for_each(|name| cluster.stop(name));
     for (role, leader) in [("leader", FOUNDER), ("follower", FOUNDER + 1)] {
         shared.set_leader(Leader { role, term: 1, leader: Some(leader) });
@@ -515,16 +515,16 @@ async fn snapshot(space: &Space) {
 
 /// The number of entries in a node's log.
 async fn entries(space: &Space) -> usize {
-    let log = space.reader().await.unwrap();
+    let log = space.log_server().reader().await.unwrap();
     log.entries(log.first_index(), u64::MAX).unwrap().count()
 }
 
 /// Writes, and takes snapshots, until the beginning of the logs is removed.
 async fn forget_the_past(spaces: &[&Space]) {
     for space in spaces {
-        space.keep_from(u64::MAX);
+        space.retention().keep_from(u64::MAX);
         let retained = (*space).clone();
-        let retain = move || retained.retain(Some(Retention::Bytes(0)));
+        let retain = move || retained.retention().set_own(Some(Retention::Bytes(0)));
         tokio::task::spawn_blocking(retain).await.unwrap().unwrap();
     }
     for nonce in 100..104 {
@@ -537,7 +537,7 @@ async fn forget_the_past(spaces: &[&Space]) {
     }
     for space in spaces {
         let end = Instant::now() + TIMEOUT;
-        while space.reader().await.unwrap().first_index() <= 1 {
+        while space.log_server().reader().await.unwrap().first_index() <= 1 {
             assert!(Instant::now() < end, "nothing is cut off the log");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

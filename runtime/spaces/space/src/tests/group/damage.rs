@@ -49,7 +49,7 @@ async fn a_damaged_snapshot_is_replaced_in_time_for_the_next_start() {
     assert_eq!(info.damaged_snapshots, 1);
     assert!(info.near.iter().any(|warning| warning.contains("check this disk")), "{info:?}");
     // The limit of this test is not one that a start accepts.
-    a.retain(Some(Retention::Everything)).unwrap();
+    a.retention().set_own(Some(Retention::Everything)).unwrap();
     cluster.stop("a");
     let a = cluster.start("a", FOUNDER, &[]);
     assert_eq!(a.read_state(|state| state.kb().len()).await, facts);
@@ -61,8 +61,8 @@ async fn engines_and_observers_get_an_intact_snapshot() {
     let a = cluster.found().await;
     snapshot(&a).await;
     damage(&a);
-    assert!(a.base_snapshot().await.unwrap().is_some() && is_intact(&a));
+    assert!(a.bases().base_snapshot().await.unwrap().is_some() && is_intact(&a));
     std::fs::remove_file(&a.inner.snapshots.newest().unwrap().path).unwrap();
-    assert!(a.newest_snapshot().await.is_some() && is_intact(&a));
+    assert!(a.log_server().newest_snapshot().await.is_some() && is_intact(&a));
     assert_eq!(a.info().await.unwrap().damaged_snapshots, 2);
 }

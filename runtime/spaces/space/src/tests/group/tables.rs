@@ -51,19 +51,19 @@ async fn damage_reaches_neither_a_command_nor_a_snapshot_nor_a_reader() {
     fill(&a).await;
     damage(&a).await;
     retract(&a, 1, 0).await;
-    assert_eq!((count(&a).await, a.damaged_tables()), (Some(12), 1));
+    assert_eq!((count(&a).await, a.scrubber().damaged_tables()), (Some(12), 1));
 
     damage(&a).await;
     let is_right = |state: &State| {
         let mut facts = state.kb().predicates().flat_map(|(_, it)| it.facts_after(None));
         facts.all(|(_, fact)| !fact.bytes.contains(&b'y'))
     };
-    assert_eq!((a.read_state(is_right).await, a.damaged_tables()), (Some(true), 2));
+    assert_eq!((a.read_state(is_right).await, a.scrubber().damaged_tables()), (Some(true), 2));
 
     write(&a, 2, 1).await;
     damage(&a).await;
     snapshot(&a).await;
-    assert_eq!(a.damaged_tables(), 3);
+    assert_eq!(a.scrubber().damaged_tables(), 3);
     let newest = a.inner.snapshots.newest().unwrap();
     assert!(is_right(&a.inner.snapshots.load_received(&newest.path).unwrap().0));
 }
@@ -80,9 +80,11 @@ async fn a_member_whose_snapshots_are_gone_too_takes_the_state_of_another() {
     }
     damage(&b).await;
     retract(&a, 1, 0).await;
-    until("it to be rebuilt", || b.damaged_tables() == 1 && b.check_reads(Reading::Own).is_ok())
-        .await;
-    b.wait_for_rebuild().await;
+    until("it to be rebuilt", || {
+        b.scrubber().damaged_tables() == 1 && b.check_reads(Reading::Own).is_ok()
+    })
+    .await;
+    b.scrubber().wait_for_rebuild().await;
     agree(&[&a, &b, &c]).await;
     assert_eq!(count(&b).await, before);
 }
