@@ -32,6 +32,7 @@ mod member;
 mod observers;
 mod opened;
 mod origin;
+mod prepared;
 #[cfg(test)]
 mod tests;
 mod version;
@@ -40,13 +41,14 @@ use crate::process::is_ending;
 use crate::{files, json, rename};
 pub use access::{ACCESS, Access};
 pub use default_space::{DEFAULT_SPACE, stored_default};
-pub use last_index::{last_index_file, read_last_index};
-pub use left::{how_to_read, left_ids};
+pub use last_index::{LastIndexes, last_index_file, read_last_index};
+pub use left::{LeftSpaces, how_to_read, left_ids};
 pub use left_keys::Destroyed;
 pub use member::MemberFile;
 pub use observers::{ObserverFile, PlaceText};
-pub use opened::{is_in_space_names, opened_spaces};
+pub use opened::{OpenedSpaces, is_in_space_names, opened_spaces};
 pub use origin::{is_copied, mark_original};
+pub use prepared::PreparedSpaces;
 use rustix::fs::{FlockOperation, Mode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -205,6 +207,26 @@ impl Folder {
         &self.root
     }
 
+    /// The folders of spaces that were left or damaged.
+    pub fn left(&self) -> LeftSpaces {
+        LeftSpaces::of(&self.root)
+    }
+
+    /// The folders of spaces in preparation.
+    pub fn prepared(&self) -> PreparedSpaces {
+        PreparedSpaces::of(&self.root)
+    }
+
+    /// The names of the spaces that the node has opened and not left.
+    pub fn opened(&self) -> OpenedSpaces {
+        OpenedSpaces::of(&self.root)
+    }
+
+    /// The last index of each space that the command line has seen.
+    pub fn last_indexes(&self) -> LastIndexes {
+        LastIndexes::of(&self.root)
+    }
+
     /// Whether the space of this name once existed here: the agents and clients of `local` leave traces.
     fn has_traces(&self, name: &str) -> bool {
         let traces = |folder: &str| fs::read_dir(self.root.join(folder)).into_iter().flatten();
@@ -255,6 +277,13 @@ impl Folder {
         Ok(all)
     }
 
+    /// The names of the spaces that have committed writes that the other members have lost, and were not put aside yet.
+    pub fn with_other_history(&self) -> Vec<String> {
+        let entries = fs::read_dir(self.root.join("spaces")).into_iter().flatten().flatten();
+        let found = entries.filter(|entry| left::has_lost_writes(&entry.path()));
+        found.filter_map(|entry| entry.file_name().into_string().ok()).collect()
+    }
+
     /// Whether there is a space with this name.
     pub fn has_space(&self, name: &str) -> bool {
         self.root.join("spaces").join(name).exists()
@@ -265,74 +294,6 @@ impl Folder {
         let folder = self.root.join("spaces").join(name);
         make(&folder)?;
         write_json(&folder.join(MEMBER), member).map(drop)
-    }
-
-    /// Moves a space's folder away, and replaces it by one for a new membership, without log or state. After a crash,
-    /// there is either the old or the new folder. Returns the new path of the old one.
-    pub fn begin_anew(
-        &self,
-        name: &str,
-        id: [u8; 32],
-        member: &MemberFile,
-    ) -> Result<PathBuf, FolderError> {
-        self.replace(name, id, MEMBER, member)
-    }
-
-    /// Does the same for a space that this node observes.
-    pub fn replace_observed(
-        &self,
-        name: &str,
-        id: [u8; 32],
-        observer: &ObserverFile,
-    ) -> Result<PathBuf, FolderError> {
-        self.replace(name, id, observers::OBSERVER, observer)
-    }
-
-    fn replace(
-        &self,
-        name: &str,
-        id: [u8; 32],
-        file: &str,
-        part: &impl Serialize,
-    ) -> Result<PathBuf, FolderError> {
-        let folder = self.root.join("spaces").join(name);
-        let joining = self.root.join(JOINING);
-        let fresh = joining.join(name);
-        let made = self.prepare_space(&fresh, name, id, (file, part));
-        let aside = made.and_then(|()| sync(&joining)).and_then(|()| self.archive_space(name));
-        let aside = match aside {
-            Ok(aside) => aside,
-            Err(e) => {
-                // The old folder is still in its place.
-                drop(fs::remove_dir_all(&fresh));
-                return Err(e);
-            }
-        };
-        fs::rename(&fresh, &folder).map_err(|e| FolderError::Io(fresh, e))?;
-        sync(&self.root.join("spaces"))?;
-        Ok(aside)
-    }
-
-    /// Prepares a folder that is to replace that of a space.
-    fn prepare_space(
-        &self,
-        fresh: &Path,
-        name: &str,
-        id: [u8; 32],
-        (file, part): (&str, &impl Serialize),
-    ) -> Result<(), FolderError> {
-        if fresh.exists() {
-            fs::remove_dir_all(fresh).map_err(|e| FolderError::Io(fresh.to_path_buf(), e))?;
-        }
-        make(fresh)?;
-        write_imported(fresh, name, id)?;
-        write_json(&fresh.join(file), part)?;
-        for setting in files::SETTINGS {
-            if let Ok(bytes) = fs::read(self.root.join("spaces").join(name).join(setting)) {
-                write_new(&fresh.join(setting), &bytes)?;
-            }
-        }
-        Ok(())
     }
 
     /// Returns the folder and the id of a space that must be there.

@@ -157,7 +157,7 @@ impl Memberships {
             let member = member_file::of_joined(&joined, &nonce);
             let folder = self.spaces.folder.join_space(&name, ticket.space, &member)?;
             // The folder of an earlier membership may have been removed by hand.
-            self.spaces.folder.forget_last_index(&ticket.space);
+            self.spaces.folder.last_indexes().forget(&ticket.space);
             let space = self.open_as_member(&name, ticket.space, folder, &member, &net).await?;
             wait_until_member(&space, &member).await;
             resume_if_gone(&self.spaces, &self.agents, &space);
@@ -238,10 +238,10 @@ impl Memberships {
         let me = SoleMember { peer: net.me().to_bytes(), node: self.spaces.folder.name.clone() };
         let (folder, of) = (Arc::clone(&self.spaces.folder), name.to_owned());
         let prepared = spawn_blocking(move || {
-            let to = folder.begin_prepared(&of)?;
-            let prepared = prepare(&to, me).and_then(|()| Ok(folder.add_prepared(&of)?));
+            let to = folder.prepared().begin(&of)?;
+            let prepared = prepare(&to, me).and_then(|()| Ok(folder.prepared().add(&of)?));
             if prepared.is_err()
-                && let Err(e) = folder.discard_prepared(&of)
+                && let Err(e) = folder.prepared().discard(&of)
             {
                 tracing::warn!("cannot remove the partly prepared folder of the space {of}: {e}");
             }
@@ -271,7 +271,7 @@ impl Memberships {
                     let aside = match self.spaces.folder.has_space(name) {
                         true => self.spaces.folder.archive_space(name),
                         false => {
-                            self.spaces.folder.unmark_opened(name).map(|()| Default::default())
+                            self.spaces.folder.opened().unmark(name).map(|()| Default::default())
                         }
                     }?;
                     if name == LOCAL {

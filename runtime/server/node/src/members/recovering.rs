@@ -81,7 +81,7 @@ pub fn recover<'a>(
         }
         check_nobody_has_more(space, net).await?;
         space.recover(words).await.map_err(|why| error(Code::Refused, why))?;
-        spaces.folder.forget_last_index(&space.id());
+        spaces.folder.last_indexes().forget(&space.id());
         net.renew_tokens();
         let mut applied = space.feed().follow();
         let generation = space.generation();

@@ -20,7 +20,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// Destroys there the keys of all subjects that a space has forgotten so far.
 pub(crate) async fn destroy_left_keys(spaces: &Spaces, space: &Space) -> Result<(), ErrorBody> {
-    if !uses_keys(space) || spaces.folder.left_keys().is_empty() {
+    if !uses_keys(space) || spaces.folder.left().key_files().is_empty() {
         return Ok(());
     }
     let look = space.read_state(|state| (numbers(state, KEYS), numbers(state, FORGOTTEN)));
@@ -29,7 +29,7 @@ pub(crate) async fn destroy_left_keys(spaces: &Spaces, space: &Space) -> Result<
     let ids = ids.into_iter().map(KeyId).collect();
     let destroyed = Destroyed { space: space.id(), fingerprint, ids };
     let folder = Arc::clone(&spaces.folder);
-    let done = spawn_blocking(move || folder.destroy_left_keys(&destroyed)).await;
+    let done = spawn_blocking(move || folder.left().destroy_keys(&destroyed)).await;
     done.map_err(|_| stopping_error())?.map_err(|e| {
         let text = format!("the key of a forgotten subject is still on the disk: {e}");
         tracing::error!("{text}");
@@ -43,7 +43,7 @@ pub(crate) async fn follow(spaces: Weak<Spaces>) {
     while let Some(spaces) = spaces.upgrade() {
         let mut delay = INTERVAL;
         for space in spaces.all().values().filter(|space| uses_keys(space)) {
-            let files = spaces.folder.left_keys();
+            let files = spaces.folder.left().key_files();
             if files.is_empty() {
                 break;
             }

@@ -13,7 +13,7 @@ use synod_store::folder::{genesis_id, how_to_read, replace_file};
 /// Compares the spaces with what the command line has seen. Call it before anything is written to them.
 pub(crate) async fn note_lost_ends(spaces: &Spaces) {
     for (name, space) in spaces.all() {
-        let seen = spaces.folder.last_index(&space.id());
+        let seen = spaces.folder.last_indexes().get(&space.id());
         if !space.was_sole_voter() || seen <= space.feed().applied() {
             continue;
         }
@@ -25,7 +25,7 @@ pub(crate) async fn note_lost_ends(spaces: &Spaces) {
         let file = spaces.path_of(&name).join(LOST_END);
         let earlier = std::fs::read_to_string(&file).unwrap_or_default();
         match replace_file(&file, format!("{earlier}{what}\n").as_bytes()) {
-            Ok(()) => spaces.folder.forget_last_index(&space.id()),
+            Ok(()) => spaces.folder.last_indexes().forget(&space.id()),
             Err(e) => tracing::warn!("{}: {e}", file.display()),
         }
     }
@@ -45,7 +45,7 @@ pub(crate) fn lost_end(spaces: &Spaces, name: &str) -> Option<String> {
 
 /// The warnings about lost data.
 pub(crate) fn loss_warnings(spaces: &Spaces) -> Vec<String> {
-    let lost = spaces.folder.with_lost_writes().into_iter().map(|folder| {
+    let lost = spaces.folder.left().with_lost_writes().into_iter().map(|folder| {
         format!(
             "{DATA_LOSS}{} has committed writes that its space has lost, as when a voter was started \
              from an old copy. Read them with {}. Remove that folder to end this warning",
@@ -81,5 +81,5 @@ pub(crate) fn loss_warnings(spaces: &Spaces) -> Vec<String> {
 /// Has the other members of a space warn for as long as this node keeps writes that it has lost.
 pub(crate) fn report_lost_writes(spaces: &Spaces, space: &Space) {
     let is_its = |folder: &PathBuf| genesis_id(folder).is_ok_and(|id| id == space.id());
-    space.voters().set_lost_writes(spaces.folder.with_lost_writes().iter().any(is_its));
+    space.voters().set_lost_writes(spaces.folder.left().with_lost_writes().iter().any(is_its));
 }

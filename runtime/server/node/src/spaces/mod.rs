@@ -202,7 +202,7 @@ impl Spaces {
 
     /// Records that this node has a space, so that the loss of its folder is noticed.
     fn mark_opened(&self, name: &str) {
-        if let Err(e) = self.folder.mark_opened(name) {
+        if let Err(e) = self.folder.opened().mark(name) {
             tracing::warn!(
                 "cannot record that this node has the space {name}, so a loss of its folder may \
                  not be noticed: {e}"

@@ -1,11 +1,12 @@
-//! Joining spaces. The folder of a space is created atomically: one without the file that makes the node a member or an
-//! observer could neither be joined nor left.
+//! Joining and leaving spaces. The folder of a space is created atomically: one without the file that makes the node a
+//! member or an observer could neither be joined nor left.
 
 use super::observers::{OBSERVER, ObserverFile};
 use super::{
-    Folder, FolderError, JOINING, LOCAL, MEMBER, MemberFile, make, random, sync, write_json,
+    Folder, FolderError, JOINING, LOCAL, MEMBER, MemberFile, genesis_id, make, random, sync,
+    write_imported, write_json, write_new,
 };
-use crate::files::BEGUN;
+use crate::files::{BEGUN, SETTINGS};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
@@ -61,42 +62,93 @@ impl Folder {
         self.create_space(name, id, (OBSERVER, observer))
     }
 
+    /// Moves a space's folder to those that were left, and returns its new path.
+    pub fn archive_space(&self, name: &str) -> Result<PathBuf, FolderError> {
+        let (folder, left) = (self.root.join("spaces").join(name), self.left());
+        left.make()?;
+        if let Ok(id) = genesis_id(&folder) {
+            self.last_indexes().forget(&id);
+        }
+        let to = left.new_path(name)?;
+        self.opened().unmark(name)?;
+        left.move_in(folder, &to)?;
+        Ok(to)
+    }
+
+    /// Moves a space's folder away, and replaces it by one for a new membership, without log or state. After a crash,
+    /// there is either the old or the new folder. Returns the new path of the old one.
+    pub fn begin_anew(
+        &self,
+        name: &str,
+        id: [u8; 32],
+        member: &MemberFile,
+    ) -> Result<PathBuf, FolderError> {
+        self.replace(name, id, MEMBER, member)
+    }
+
+    /// Does the same for a space that this node observes.
+    pub fn replace_observed(
+        &self,
+        name: &str,
+        id: [u8; 32],
+        observer: &ObserverFile,
+    ) -> Result<PathBuf, FolderError> {
+        self.replace(name, id, OBSERVER, observer)
+    }
+
+    fn replace(
+        &self,
+        name: &str,
+        id: [u8; 32],
+        file: &str,
+        part: &impl Serialize,
+    ) -> Result<PathBuf, FolderError> {
+        let prepared = self.prepared();
+        let fresh = prepared.path(name);
+        let made = self.prepare_space(&fresh, name, id, (file, part));
+        let aside = made.and_then(|()| prepared.sync()).and_then(|()| self.archive_space(name));
+        let aside = match aside {
+            Ok(aside) => aside,
+            Err(e) => {
+                // The old folder is still in its place.
+                drop(fs::remove_dir_all(&fresh));
+                return Err(e);
+            }
+        };
+        prepared.move_into_place(name)?;
+        Ok(aside)
+    }
+
+    /// Prepares a folder that is to replace that of a space.
+    fn prepare_space(
+        &self,
+        fresh: &Path,
+        name: &str,
+        id: [u8; 32],
+        (file, part): (&str, &impl Serialize),
+    ) -> Result<(), FolderError> {
+        if fresh.exists() {
+            fs::remove_dir_all(fresh).map_err(|e| FolderError::Io(fresh.to_path_buf(), e))?;
+        }
+        make(fresh)?;
+        write_imported(fresh, name, id)?;
+        write_json(&fresh.join(file), part)?;
+        for setting in SETTINGS {
+            if let Ok(bytes) = fs::read(self.root.join("spaces").join(name).join(setting)) {
+                write_new(&fresh.join(setting), &bytes)?;
+            }
+        }
+        Ok(())
+    }
+
     fn create_space(
         &self,
         name: &str,
         id: [u8; 32],
         part: (&str, &impl Serialize),
     ) -> Result<PathBuf, FolderError> {
-        self.prepare_space(&self.root.join(JOINING).join(name), name, id, part)?;
-        self.add_prepared(name)
-    }
-
-    /// Returns an empty folder in which a space can be prepared. If the node is killed meanwhile, what is there is
-    /// removed, or becomes a space if it makes the node a member.
-    pub fn begin_prepared(&self, name: &str) -> Result<PathBuf, FolderError> {
-        let fresh = self.root.join(JOINING).join(name);
-        self.discard_prepared(name)?;
-        make(&fresh)?;
-        Ok(fresh)
-    }
-
-    /// Makes a prepared folder that of a space, and returns its path.
-    pub fn add_prepared(&self, name: &str) -> Result<PathBuf, FolderError> {
-        let (joining, spaces) = (self.root.join(JOINING), self.root.join("spaces"));
-        let (fresh, folder) = (joining.join(name), spaces.join(name));
-        sync(&joining)?;
-        fs::rename(&fresh, &folder).map_err(|e| FolderError::Io(fresh, e))?;
-        sync(&spaces)?;
-        Ok(folder)
-    }
-
-    /// Removes a prepared folder.
-    pub fn discard_prepared(&self, name: &str) -> Result<(), FolderError> {
-        let fresh = self.root.join(JOINING).join(name);
-        match fs::remove_dir_all(&fresh) {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => Err(FolderError::Io(fresh, e)),
-            _ => Ok(()),
-        }
+        self.prepare_space(&self.prepared().path(name), name, id, part)?;
+        self.prepared().add(name)
     }
 }
 
@@ -144,7 +196,6 @@ fn entries(folder: &Path) -> Result<Vec<PathBuf>, FolderError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::write_imported;
     use super::*;
 
     #[test]

@@ -1,8 +1,11 @@
 //! Folders of spaces that were left or damaged. They are kept for the user, within limits; those with writes
 //! that the space has lost are kept until the user removes them.
 
-use super::{Folder, FolderError, genesis_id, make, random, sync};
-use crate::files::SHORTENED;
+use super::left_keys::{Destroyed, destroy_in};
+use super::{FolderError, genesis_id, make, random, sync};
+use crate::files::{SHORTENED, SUBJECT_KEYS};
+use crate::json::paths_in;
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,43 +20,68 @@ pub(super) const MAX_LEFT: usize = 16;
 /// The maximum size of all folders, in bytes, unless a single one is larger.
 const MAX_LEFT_BYTES: u64 = 8 << 30;
 
-impl Folder {
-    /// Moves a space's folder there, and returns its new path.
-    pub fn archive_space(&self, name: &str) -> Result<PathBuf, FolderError> {
-        let folder = self.root.join("spaces").join(name);
-        let left = self.root.join(LEFT);
-        make(&left)?;
-        if let Ok(id) = genesis_id(&folder) {
-            self.forget_last_index(&id);
-        }
+/// Held while such a file is rewritten: of two at a time, one would bring back what the other has destroyed.
+static REWRITING: Mutex<()> = Mutex::new(());
+
+/// The folders that were put aside in a data folder.
+#[derive(Debug)]
+pub struct LeftSpaces {
+    folder: PathBuf,
+}
+
+impl LeftSpaces {
+    pub(super) fn of(root: &Path) -> Self {
+        Self { folder: root.join(LEFT) }
+    }
+
+    /// Creates the folder that contains them, if necessary.
+    pub(super) fn make(&self) -> Result<(), FolderError> {
+        make(&self.folder)
+    }
+
+    /// Returns an unused path for the folder of a space.
+    pub(super) fn new_path(&self, name: &str) -> Result<PathBuf, FolderError> {
         let suffix = format!("-{}", hex(&random()?));
         // The name of a file has at most 255 bytes, which that of a space may have by itself.
         let stem = &name[..name.floor_char_boundary(255 - suffix.len())];
-        let to = left.join(format!("{stem}{suffix}"));
-        self.unmark_opened(name)?;
-        fs::rename(&folder, &to).map_err(|e| FolderError::Io(folder, e))?;
-        sync(&left)?;
-        let removed = touch(&to).and_then(|()| remove_oldest(&left, &to, MAX_LEFT, MAX_LEFT_BYTES));
+        Ok(self.folder.join(format!("{stem}{suffix}")))
+    }
+
+    /// Moves a space's folder to such a path, and removes the oldest others if there are too many.
+    pub(super) fn move_in(&self, folder: PathBuf, to: &Path) -> Result<(), FolderError> {
+        let left = &self.folder;
+        fs::rename(&folder, to).map_err(|e| FolderError::Io(folder, e))?;
+        sync(left)?;
+        let removed = touch(to).and_then(|()| remove_oldest(left, to, MAX_LEFT, MAX_LEFT_BYTES));
         if let Err(e) = removed {
             tracing::warn!("old folders in {} were not removed: {e}", left.display());
         }
-        Ok(to)
+        Ok(())
+    }
+
+    /// The files with keys in folders that were put aside, with those that a crash has left half written.
+    pub fn key_files(&self) -> Vec<PathBuf> {
+        let files = paths_in(&self.folder).map(|folder| folder.join(SUBJECT_KEYS));
+        files.flat_map(|file| [file.with_extension("new"), file]).filter(|it| it.exists()).collect()
+    }
+
+    /// Destroys keys in these files. An error in one does not spare the others. Blocks.
+    pub fn destroy_keys(&self, destroyed: &Destroyed) -> Result<(), FolderError> {
+        let _alone = REWRITING.lock();
+        let mut result = Ok(());
+        for file in self.key_files() {
+            result = result.and(destroy_in(&file, destroyed).map_err(|e| FolderError::Io(file, e)));
+        }
+        result
     }
 
     /// The folders there with committed writes that their spaces have lost.
     pub fn with_lost_writes(&self) -> Vec<PathBuf> {
-        let entries = fs::read_dir(self.root.join(LEFT)).into_iter().flatten().flatten();
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let mut found: Vec<_> =
             entries.map(|entry| entry.path()).filter(|path| has_lost_writes(path)).collect();
         found.sort();
         found
-    }
-
-    /// The names of the spaces that have such writes, and have not been moved there yet.
-    pub fn with_other_history(&self) -> Vec<String> {
-        let entries = fs::read_dir(self.root.join("spaces")).into_iter().flatten().flatten();
-        let found = entries.filter(|entry| has_lost_writes(&entry.path()));
-        found.filter_map(|entry| entry.file_name().into_string().ok()).collect()
     }
 }
 
@@ -71,7 +99,7 @@ pub fn how_to_read(folder: &Path) -> String {
     )
 }
 
-fn has_lost_writes(folder: &Path) -> bool {
+pub(super) fn has_lost_writes(folder: &Path) -> bool {
     fs::read_to_string(folder.join(SHORTENED)).is_ok_and(|why| why.contains(DIVERGED))
 }
 
@@ -131,6 +159,7 @@ fn bytes_of(folder: &Path) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Folder;
     use super::*;
     use std::time::Duration;
 
@@ -177,7 +206,7 @@ mod tests {
             fs::write(root.path().join("spaces/s/n"), n.to_string()).unwrap();
             last = folder.archive_space("s").unwrap();
         }
-        assert_eq!(folder.with_lost_writes(), std::slice::from_ref(&lost));
+        assert_eq!(folder.left().with_lost_writes(), std::slice::from_ref(&lost));
         fs::remove_dir_all(lost).unwrap();
         assert_eq!(names(&root.path().join(LEFT)).len(), MAX_LEFT);
         assert_eq!(fs::read_to_string(last.join("n")).unwrap(), (MAX_LEFT + 2).to_string());

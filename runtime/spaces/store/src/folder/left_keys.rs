@@ -1,17 +1,11 @@
 //! The keys of subjects in folders that were put aside. A key that a space destroys has to go there, too.
 
-use super::left::LEFT;
-use super::{Folder, FolderError, genesis_id, replace_file};
+use super::{genesis_id, replace_file};
 use crate::files::SUBJECT_KEYS;
-use crate::json::paths_in;
-use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use synod_core::subject::{KeyId, Subjects};
-
-/// Held while such a file is rewritten: of two at a time, one would bring back what the other has destroyed.
-static REWRITING: Mutex<()> = Mutex::new(());
 
 /// The keys that a space has destroyed.
 #[derive(Debug)]
@@ -24,25 +18,7 @@ pub struct Destroyed {
     pub ids: Vec<KeyId>,
 }
 
-impl Folder {
-    /// The files with keys in folders that were put aside, with those that a crash has left half written.
-    pub fn left_keys(&self) -> Vec<PathBuf> {
-        let files = paths_in(&self.root.join(LEFT)).map(|folder| folder.join(SUBJECT_KEYS));
-        files.flat_map(|file| [file.with_extension("new"), file]).filter(|it| it.exists()).collect()
-    }
-
-    /// Destroys keys in these files. An error in one does not spare the others. Blocks.
-    pub fn destroy_left_keys(&self, destroyed: &Destroyed) -> Result<(), FolderError> {
-        let _alone = REWRITING.lock();
-        let mut result = Ok(());
-        for file in self.left_keys() {
-            result = result.and(destroy_in(&file, destroyed).map_err(|e| FolderError::Io(file, e)));
-        }
-        result
-    }
-}
-
-fn destroy_in(file: &Path, destroyed: &Destroyed) -> io::Result<()> {
+pub(super) fn destroy_in(file: &Path, destroyed: &Destroyed) -> io::Result<()> {
     let rest = match Subjects::decode(&fs::read(file)?) {
         Ok(subjects) if subjects.keys.fingerprint() != destroyed.fingerprint => return Ok(()),
         Ok(mut subjects) => {

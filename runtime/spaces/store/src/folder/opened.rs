@@ -1,10 +1,10 @@
 //! The names of the spaces that a node has opened and not left. They are kept outside of the spaces' folders, so that
-//! the loss of such a folder is noticed.
+//! the loss of such a folder is noticed. The caller removes the name before it moves the folder away.
 
-use super::{Folder, FolderError, make, sync};
+use super::{FolderError, make, sync};
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The folder with an empty file for each.
 const OPENED: &str = "opened";
@@ -24,25 +24,33 @@ pub fn opened_spaces(root: &Path) -> Vec<String> {
     names
 }
 
-impl Folder {
+/// Those names in a data folder.
+#[derive(Debug)]
+pub struct OpenedSpaces {
+    folder: PathBuf,
+}
+
+impl OpenedSpaces {
+    pub(super) fn of(root: &Path) -> Self {
+        Self { folder: root.join(OPENED) }
+    }
+
     /// Records that the node has a space.
-    pub fn mark_opened(&self, name: &str) -> Result<(), FolderError> {
-        let folder = self.root.join(OPENED);
-        let path = folder.join(name);
+    pub fn mark(&self, name: &str) -> Result<(), FolderError> {
+        let path = self.folder.join(name);
         if path.exists() {
             return Ok(());
         }
-        make(&folder)?;
+        make(&self.folder)?;
         File::create(&path).map_err(|e| FolderError::Io(path, e))?;
-        sync(&folder)
+        sync(&self.folder)
     }
 
     /// Records that the node no longer has a space.
-    pub fn unmark_opened(&self, name: &str) -> Result<(), FolderError> {
-        let folder = self.root.join(OPENED);
-        let path = folder.join(name);
+    pub fn unmark(&self, name: &str) -> Result<(), FolderError> {
+        let path = self.folder.join(name);
         match fs::remove_file(&path) {
-            Ok(()) => sync(&folder),
+            Ok(()) => sync(&self.folder),
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(e) => Err(FolderError::Io(path, e)),
         }
@@ -52,6 +60,15 @@ impl Folder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn marking_and_unmarking_can_be_repeated() {
+        let root = tempfile::tempdir().unwrap();
+        let opened = OpenedSpaces::of(root.path());
+        ["a", "b", "b"].into_iter().for_each(|name| opened.mark(name).unwrap());
+        ["a", "a"].into_iter().for_each(|name| opened.unmark(name).unwrap());
+        assert_eq!(opened_spaces(root.path()), ["b"]);
+    }
 
     #[test]
     fn files_of_other_programs_are_no_spaces() {
