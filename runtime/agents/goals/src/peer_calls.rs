@@ -114,7 +114,7 @@ async fn serve_call(
         // The request does not say which token it is for.
         node: match request.is_visitor {
             true => String::new(),
-            false => net.node_of(peer).unwrap_or_else(|| peer.to_string()),
+            false => net.nodes().node_of(peer).unwrap_or_else(|| peer.to_string()),
         },
         role: match rights.cover(&agent.space) {
             true if request.is_visitor => Caller::VISITOR.to_owned(),

@@ -81,8 +81,8 @@ pub(crate) async fn find(
     for space in &spaces {
         let membership = space.membership();
         let is_member = |peer: &PeerId| membership.of_peer(&peer.to_bytes()).is_some();
-        for peer in net.runs(agent, &space.id()).into_iter().filter(is_member) {
-            let node = net.node_of(peer).unwrap_or_else(|| peer.to_string());
+        for peer in net.nodes().runs(agent, &space.id()).into_iter().filter(is_member) {
+            let node = net.nodes().node_of(peer).unwrap_or_else(|| peer.to_string());
             add(&mut locations, peer, node, space.id());
         }
     }
@@ -95,7 +95,8 @@ pub(crate) async fn find(
     locations[holders..].sort_by_key(rtt);
     // Some agents let strangers call them. Whether this one does, only its node knows.
     if locations.is_empty() && matches!(rights, Rights::Own) && space.is_none() {
-        let strangers = net.runs_anywhere(agent).into_iter().filter(|(peer, _)| *peer != net.me());
+        let strangers =
+            net.nodes().runs_anywhere(agent).into_iter().filter(|(peer, _)| *peer != net.me());
         locations.extend(
             strangers.map(|(peer, node)| Location { place: Place { peer, node }, space: None }),
         );

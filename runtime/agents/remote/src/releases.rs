@@ -20,7 +20,8 @@ fn old_members(peers: &Peers, space: &Space, version: u16) -> Vec<String> {
 /// Whether all members and observers of a space are known to speak this version of the protocol.
 pub fn all_speak(peers: &Peers, space: &Space, version: u16) -> bool {
     let net = peers.net();
-    let observers = net.as_ref().map(|net| net.observers_of(&space.id())).unwrap_or_default();
+    let observers =
+        net.as_ref().map(|net| net.nodes().observers_of(&space.id())).unwrap_or_default();
     let speaks = |peer: &[u8]| net.as_ref().is_some_and(|net| net.speaks(peer, version));
     old_members(peers, space, version).is_empty()
         && observers.iter().all(|(_, peer, _)| speaks(peer))

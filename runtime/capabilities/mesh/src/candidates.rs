@@ -26,7 +26,7 @@ impl Known {
             Some(bridge) => bridge.address_book().await,
             None => Book::default(),
         };
-        Self { records: net.records(), book }
+        Self { records: net.nodes().records(), book }
     }
 }
 

@@ -32,7 +32,7 @@ pub(super) fn find(net: &Net, place: &Place, sources: &BTreeSet<Ipv4Addr>) -> Op
 
 /// The IPv4 addresses in a peer's record, without those of loopback, in order.
 pub(super) fn listed_addresses(net: &Net, peer: PeerId) -> Vec<Ipv4Addr> {
-    let Some(record) = net.record_of(peer) else { return Vec::new() };
+    let Some(record) = net.nodes().record_of(peer) else { return Vec::new() };
     let address = |text: &String| match host(&text.parse::<Multiaddr>().ok()?)? {
         IpAddr::V4(ip) if !ip.is_loopback() => Some(ip),
         IpAddr::V4(_) | IpAddr::V6(_) => None,

@@ -57,7 +57,7 @@ pub(super) fn is_ordered_into(table: &Table, net: Option<&Weak<Net>>, space: &Sp
     let (membership, id) = (space.membership(), short(&space.id()));
     let peers = membership.members().values().filter_map(|it| PeerId::from_bytes(&it.peer).ok());
     peers.filter(|peer| *peer != net.me()).any(|peer| {
-        net.record_of(peer).is_none_or(|record| match space.level() < SITES_AND_IPV6 {
+        net.nodes().record_of(peer).is_none_or(|record| match space.level() < SITES_AND_IPV6 {
             // Earlier releases do not say what their tunnels do.
             true => !record.tunnels.is_empty(),
             false => record.tunnels.iter().filter_map(|it| read(it)).any(|it| it[1] == id),
@@ -100,7 +100,7 @@ fn find(
         let is_ordered = orders(open, space) && (open.lans.is_some() || is_local());
         return Origin { node: net.node().to_owned(), site: request.site.clone(), is_ordered };
     };
-    let record = net.record_of(peer);
+    let record = net.nodes().record_of(peer);
     let mut items = record.iter().flat_map(|it| &it.tunnels).filter_map(|it| read(it));
     let [_, ordered, site] = items.find(|it| it[0] == request.name).unwrap_or_default();
     let site = Some(site.to_owned()).filter(|it| !it.is_empty());

@@ -106,7 +106,7 @@ async fn stats(State(node): State<Node>) -> Json<PeerStats> {
 }
 
 async fn directory(State(node): State<Node>) -> Json<Vec<NodeRecord>> {
-    Json(node.network.joined().map(|net| net.records()).unwrap_or_default())
+    Json(node.network.joined().map(|net| net.nodes().records()).unwrap_or_default())
 }
 
 async fn connect(

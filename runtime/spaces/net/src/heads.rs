@@ -41,13 +41,13 @@ impl HeadPublisher {
         loop {
             let Some(net) = net.upgrade() else { return };
             let is_gone = net.routes.find(&self.space.id()).is_none();
-            let duty = if is_gone { Duty::None } else { net.duty(&self.space) };
+            let duty = if is_gone { Duty::None } else { duty_in(&net, &self.space) };
             self.subscribe(&net, duty).await;
             if is_gone {
                 return;
             }
             let index = *self.applied.borrow_and_update();
-            let now = net.now();
+            let now = uptime(&net);
             match self.schedule.due(duty, index) {
                 None => {
                     self.schedule = HeadSchedule::default();
@@ -97,13 +97,13 @@ impl HeadPublisher {
             entries = self.entries(&last, &place).await;
         }
         let before = place.at.index - entries.len() as u64;
-        let piece = Piece { head: net.head(&self.space, place), before, entries };
+        let piece = Piece { head: net.signer.head(&self.space, place), before, entries };
         if let Some(bridge) = net.bridge()
             && let Err(e) = bridge.publish(&self.topic, &piece.announcement())
         {
             tracing::debug!("a head of {} was not published: {e}", self.space.name());
         }
-        self.schedule.published(net.now(), place);
+        self.schedule.published(uptime(net), place);
         true
     }
 
@@ -123,22 +123,19 @@ impl HeadPublisher {
     }
 }
 
-impl Net {
-    fn now(&self) -> Time {
-        let micros = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
-        Time::from_micros(micros)
-    }
+fn uptime(net: &Net) -> Time {
+    let micros = u64::try_from(net.started.elapsed().as_micros()).unwrap_or(u64::MAX);
+    Time::from_micros(micros)
+}
 
-    /// This node's part in publishing the heads of a space; none if the space has no observers.
-    fn duty(&self, space: &Space) -> Duty {
-        if !self.is_observed(&space.id()) || !space.log_server().can_sign() {
-            return Duty::None;
-        }
-        let (membership, me) = (space.membership(), self.me.to_bytes());
-        let Some((id, _)) = membership.of_peer(&me) else { return Duty::None };
-        let voters =
-            membership.members().iter().filter(|(_, member)| member.part == MemberRole::Voter);
-        let voters = voters.map(|(&id, member)| (id, self.is_connected(&member.peer)));
-        duty(id, space.leader().leader, voters)
+/// This node's part in publishing the heads of a space; none if the space has no observers.
+fn duty_in(net: &Net, space: &Space) -> Duty {
+    if !net.nodes.is_observed(&space.id()) || !space.log_server().can_sign() {
+        return Duty::None;
     }
+    let (membership, me) = (space.membership(), net.me.to_bytes());
+    let Some((id, _)) = membership.of_peer(&me) else { return Duty::None };
+    let voters = membership.members().iter().filter(|(_, member)| member.part == MemberRole::Voter);
+    let voters = voters.map(|(&id, member)| (id, net.is_connected(&member.peer)));
+    duty(id, space.leader().leader, voters)
 }

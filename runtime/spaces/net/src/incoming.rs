@@ -9,40 +9,38 @@ use synod_bridge::{PeerId, Stream};
 /// A service, and the name of one of its protocols.
 type Protocol = (Arc<dyn Service>, &'static str);
 
-impl Net {
-    /// Finds the service for a protocol.
-    pub(super) fn service(&self, name: &str) -> Option<Protocol> {
-        self.services.iter().find_map(|service| {
-            let protocol = service.protocols().iter().find(|protocol| **protocol == name)?;
-            Some((Arc::clone(service), *protocol))
-        })
-    }
+/// Finds the service for a protocol.
+pub(super) fn service(services: &[Arc<dyn Service>], name: &str) -> Option<Protocol> {
+    services.iter().find_map(|service| {
+        let protocol = service.protocols().iter().find(|protocol| **protocol == name)?;
+        Some((Arc::clone(service), *protocol))
+    })
+}
 
-    /// Serves a stream that a peer has opened.
-    pub(super) async fn serve(
-        self: Arc<Self>,
-        peer: PeerId,
-        name: &str,
-        service: Option<Protocol>,
-        stream: Stream,
-    ) {
-        let served = match name {
-            join::STREAM => join::serve(&self, peer, stream).await,
-            join::OBSERVER_STREAM => join::serve_observer(&self, peer, stream).await,
-            observing::STREAM => observing::serve(&self, peer, stream).await,
-            keys::STREAM => keys::serve(&self, peer, stream).await,
-            standing::STREAM => standing::serve(&self, peer, stream).await,
-            snapshot::STREAM => snapshot::receive(&self.routes, peer, stream).await,
-            _ => match service {
-                Some((service, protocol)) => {
-                    service.serve(Arc::clone(&self), peer, protocol, stream).await
-                }
-                None => Err(io::Error::other("there is nothing of that name here")),
-            },
-        };
-        if let Err(e) = served {
-            self.routes.refuse();
-            tracing::debug!("{peer} opened a stream for {name}: {e}");
-        }
+/// Serves a stream that a peer has opened.
+pub(super) async fn serve(
+    net: Arc<Net>,
+    peer: PeerId,
+    name: &str,
+    service: Option<Protocol>,
+    stream: Stream,
+) {
+    let served = match name {
+        join::STREAM => join::serve(&net, peer, stream).await,
+        join::OBSERVER_STREAM => join::serve_observer(&net, peer, stream).await,
+        observing::STREAM => observing::serve(&net, peer, stream).await,
+        keys::STREAM => keys::serve(&net, peer, stream).await,
+        standing::STREAM => standing::serve(&net, peer, stream).await,
+        snapshot::STREAM => snapshot::receive(&net.routes, peer, stream).await,
+        _ => match service {
+            Some((service, protocol)) => {
+                service.serve(Arc::clone(&net), peer, protocol, stream).await
+            }
+            None => Err(io::Error::other("there is nothing of that name here")),
+        },
+    };
+    if let Err(e) = served {
+        net.routes.refuse();
+        tracing::debug!("{peer} opened a stream for {name}: {e}");
     }
 }

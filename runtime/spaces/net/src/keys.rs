@@ -4,8 +4,8 @@
 //! A stream carries a [`Request`] as JSON, with the keys if they are given, and then the answer: the keys, or nothing.
 
 use super::Net;
+use super::observing::space_of_observer;
 use crate::framing::{read_large, receive_json, send_json, write_large};
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Weak;
@@ -22,7 +22,7 @@ pub(super) const STREAM: &str = "synod/keys/1";
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The maximum size of the keys. Each forgotten subject takes about two kilobytes.
 const MAX_KEYS_BYTES: usize = 1 << 30;
-const ACCEPTED: &[u8] = b"accepted";
+pub(super) const ACCEPTED: &[u8] = b"accepted";
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Request {
@@ -32,77 +32,47 @@ struct Request {
     gives: bool,
 }
 
-impl Net {
-    /// Gives the keys of a space's subjects to the other members, until `is_enough` accepts the list of those that have not
-    /// taken them. Returns that list.
-    pub async fn share_keys(
-        &self,
-        space: &Space,
-        keys: &KeyRing,
-        is_enough: impl Fn(&[String]) -> bool,
-    ) -> Vec<String> {
-        let (mut missing, mut answers) = (Vec::new(), FuturesUnordered::new());
-        for member in space.membership().members().values() {
-            let Ok(peer) = PeerId::from_bytes(&member.peer) else { continue };
-            if peer != self.me {
-                let node = member.node.clone();
-                missing.push(node.clone());
-                answers
-                    .push(async move { (node, self.exchange_keys(space, peer, Some(keys)).await) });
-            }
+/// Gives keys to a peer, or asks it for them.
+pub(super) async fn exchange_keys(
+    net: &Net,
+    space: &Space,
+    peer: PeerId,
+    keys: Option<&KeyRing>,
+) -> io::Result<Vec<u8>> {
+    let (from, to) = (net.me.to_bytes(), peer.to_bytes());
+    let token = match net.routes.find(&space.id()) {
+        Some((_, key)) => token(&key, space.generation(), &from, &to),
+        None => {
+            let observed = net.observed.all().into_iter().find(|(known, _)| known.is(space));
+            let (_, key) = observed.ok_or_else(|| io::Error::other("it is not open"))?;
+            observer::proof(&key, &from, &to)
         }
-        while !is_enough(&missing)
-            && let Some((node, answer)) = answers.next().await
-        {
-            if answer.is_ok_and(|answer| answer == ACCEPTED) {
-                missing.retain(|it| *it != node);
-            }
-        }
-        missing
+    };
+    let bridge = net.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
+    let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
+    let request = Request { token: hex(&token), gives: keys.is_some() };
+    send_json(&mut stream, &request).await?;
+    if let Some(keys) = keys {
+        write_large(&mut stream, &keys.encode()).await?;
     }
+    read_large(&mut stream, MAX_KEYS_BYTES).await
+}
 
-    /// Gives keys to a peer, or asks it for them.
-    async fn exchange_keys(
-        &self,
-        space: &Space,
-        peer: PeerId,
-        keys: Option<&KeyRing>,
-    ) -> io::Result<Vec<u8>> {
-        let (from, to) = (self.me.to_bytes(), peer.to_bytes());
-        let token = match self.routes.find(&space.id()) {
-            Some((_, key)) => token(&key, space.generation(), &from, &to),
-            None => {
-                let observed = self.observed.all().into_iter().find(|(known, _)| known.is(space));
-                let (_, key) = observed.ok_or_else(|| io::Error::other("it is not open"))?;
-                observer::proof(&key, &from, &to)
-            }
-        };
-        let bridge = self.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
-        let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
-        let request = Request { token: hex(&token), gives: keys.is_some() };
-        send_json(&mut stream, &request).await?;
-        if let Some(keys) = keys {
-            write_large(&mut stream, &keys.encode()).await?;
+/// Asks connected peers for the keys of a space.
+async fn fetch_keys(net: &Net, space: &Space) {
+    for member in space.membership().members().values() {
+        let Ok(peer) = PeerId::from_bytes(&member.peer) else { continue };
+        if peer == net.me || !net.is_connected(&member.peer) {
+            continue;
         }
-        read_large(&mut stream, MAX_KEYS_BYTES).await
-    }
-
-    /// Asks connected peers for the keys of a space.
-    async fn fetch_keys(&self, space: &Space) {
-        for member in space.membership().members().values() {
-            let Ok(peer) = PeerId::from_bytes(&member.peer) else { continue };
-            if peer == self.me || !self.is_connected(&member.peer) {
-                continue;
+        let Ok(keys) = exchange_keys(net, space, peer, None).await else { continue };
+        let Ok(keys) = KeyRing::decode(&keys) else { continue };
+        match space.install_keys(keys).await {
+            Ok(true) => {
+                return tracing::info!("{}: got the keys of its subjects", space.name());
             }
-            let Ok(keys) = self.exchange_keys(space, peer, None).await else { continue };
-            let Ok(keys) = KeyRing::decode(&keys) else { continue };
-            match space.install_keys(keys).await {
-                Ok(true) => {
-                    return tracing::info!("{}: got the keys of its subjects", space.name());
-                }
-                Ok(false) => {}
-                Err(e) => tracing::error!("{}: its keys cannot be stored: {e}", space.name()),
-            }
+            Ok(false) => {}
+            Err(e) => tracing::error!("{}: its keys cannot be stored: {e}", space.name()),
         }
     }
 }
@@ -116,7 +86,7 @@ pub(super) async fn run(net: Weak<Net>) {
         let Some(net) = net.upgrade() else { return };
         for space in net.spaces().into_iter().chain(net.observed_spaces()) {
             if space.subjects().awaits_keys() {
-                net.fetch_keys(&space).await;
+                fetch_keys(&net, &space).await;
             }
         }
     }
@@ -137,7 +107,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
             if space.install_keys(keys).await? { ACCEPTED.to_vec() } else { Vec::new() }
         }
         (Some(space), false) => keys_of(&space),
-        (None, false) => match net.space_of_observer(peer, &token) {
+        (None, false) => match space_of_observer(net, peer, &token) {
             Some(space) => keys_of(&space),
             None => return Err(io::Error::other("it is neither a member nor an observer")),
         },

@@ -6,6 +6,7 @@
 mod access;
 mod bans;
 mod directory;
+mod duplicates;
 pub mod framing;
 mod gossip;
 mod heads;
@@ -14,6 +15,7 @@ mod join;
 mod keys;
 mod listen;
 mod listeners;
+mod nodes;
 mod observing;
 mod peer_log;
 pub mod peers;
@@ -25,6 +27,7 @@ mod rights;
 mod routes;
 mod service;
 pub mod signature;
+mod signer;
 mod snapshot;
 mod standing;
 pub mod ticket;
@@ -33,8 +36,8 @@ pub mod verify;
 use crate::signature::is_signed_by;
 pub use bans::ban;
 use bytes::Bytes;
-use directory::Directory;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
+pub use duplicates::Duplicates;
 pub use framing::{receive_json, send_json};
 use futures_util::future::BoxFuture;
 pub use join::{Joined, follow, join};
@@ -42,21 +45,23 @@ pub use listen::{listening, remembered_listen};
 use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
 pub use listeners::{check_address, has_kept_listeners};
+pub use nodes::{Nodes, Place};
 use observing::ObservedSpaces;
 use parking_lot::Mutex;
-pub use reach::Place;
+pub use peer_log::send_log;
 pub use rejoin::{Lost, rejoin};
 pub use rights::Rights;
 use routes::Routes;
 pub use service::{Service, Serving};
+use signer::HeadSigner;
 pub use standing::Standing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use synod_api::hex::hex;
+use synod_api::{Code, ErrorBody, error};
 use synod_bridge::{
     AddressError, Bridge, Config, Deliver, Event, Identity, Multiaddr, PeerId, PrivateKey,
     Protocol, parse_address, peer_record,
@@ -64,7 +69,7 @@ use synod_bridge::{
 use synod_core::group::observer::Request;
 use synod_space::{Done, Lane, Links, Offer, Space};
 use synod_store::folder::Folder;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 
 /// Where a node listens by default.
 const DEFAULT_LISTEN: [&str; 2] = ["/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"];
@@ -74,8 +79,6 @@ pub const AGENT_TOPICS: &str = "synod/agents/1/";
 pub const HISTORY_SINCE: u16 = 3;
 /// The version from which on they know transactions of several clients.
 pub const CLIENTS_SINCE: u16 = 4;
-
-const MAX_DUPLICATE_IDS: usize = 16;
 
 /// The network options of a node.
 #[derive(Clone, Debug, Default)]
@@ -146,21 +149,17 @@ pub struct Net {
     /// The spaces that this node observes.
     observed: ObservedSpaces,
     runtime: tokio::runtime::Handle,
-    /// Identities that more than one node uses.
-    duplicate_ids: Mutex<BTreeSet<PeerId>>,
-    /// Why a member of one of this node's spaces rejects its identity, once one does.
-    rejected: watch::Sender<Option<String>>,
+    duplicates: Duplicates,
     /// This node's name.
     node: String,
     services: Vec<Arc<dyn Service>>,
     started: Instant,
-    directory: Mutex<Directory>,
+    nodes: Nodes,
     /// Notified when this node's record is to be gossiped at once.
     announced: Arc<Notify>,
     /// The number of rejected requests and messages of peers, by kind.
     refusals: Mutex<BTreeMap<&'static str, u64>>,
-    /// The time in the last [`Head`](synod_core::group::Head) that this node signed: each head has a later one.
-    last_head_time: AtomicU64,
+    signer: HeadSigner,
     /// Whether this node is a relay for browsers.
     is_relay: bool,
     /// The fingerprint of the private network's key, for tickets.
@@ -242,13 +241,12 @@ impl Net {
                 node: folder.name.clone(),
                 services,
                 started: Instant::now(),
-                directory: Mutex::default(),
+                nodes: Nodes::new(),
                 announced: Arc::default(),
                 refusals: Mutex::default(),
                 runtime: tokio::runtime::Handle::current(),
-                duplicate_ids: Mutex::default(),
-                rejected: watch::Sender::new(None),
-                last_head_time: AtomicU64::new(0),
+                duplicates: Duplicates::default(),
+                signer: HeadSigner::new(identity.clone()),
                 is_relay: config.relay,
                 network,
             });
@@ -278,6 +276,16 @@ impl Net {
     /// This node's name.
     pub fn node(&self) -> &str {
         &self.node
+    }
+
+    /// What this node knows of the others.
+    pub fn nodes(&self) -> &Nodes {
+        &self.nodes
+    }
+
+    /// The identities that two nodes use, which may include this node's.
+    pub fn duplicates(&self) -> &Duplicates {
+        &self.duplicates
     }
 
     /// The spaces that this node is a member of.
@@ -316,22 +324,31 @@ impl Net {
         self.announce();
     }
 
+    /// Adds a space that this node observes.
+    pub async fn add_observed(&self, space: Space, key: [u8; 32]) {
+        self.observed.add(self.bridge(), space, key).await;
+    }
+
+    /// Removes a space that this node observed.
+    pub async fn remove_observed(&self, id: [u8; 32]) {
+        self.observed.remove(self.bridge(), id).await;
+    }
+
+    /// The spaces that this node observes.
+    pub fn observed_spaces(&self) -> Vec<Space> {
+        self.observed.spaces()
+    }
+
     /// The number of rejected frames and streams of peers.
     pub fn refusals(&self) -> u64 {
         self.routes.refusals()
     }
 
-    /// Returns the number of peers that are two nodes with one identity.
-    pub(crate) fn duplicates(&self) -> u64 {
-        self.duplicate_ids.lock().len() as u64
-    }
-
     /// The warnings that `synod status` shows.
     pub fn warnings(&self) -> Vec<String> {
-        let peers = self.duplicate_ids.lock();
-        peers
-            .iter()
-            .map(|peer| duplicate_id_warning(*peer))
+        self.duplicates
+            .warnings()
+            .into_iter()
             .chain(self.listeners.warnings())
             .chain(self.moved.clone())
             .collect()
@@ -348,15 +365,6 @@ impl Net {
         let Ok(peer) = PeerId::from_bytes(peer) else { return false };
         let connections = self.bridge().map(|bridge| bridge.connections()).unwrap_or_default();
         connections.iter().any(|of| of.peer == peer && of.version >= version)
-    }
-
-    /// Waits until a member of one of this node's spaces rejects this node, since another process has the same
-    /// identity. Returns the reason.
-    pub async fn wait_until_rejected(&self) -> String {
-        let mut rejected = self.rejected.subscribe();
-        let why = rejected.wait_for(Option::is_some).await.map(|why| why.clone());
-        // It cannot fail, since `self` holds the sender.
-        why.ok().flatten().unwrap_or_default()
     }
 
     /// Ends all connections.
@@ -386,14 +394,15 @@ impl Net {
             Event::Gossip { topic, from, bytes } => self.receive_gossip(&topic, from, &bytes),
             Event::Incoming { peer, name, stream } => {
                 let net = Arc::clone(self);
-                let service = self.service(&name);
+                let service = incoming::service(&self.services, &name);
                 let runs_on_bridge =
                     service.as_ref().is_some_and(|(service, _)| service.runs_on_bridge(&name));
                 let runtime = match self.bridge().filter(|_| runs_on_bridge) {
                     Some(bridge) => bridge.runtime(),
                     None => &self.runtime,
                 };
-                runtime.spawn(async move { net.serve(peer, &name, service, stream).await });
+                runtime
+                    .spawn(async move { incoming::serve(net, peer, &name, service, stream).await });
             }
             Event::Raw(incoming) => {
                 let answers =
@@ -405,22 +414,15 @@ impl Net {
                 }
             }
             Event::RejectedAsDuplicate { by, other } if self.routes.has_member(by) => {
-                let by = self.node_of(by).unwrap_or_else(|| by.to_string());
+                let by = self.nodes.node_of(by).unwrap_or_else(|| by.to_string());
                 let at = other.map(|at| format!(" at {at}")).unwrap_or_default();
-                self.rejected.send_replace(Some(format!(
+                self.duplicates.set_rejected(format!(
                     "another process{at} has this node's identity, {}: a data folder was copied, \
                      and {by} accepts only that process, which connected first",
                     self.me
-                )));
+                ));
             }
-            Event::DuplicateIdentity { peer, address } => {
-                let address = address.map(|address| format!(" (at {address})")).unwrap_or_default();
-                tracing::error!("{}{address}", duplicate_id_warning(peer));
-                let mut peers = self.duplicate_ids.lock();
-                if peers.len() < MAX_DUPLICATE_IDS {
-                    peers.insert(peer);
-                }
-            }
+            Event::DuplicateIdentity { peer, address } => self.duplicates.note(peer, address),
             _ => {}
         }
     }
@@ -458,11 +460,12 @@ impl Links for Net {
     }
 
     fn ask(&self, peer: &[u8], space: [u8; 32], request: Request, done: Done) {
-        self.request_from(peer, space, request, done);
+        observing::request(self, peer, space, request, done);
     }
 
     fn observers(&self, space: [u8; 32]) -> Vec<Bytes> {
-        self.connected_observers(&space)
+        let all = self.nodes.observers_of(&space).into_iter().map(|(_, peer, _)| peer);
+        all.filter(|peer| self.is_connected(peer)).map(Bytes::from).collect()
     }
 
     fn is_connected(&self, peer: &[u8]) -> bool {
@@ -471,7 +474,7 @@ impl Links for Net {
 
     fn name_of(&self, peer: &[u8]) -> String {
         let Ok(peer) = PeerId::from_bytes(peer) else { return hex(peer) };
-        self.node_of(peer).map_or_else(|| peer.to_string(), |node| format!("{node} ({peer})"))
+        self.nodes.node_of(peer).map_or_else(|| peer.to_string(), |node| format!("{node} ({peer})"))
     }
 
     fn offer(&self, peer: &[u8], space: [u8; 32], offer: Offer) {
@@ -489,11 +492,8 @@ impl Links for Net {
     }
 }
 
-fn duplicate_id_warning(peer: PeerId) -> String {
-    format!(
-        "two nodes have the identity {peer}: a data folder was copied; stop one of them, and start it on a \
-         data folder of its own"
-    )
+fn stopping() -> ErrorBody {
+    error(Code::Stopping, "the node is going down: ask again when it is up")
 }
 
 fn addresses(texts: &[String]) -> Result<Vec<Multiaddr>, NetError> {

@@ -1,14 +1,10 @@
 //! Listeners that are added while the node runs, and kept in the data folder for its next start.
 
-use super::Net;
-use super::peers::stopping;
-use futures_util::future::BoxFuture;
+use super::stopping;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use synod_api::{Code, ErrorBody, ListenerInfo, ListenerOrigin, error};
-use synod_bridge::book::split_peer_id;
 use synod_bridge::{Bridge, Listener, Multiaddr, Origin, parse_listen_address};
 use synod_store::folder::replace_file;
 
@@ -52,7 +48,7 @@ pub fn check_address(text: &str) -> Result<(), ErrorBody> {
     read_address(text).map(drop)
 }
 
-fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
+pub(super) fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
     parse_listen_address(text).map_err(|e| error(Code::Address, e.to_string()))
 }
 
@@ -110,7 +106,11 @@ impl Listeners {
         Ok(())
     }
 
-    async fn add(&self, bridge: &Bridge, asked: Multiaddr) -> Result<ListenerInfo, ErrorBody> {
+    pub(super) async fn add(
+        &self,
+        bridge: &Bridge,
+        asked: Multiaddr,
+    ) -> Result<ListenerInfo, ErrorBody> {
         let _changing = self.changing.lock().await;
         let is_it = |open: &Listener| open.origin == Origin::Added && open.with_port() == asked;
         if let Some(open) = bridge.listeners().await.into_iter().find(is_it) {
@@ -135,7 +135,11 @@ impl Listeners {
     }
 
     /// Ends the added listeners that were asked for at an address, or are reached there.
-    async fn remove(&self, bridge: &Bridge, address: Multiaddr) -> Result<(), ErrorBody> {
+    pub(super) async fn remove(
+        &self,
+        bridge: &Bridge,
+        address: Multiaddr,
+    ) -> Result<(), ErrorBody> {
         let _changing = self.changing.lock().await;
         let open = bridge.listeners().await;
         let at = open.iter().find(|open| open.addresses.contains(&address));
@@ -160,6 +164,20 @@ impl Listeners {
         Ok(())
     }
 
+    /// The listeners, and those that were kept and could not be opened.
+    pub(super) async fn list(&self, bridge: &Bridge) -> Vec<ListenerInfo> {
+        let open = bridge.listeners().await;
+        let mut all: Vec<_> = open.iter().map(|listener| self.info(listener)).collect();
+        let kept = self.kept();
+        all.extend(kept.iter().filter(|kept| kept.problem.is_some()).map(|kept| ListenerInfo {
+            asked: kept.asked.to_string(),
+            origin: ListenerOrigin::Verb,
+            addresses: Vec::new(),
+            problem: kept.problem.clone(),
+        }));
+        all
+    }
+
     fn info(&self, listener: &Listener) -> ListenerInfo {
         let flag = self.flags.iter().find(|(address, _)| *address == listener.asked);
         let (origin, asked) = match (listener.origin, flag) {
@@ -179,50 +197,5 @@ impl Listeners {
             addresses: listener.addresses.iter().map(ToString::to_string).collect(),
             problem: is_unanswered.then(|| "the relay has not agreed yet".to_owned()),
         }
-    }
-}
-
-impl Net {
-    /// The listeners, and those that were kept and could not be opened.
-    pub async fn listeners(&self) -> Vec<ListenerInfo> {
-        let Some(bridge) = self.bridge() else { return Vec::new() };
-        let open = bridge.listeners().await;
-        let mut all: Vec<_> = open.iter().map(|listener| self.listeners.info(listener)).collect();
-        let kept = self.listeners.kept();
-        all.extend(kept.iter().filter(|kept| kept.problem.is_some()).map(|kept| ListenerInfo {
-            asked: kept.asked.to_string(),
-            origin: ListenerOrigin::Verb,
-            addresses: Vec::new(),
-            problem: kept.problem.clone(),
-        }));
-        all
-    }
-
-    /// Listens on a further address, now and at each start.
-    pub fn listen(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<ListenerInfo, ErrorBody>> {
-        Box::pin(async move {
-            let address = read_address(text)?;
-            // On a task of its own, so that a client that leaves does not leave it half done.
-            let added = tokio::spawn(async move {
-                let added = self.listeners.add(self.bridge().ok_or_else(stopping)?, address).await;
-                self.announce();
-                added
-            });
-            added.await.map_err(|_| stopping())?
-        })
-    }
-
-    /// Ends a listener of [`listen`](Self::listen).
-    pub fn stop_listening(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<(), ErrorBody>> {
-        Box::pin(async move {
-            let address = split_peer_id(&read_address(text)?).0;
-            let removed = tokio::spawn(async move {
-                let removed =
-                    self.listeners.remove(self.bridge().ok_or_else(stopping)?, address).await;
-                self.announce();
-                removed
-            });
-            removed.await.map_err(|_| stopping())?
-        })
     }
 }

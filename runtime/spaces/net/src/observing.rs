@@ -11,14 +11,12 @@ use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use synod_api::clock::unix_micros;
 use synod_api::hex::hex;
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::group::observer::{
     Answer, Fetched, Found, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Piece, Request, observers_key,
     proof,
 };
-use synod_core::group::{Head, Place};
 use synod_space::{Answered, Done, ReceivedSnapshot, ServedEntries, Space};
 use tokio::io::AsyncWriteExt;
 
@@ -42,6 +40,38 @@ pub(super) struct ObservedSpaces {
 }
 
 impl ObservedSpaces {
+    /// Adds a space that this node observes.
+    pub(super) async fn add(&self, bridge: Option<&Bridge>, space: Space, key: [u8; 32]) {
+        let topic = topic(&key);
+        {
+            let mut all = self.spaces.write();
+            all.push((space.clone(), key, topic.clone()));
+        }
+        if let Some(bridge) = bridge
+            && bridge.subscribe(&topic).await.is_err()
+        {
+            tracing::warn!("{} is followed by asking, not by gossip", space.name());
+        }
+    }
+
+    /// Removes a space that this node observed.
+    pub(super) async fn remove(&self, bridge: Option<&Bridge>, id: [u8; 32]) {
+        let removed = {
+            let mut all = self.spaces.write();
+            let position = all.iter().position(|(space, ..)| space.id() == id);
+            position.map(|position| all.remove(position))
+        };
+        if let (Some((_, _, topic)), Some(bridge)) = (removed, bridge) {
+            bridge.unsubscribe(&topic).await;
+        }
+    }
+
+    /// The spaces that this node observes.
+    pub(super) fn spaces(&self) -> Vec<Space> {
+        let all = self.spaces.read();
+        all.iter().map(|(space, ..)| space.clone()).collect()
+    }
+
     /// All spaces, each with its observers' key.
     pub(super) fn all(&self) -> Vec<(Space, [u8; 32])> {
         let spaces = self.spaces.read();
@@ -108,98 +138,32 @@ pub(super) fn topic(key: &[u8; 32]) -> String {
     format!("{TOPIC_PREFIX}{}", hex(&hash.as_bytes()[..16]))
 }
 
-impl Net {
-    /// Adds a space that this node observes.
-    pub async fn add_observed(&self, space: Space, key: [u8; 32]) {
-        let topic = topic(&key);
-        {
-            let mut all = self.observed.spaces.write();
-            all.push((space.clone(), key, topic.clone()));
-        }
-        if let Some(bridge) = self.bridge()
-            && bridge.subscribe(&topic).await.is_err()
-        {
-            tracing::warn!("{} is followed by asking, not by gossip", space.name());
-        }
-    }
+/// The space for which a peer has proven that it is an observer.
+pub(super) fn space_of_observer(net: &Net, peer: PeerId, given: &[u8; 16]) -> Option<Space> {
+    let (from, to) = (peer.to_bytes(), net.me.to_bytes());
+    let of_members = net.routes.all().into_iter();
+    let of_members = of_members.map(|(space, key)| (space, observers_key(&key)));
+    let mut all = of_members.chain(net.observed.all());
+    all.find(|(_, key)| proof(key, &from, &to) == *given).map(|(space, _)| space)
+}
 
-    /// Removes a space that this node observed.
-    pub async fn remove_observed(&self, id: [u8; 32]) {
-        let removed = {
-            let mut all = self.observed.spaces.write();
-            let position = all.iter().position(|(space, ..)| space.id() == id);
-            position.map(|position| all.remove(position))
-        };
-        if let (Some((_, _, topic)), Some(bridge)) = (removed, self.bridge()) {
-            bridge.unsubscribe(&topic).await;
-        }
-    }
-
-    /// The spaces that this node observes.
-    pub fn observed_spaces(&self) -> Vec<Space> {
-        let all = self.observed.spaces.read();
-        all.iter().map(|(space, ..)| space.clone()).collect()
-    }
-
-    /// The observers of a space: name, id in the network, and last applied index.
-    pub fn observers_of(&self, space: &[u8; 32]) -> Vec<(String, Vec<u8>, u64)> {
-        let (at, directory) = (self.started.elapsed(), self.directory());
-        let all = directory.observers(space, at);
-        all.map(|(peer, known, index)| (known.record.node.clone(), peer.to_vec(), index)).collect()
-    }
-
-    /// Whether a space has observers.
-    pub(super) fn is_observed(&self, space: &[u8; 32]) -> bool {
-        let (at, directory) = (self.started.elapsed(), self.directory());
-        directory.observers(space, at).next().is_some()
-    }
-
-    pub(super) fn connected_observers(&self, space: &[u8; 32]) -> Vec<Bytes> {
-        let all = self.observers_of(space).into_iter().map(|(_, peer, _)| peer);
-        all.filter(|peer| self.is_connected(peer)).map(Bytes::from).collect()
-    }
-
-    /// A signed head for a log position.
-    pub(super) fn head(&self, space: &Space, place: Place) -> Head {
-        let now = unix_micros();
-        let next = |last: u64| now.max(last.saturating_add(1));
-        let update = |last| Some(next(last));
-        let last = self.last_head_time.fetch_update(Ordering::Relaxed, Ordering::Relaxed, update);
-        let voter = self.me.to_bytes().into();
-        let time = next(last.unwrap_or(0));
-        let mut head = Head::new(space.id(), space.generation(), place, time, voter);
-        head.level = space.level();
-        head.signature = self.identity.sign(&head.statement()).into();
-        head
-    }
-
-    /// The space for which a peer has proven that it is an observer.
-    pub(super) fn space_of_observer(&self, peer: PeerId, given: &[u8; 16]) -> Option<Space> {
-        let (from, to) = (peer.to_bytes(), self.me.to_bytes());
-        let of_members = self.routes.all().into_iter();
-        let of_members = of_members.map(|(space, key)| (space, observers_key(&key)));
-        let mut all = of_members.chain(self.observed.all());
-        all.find(|(_, key)| proof(key, &from, &to) == *given).map(|(space, _)| space)
-    }
-
-    /// Sends an observer's request to a peer, and passes the result to `done`.
-    pub(super) fn request_from(&self, peer: &[u8], space: [u8; 32], request: Request, done: Done) {
-        let found = self.observed.find(&space);
-        let (Ok(peer), Some(bridge), Some((space, key))) =
-            (PeerId::from_bytes(peer), self.bridge(), found)
-        else {
-            return done(Fetched::Lost);
-        };
-        let (bridge, me) = (bridge.clone(), self.me);
-        self.runtime.spawn(async move {
-            let proof = proof(&key, &me.to_bytes(), &peer.to_bytes());
-            let answer = send_request(&bridge, peer, &space, request, &proof).await;
-            done(answer.unwrap_or_else(|e| {
-                tracing::debug!("{peer} has not answered about {}: {e}", space.name());
-                Fetched::Lost
-            }));
-        });
-    }
+/// Sends an observer's request to a peer, and passes the result to `done`.
+pub(super) fn request(net: &Net, peer: &[u8], space: [u8; 32], request: Request, done: Done) {
+    let found = net.observed.find(&space);
+    let (Ok(peer), Some(bridge), Some((space, key))) =
+        (PeerId::from_bytes(peer), net.bridge(), found)
+    else {
+        return done(Fetched::Lost);
+    };
+    let (bridge, me) = (bridge.clone(), net.me);
+    net.runtime.spawn(async move {
+        let proof = proof(&key, &me.to_bytes(), &peer.to_bytes());
+        let answer = send_request(&bridge, peer, &space, request, &proof).await;
+        done(answer.unwrap_or_else(|e| {
+            tracing::debug!("{peer} has not answered about {}: {e}", space.name());
+            Fetched::Lost
+        }));
+    });
 }
 
 async fn send_request(
@@ -236,7 +200,7 @@ async fn send_request(
 pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Result<()> {
     let bytes = with_timeout(read_message(&mut stream, MAX_REQUEST_BYTES)).await?;
     let (proof, request) = Request::decode(&bytes).map_err(io::Error::other)?;
-    let Some(space) = net.space_of_observer(peer, &proof) else {
+    let Some(space) = space_of_observer(net, peer, &proof) else {
         return Err(io::Error::other("it has not proven that it is an observer of a space here"));
     };
     let Some(_permit) = net.observed.permit(peer) else {
@@ -257,7 +221,7 @@ async fn behind(net: &Net, space: &Space, before: u64, chain: [u8; 32]) -> Answe
     match space.log_server().entries_after(before, chain).await {
         Some(ServedEntries::ToSign(Found::Entries(entries, place))) => {
             let before = place.at.index - entries.len() as u64;
-            Answer::Piece(Piece { head: net.head(space, place), before, entries })
+            Answer::Piece(Piece { head: net.signer.head(space, place), before, entries })
         }
         Some(ServedEntries::ToSign(Found::Gone)) => Answer::Gone,
         Some(ServedEntries::ToSign(Found::Diverged)) => Answer::Diverged,
@@ -277,7 +241,7 @@ async fn send_snapshot(net: &Net, space: &Space, stream: &mut Stream) -> io::Res
     };
     let mut file = tokio::fs::File::open(path).await?;
     let bytes = file.metadata().await?.len();
-    let head = net.head(space, place);
+    let head = net.signer.head(space, place);
     with_timeout(write_message(stream, &Answer::Snapshot { head, bytes }.encode())).await?;
     snapshot::send_file(stream, &mut file, bytes).await?;
     with_timeout(stream.flush()).await

@@ -7,30 +7,28 @@ use synod_api::{PeerEvent, PeerLogEntry, rfc3339};
 use synod_bridge::journal::{Entry, Kind};
 use tokio::sync::mpsc::Sender;
 
-impl Net {
-    /// Sends the entries that are kept, and if it is to follow, further ones until the receiver is dropped.
-    pub fn send_log(&self, to: Sender<PeerEvent>, follow: bool) {
-        let Some(mut reader) = self.bridge().map(synod_bridge::Bridge::journal) else { return };
-        self.runtime.spawn(async move {
-            loop {
-                let (count, entries) = reader.read();
-                let missed = (count > 0).then_some(PeerEvent::Missed { count });
-                for event in missed.into_iter().chain(entries.into_iter().map(event)) {
-                    if to.send(event).await.is_err() {
-                        return;
-                    }
-                }
-                let has_more = follow
-                    && tokio::select! {
-                        has_more = reader.wait() => has_more,
-                        () = to.closed() => false,
-                    };
-                if !has_more {
+/// Sends the entries that are kept, and if it is to follow, further ones until the receiver is dropped.
+pub fn send_log(net: &Net, to: Sender<PeerEvent>, follow: bool) {
+    let Some(mut reader) = net.bridge().map(synod_bridge::Bridge::journal) else { return };
+    net.runtime.spawn(async move {
+        loop {
+            let (count, entries) = reader.read();
+            let missed = (count > 0).then_some(PeerEvent::Missed { count });
+            for event in missed.into_iter().chain(entries.into_iter().map(event)) {
+                if to.send(event).await.is_err() {
                     return;
                 }
             }
-        });
-    }
+            let has_more = follow
+                && tokio::select! {
+                    has_more = reader.wait() => has_more,
+                    () = to.closed() => false,
+                };
+            if !has_more {
+                return;
+            }
+        }
+    });
 }
 
 fn event(Entry { time, kind, peer, address, reason }: Entry) -> PeerEvent {

@@ -1,15 +1,14 @@
 //! Peers in the control API: the address book, connections and counters.
 
-use super::directory::ReceivedRecord;
-use super::{Agent, Net, address, peer_id};
+use super::{Net, address, listeners, peer_id, stopping};
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 use std::time::Duration;
-use synod_api::hex::hex;
 use synod_api::{
-    Code, ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, MeInfo, NetInfo,
-    NodeRecord, OwnAddress, PeerStats, RecordedAgent, error, rfc3339,
+    Code, ConnectionInfo, ErrorBody, GuestInfo, KnownAddress, KnownPeer, ListenerInfo, MeInfo,
+    NetInfo, OwnAddress, PeerStats, error, rfc3339,
 };
 use synod_bridge::book::{AddError, Known, Tries, split_peer_id};
 use synod_bridge::{Bridge, Connection, Guest, Multiaddr, PeerId, host, is_loopback};
@@ -77,7 +76,7 @@ impl Net {
             connected,
             served,
             busy,
-            duplicates: self.duplicates(),
+            duplicates: self.duplicates.count(),
             stats: self.stats(),
         }
     }
@@ -105,7 +104,7 @@ impl Net {
         let (book, connected) = (bridge.address_book().await, self.connected());
         let peer = |(peer, known): (&PeerId, &Known)| KnownPeer {
             peer: Some(peer.to_string()),
-            node: self.node_of(*peer),
+            node: self.nodes.node_of(*peer),
             wanted: known.wanted && !self.is_former_member(*peer),
             connected: connected.contains(peer),
             addresses: known.addresses.iter().map(known_address).collect(),
@@ -137,7 +136,7 @@ impl Net {
         let Some(bridge) = self.bridge() else { return Vec::new() };
         let info = |connection: Connection, guest| ConnectionInfo {
             peer: connection.peer.to_string(),
-            node: self.node_of(connection.peer),
+            node: self.nodes.node_of(connection.peer),
             address: connection.address.to_string(),
             inbound: connection.inbound,
             seconds: connection.since.elapsed().as_secs(),
@@ -247,6 +246,40 @@ impl Net {
         }
     }
 
+    /// The listeners, and those that were kept and could not be opened.
+    pub async fn listeners(&self) -> Vec<ListenerInfo> {
+        let Some(bridge) = self.bridge() else { return Vec::new() };
+        self.listeners.list(bridge).await
+    }
+
+    /// Listens on a further address, now and at each start.
+    pub fn listen(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<ListenerInfo, ErrorBody>> {
+        Box::pin(async move {
+            let address = listeners::read_address(text)?;
+            // On a task of its own, so that a client that leaves does not leave it half done.
+            let added = tokio::spawn(async move {
+                let added = self.listeners.add(self.bridge().ok_or_else(stopping)?, address).await;
+                self.announce();
+                added
+            });
+            added.await.map_err(|_| stopping())?
+        })
+    }
+
+    /// Ends a listener of [`listen`](Self::listen).
+    pub fn stop_listening(self: Arc<Self>, text: &str) -> BoxFuture<'_, Result<(), ErrorBody>> {
+        Box::pin(async move {
+            let address = split_peer_id(&listeners::read_address(text)?).0;
+            let removed = tokio::spawn(async move {
+                let removed =
+                    self.listeners.remove(self.bridge().ok_or_else(stopping)?, address).await;
+                self.announce();
+                removed
+            });
+            removed.await.map_err(|_| stopping())?
+        })
+    }
+
     /// Whether a text is meant as an address. The name of a node may have a colon, too.
     fn is_address(&self, text: &str) -> bool {
         text.trim_start().starts_with('/') || text.contains(':') && self.peer(text).is_err()
@@ -254,50 +287,10 @@ impl Net {
 
     /// Resolves a peer's id or a node's name.
     fn peer(&self, text: &str) -> Result<PeerId, ErrorBody> {
-        let at = self.started.elapsed();
-        let named = self
-            .directory()
-            .live(at)
-            .find(|(_, known)| known.record.node == text)
-            .map(|(peer, _)| peer.to_vec());
-        match named.and_then(|peer| PeerId::from_bytes(&peer).ok()) {
+        match self.nodes.named(text) {
             Some(peer) => Ok(peer),
             None => peer_id(text).map_err(|e| error(Code::Address, e.to_string())),
         }
-    }
-
-    /// The directory's records of other nodes.
-    pub fn records(&self) -> Vec<NodeRecord> {
-        let at = self.started.elapsed();
-        let directory = self.directory();
-        let record = |(peer, known): (&[u8], &ReceivedRecord)| {
-            let record = &known.record;
-            let agent = |agent: &Agent| RecordedAgent {
-                name: agent.name.clone(),
-                space: agent.space.and_then(|n| record.spaces.get(n)).map(|space| hex(&space.id)),
-                runs: agent.runs,
-            };
-            NodeRecord {
-                peer: PeerId::from_bytes(peer).map_or_else(|_| hex(peer), |peer| peer.to_string()),
-                node: record.node.clone(),
-                addresses: record.addresses.clone(),
-                spaces: record.spaces.iter().map(|space| hex(&space.id)).collect(),
-                agents: record.agents.iter().map(agent).collect(),
-                tunnels: record
-                    .tunnels
-                    .iter()
-                    .filter(|name| !name.contains('/'))
-                    .cloned()
-                    .collect(),
-                clock_ahead_ms: known.clock_ahead / 1000,
-            }
-        };
-        directory.live(at).map(record).collect()
-    }
-
-    /// The name of a node that runs an agent of this name, in any space.
-    pub fn node_running(&self, agent: &str) -> Option<String> {
-        self.directory().running_anywhere(agent, self.started.elapsed()).map(str::to_owned)
     }
 }
 
@@ -322,8 +315,4 @@ pub fn printable(text: &str) -> String {
 
 fn read_address(text: &str) -> Result<Multiaddr, ErrorBody> {
     address(text).map_err(|e| error(Code::Address, e.to_string()))
-}
-
-pub(super) fn stopping() -> ErrorBody {
-    error(Code::Stopping, "the node is going down: ask again when it is up")
 }

@@ -1,7 +1,7 @@
 //! Reconnects the members of a space, however few connections the bridge would keep by itself: members that are not
 //! connected are dialed repeatedly at all their known addresses.
 
-use super::{Net, peer_address};
+use super::{Net, Nodes, peer_address};
 use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::time::Duration;
@@ -23,11 +23,13 @@ pub(super) async fn run(net: Weak<Net>) {
     loop {
         ticks.tick().await;
         let Some(bridge) = net.upgrade().and_then(|net| net.bridge().cloned()) else { return };
-        let Some(missing) = net.upgrade().map(|net| net.missing()) else { return };
+        let Some(missing) = net.upgrade().map(|net| missing_peers(&net)) else { return };
         if missing.is_empty() {
             continue;
         }
-        let Some(announced) = net.upgrade().map(|net| net.announced_by(&missing)) else { return };
+        let Some(announced) = net.upgrade().map(|net| announced_by(&net.nodes, &missing)) else {
+            return;
+        };
         bridge.learn(announced).await;
         let known = bridge.address_book().await;
         let mut candidates = Vec::new();
@@ -56,45 +58,40 @@ pub(super) async fn run(net: Weak<Net>) {
     }
 }
 
-impl Net {
-    /// The addresses that peers have announced for other hosts. Lists of peers have only two of each.
-    fn announced_by(&self, peers: &BTreeSet<PeerId>) -> Vec<(PeerId, Multiaddr)> {
-        let of = |peer: &PeerId| {
-            let (peer, addresses) = (*peer, self.addresses_of(*peer).into_iter());
-            addresses.filter(|address| !is_loopback(address)).map(move |address| (peer, address))
-        };
-        peers.iter().flat_map(of).collect()
-    }
+/// The addresses that peers have announced for other hosts. Lists of peers have only two of each.
+fn announced_by(nodes: &Nodes, peers: &BTreeSet<PeerId>) -> Vec<(PeerId, Multiaddr)> {
+    let of = |peer: &PeerId| {
+        let (peer, addresses) = (*peer, nodes.addresses_of(*peer).into_iter());
+        addresses.filter(|address| !is_loopback(address)).map(move |address| (peer, address))
+    };
+    peers.iter().flat_map(of).collect()
+}
 
-    /// The peers that this node should be connected to and is not.
-    fn missing(&self) -> BTreeSet<PeerId> {
-        let mut missing = BTreeSet::new();
-        for (space, _) in self.routes.all() {
-            for member in space.membership().members().values() {
-                let peer = PeerId::from_bytes(&member.peer).ok();
-                missing.extend(
-                    peer.filter(|peer| *peer != self.me && !self.is_connected(&member.peer)),
-                );
-            }
+/// The peers that this node should be connected to and is not.
+fn missing_peers(net: &Net) -> BTreeSet<PeerId> {
+    let mut missing = BTreeSet::new();
+    for (space, _) in net.routes.all() {
+        for member in space.membership().members().values() {
+            let peer = PeerId::from_bytes(&member.peer).ok();
+            missing.extend(peer.filter(|peer| *peer != net.me && !net.is_connected(&member.peer)));
         }
-        missing
-            .extend(self.observed.all().iter().flat_map(|(space, _)| self.missing_voters(space)));
-        missing
     }
+    missing.extend(net.observed.all().iter().flat_map(|(space, _)| missing_voters(net, space)));
+    missing
+}
 
-    /// The voters of an observed space to connect to: a few, in an order that differs between nodes.
-    fn missing_voters(&self, space: &Space) -> Vec<PeerId> {
-        let voters = space.observer_status().map(|follows| follows.voters).unwrap_or_default();
-        let (connected, others): (Vec<_>, Vec<_>) =
-            voters.into_iter().partition(|peer| self.is_connected(peer));
-        let me = self.me.to_bytes();
-        let mut others: Vec<_> = others
-            .into_iter()
-            .map(|peer| (*blake3::hash(&[&me, &peer[..]].concat()).as_bytes(), peer))
-            .collect();
-        others.sort_unstable();
-        let peers = others.into_iter().filter_map(|(_, peer)| PeerId::from_bytes(&peer).ok());
-        let missing = OBSERVED_VOTERS.saturating_sub(connected.len());
-        peers.filter(|peer| *peer != self.me).take(missing).collect()
-    }
+/// The voters of an observed space to connect to: a few, in an order that differs between nodes.
+fn missing_voters(net: &Net, space: &Space) -> Vec<PeerId> {
+    let voters = space.observer_status().map(|follows| follows.voters).unwrap_or_default();
+    let (connected, others): (Vec<_>, Vec<_>) =
+        voters.into_iter().partition(|peer| net.is_connected(peer));
+    let me = net.me.to_bytes();
+    let mut others: Vec<_> = others
+        .into_iter()
+        .map(|peer| (*blake3::hash(&[&me, &peer[..]].concat()).as_bytes(), peer))
+        .collect();
+    others.sort_unstable();
+    let peers = others.into_iter().filter_map(|(_, peer)| PeerId::from_bytes(&peer).ok());
+    let missing = OBSERVED_VOTERS.saturating_sub(connected.len());
+    peers.filter(|peer| *peer != net.me).take(missing).collect()
 }

@@ -44,7 +44,7 @@ pub async fn rejoin(
     let peers = lost.contacts.values().filter_map(|peer| PeerId::from_bytes(peer).ok());
     for peer in peers.filter(|peer| *peer != net.me) {
         let is_connected = connect(bridge, peer).await;
-        let name = net.node_of(peer).unwrap_or_else(|| peer.to_string());
+        let name = net.nodes().node_of(peer).unwrap_or_else(|| peer.to_string());
         if !is_connected {
             failures.push(format!("{name} cannot be reached"));
             continue;

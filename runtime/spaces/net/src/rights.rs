@@ -2,7 +2,6 @@
 //! The same holds for every call that is made on its behalf: an agent that solves a peer's goal adds no rights.
 //! Nor does one that solves the goal of a client whose token is for one space or agent.
 
-use super::Net;
 use std::sync::Arc;
 use synod_api::Scope;
 use synod_bridge::PeerId;
@@ -57,30 +56,5 @@ impl Rights {
             }
             Self::Within(within) => within.1.space == space.name() && within.0.cover(space),
         }
-    }
-}
-
-impl Net {
-    /// Whether a peer, or this node, is a member of a group. Any node may join any group.
-    pub fn is_in_group(&self, peer: PeerId, group: &str) -> bool {
-        self.services.iter().any(|service| service.is_in_group(peer, group))
-    }
-
-    /// The rights of a peer, by its tokens. They cover nothing if it shares no space with this node.
-    pub fn rights_of_anyone(&self, peer: PeerId, tokens: &[[u8; 16]]) -> Rights {
-        Rights::Peer { peer, spaces: self.routes.shared(peer, tokens).into() }
-    }
-
-    /// The rights of a peer, by its tokens. `None`, which is counted, if it shares no space with this node.
-    pub fn rights_of(&self, peer: PeerId, tokens: &[[u8; 16]]) -> Option<Rights> {
-        let spaces = self.routes.shared(peer, tokens);
-        if spaces.is_empty() {
-            self.count_refusal("call");
-            tracing::warn!(
-                "{peer} wanted something of an agent, and shares no space with this node"
-            );
-            return None;
-        }
-        Some(Rights::Peer { peer, spaces: spaces.into() })
     }
 }

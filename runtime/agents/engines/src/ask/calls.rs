@@ -177,7 +177,7 @@ async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, pati
             return;
         }
         let is_here = context.agent(agent).is_some_and(|it| it.status.state() == State::Standby);
-        if !is_here && !net.nodes_where(stands_by).iter().any(is_connected) {
+        if !is_here && !net.nodes().nodes_where(stands_by).iter().any(is_connected) {
             return;
         }
         context.peers.locations.forget(agent);

@@ -254,7 +254,8 @@ fn members_of(space: &Space, context: &Context) -> Term {
         // The space is this node's alone.
         all.push(member(&context.node, "voter"));
     }
-    let mut observers = context.net().map(|net| net.observers_of(&space.id())).unwrap_or_default();
+    let mut observers =
+        context.net().map(|net| net.nodes().observers_of(&space.id())).unwrap_or_default();
     observers.sort();
     all.extend(observers.iter().map(|(node, ..)| member(node, "observer")));
     Term::list(all)

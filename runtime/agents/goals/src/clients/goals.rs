@@ -101,7 +101,7 @@ impl Goals {
         let Some(found) = locate(&self.context.peers, &agent, space, &rights).await else {
             let net = self.context.net().filter(|_| self.context.agent(&agent).is_none());
             let net = net.filter(|_| scope_of(request.visitor.as_ref()).is_none());
-            let node = net.and_then(|net| net.node_running(&agent));
+            let node = net.and_then(|net| net.nodes().node_running(&agent));
             return Err(node.map_or(unknown, |node| remote::out_of_reach(&agent, &node)));
         };
         // Calls between agents cannot name a user.

@@ -52,7 +52,7 @@ pub fn why(
 /// Returns the error for an agent whose program only other nodes have.
 fn elsewhere(agents: &Agents, name: &str) -> Option<ErrorBody> {
     let net = agents.context.net().filter(|_| agents.context.agent(name).is_none())?;
-    let node = net.node_running(name)?;
+    let node = net.nodes().node_running(name)?;
     let text = format!("this node lacks the program of {name}: ask on {node}, or on a standby");
     Some(error(Code::Refused, text))
 }

@@ -450,7 +450,7 @@ impl Agents {
     /// Returns the other nodes that say that they run an agent of a space, or stand by for it.
     pub fn others_with(&self, name: &str, space: &Space) -> Vec<Place> {
         let Some(net) = self.context.net() else { return Vec::new() };
-        net.nodes_where(|record| {
+        net.nodes().nodes_where(|record| {
             let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
             let mut agents = record.agents.iter();
             record.node != self.context.node

@@ -60,11 +60,12 @@ impl Search {
     /// The nodes to ask. Connected ones are among them, since a record can be two seconds old.
     fn places(&self, net: &Net) -> Vec<Place> {
         let connections = net.bridge().map(|bridge| bridge.connections()).unwrap_or_default();
-        let marked = net.nodes_where(has_files);
+        let marked = net.nodes().nodes_where(has_files);
         let connected = connections.iter().map(|connection| connection.peer);
         let mut seen = BTreeSet::from([net.me()]);
         let place = |peer: PeerId| {
-            let node = net.node_of(peer).map_or_else(|| peer.to_string(), |node| printable(&node));
+            let node =
+                net.nodes().node_of(peer).map_or_else(|| peer.to_string(), |node| printable(&node));
             Place { peer, node }
         };
         let all = marked.iter().map(|place| place.peer).chain(connected);
@@ -77,12 +78,14 @@ impl Search {
         let mut expected = BTreeMap::new();
         for space in self.space.clone().map_or_else(|| net.spaces(), |space| vec![space]) {
             for member in space.membership().members().values() {
-                let peer =
-                    PeerId::from_bytes(&member.peer).ok().filter(|it| net.node_of(*it).is_none());
+                let peer = PeerId::from_bytes(&member.peer)
+                    .ok()
+                    .filter(|it| net.nodes().node_of(*it).is_none());
                 expected.extend(peer.map(|peer| (peer, printable(&member.node))));
             }
         }
-        let marked = net.nodes_where(has_files).into_iter().filter(|it| self.includes(it.peer));
+        let marked =
+            net.nodes().nodes_where(has_files).into_iter().filter(|it| self.includes(it.peer));
         expected.extend(marked.map(|place| (place.peer, printable(&place.node))));
         expected.remove(&net.me());
         expected

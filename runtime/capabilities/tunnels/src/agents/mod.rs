@@ -122,8 +122,9 @@ fn senders(net: &Net, space: &Space, node: &str, group: SocketAddr) -> Vec<Place
     let carries = |items: &[String]| {
         items.iter().filter_map(|name| Carried::find(items, name)).any(|it| it.has(group))
     };
-    let mut all: Vec<_> =
-        all.filter(|it| net.record_of(it.peer).is_some_and(|it| carries(&it.tunnels))).collect();
+    let mut all: Vec<_> = all
+        .filter(|it| net.nodes().record_of(it.peer).is_some_and(|it| carries(&it.tunnels)))
+        .collect();
     // The record of a node outlasts the node, so connected nodes come first.
     all.sort_by_cached_key(|it| {
         net.bridge().and_then(|bridge| bridge.free(it.peer, Lane::Normal)).is_none()

@@ -145,7 +145,7 @@ impl Lans {
     }
 
     pub(super) fn kind(&self, peer: PeerId) -> Option<Kind> {
-        let Some(record) = self.shared.net()?.record_of(peer) else {
+        let Some(record) = self.shared.net()?.nodes().record_of(peer) else {
             // No node of 0.3.0 sends signals.
             return Some(Kind { is_box: self.shared.signals_box(peer)?, format: Format::Ids });
         };

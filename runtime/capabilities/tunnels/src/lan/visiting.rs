@@ -12,7 +12,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// Holds the lease from the time that the tunnel has a box among its peers, until the tunnel is closed.
 pub(crate) async fn visit(shared: Arc<Shared>, host: Arc<dyn Host>, space: Option<String>) {
     let item = box_item(shared.name());
-    let is_box = |peer| match shared.net().and_then(|net| net.record_of(peer)) {
+    let is_box = |peer| match shared.net().and_then(|net| net.nodes().record_of(peer)) {
         Some(record) => record.tunnels.contains(&item),
         None => shared.signals_box(peer) == Some(true),
     };

@@ -90,9 +90,9 @@ impl Shared {
 
     /// The peers that may take part and whose records name the tunnel. Signals stand in for a missing record.
     fn named_peers(&self, net: &Net) -> Vec<Place> {
-        let mut peers = net.nodes_where(|record| record.tunnels.contains(&self.name));
+        let mut peers = net.nodes().nodes_where(|record| record.tunnels.contains(&self.name));
         let heard: Vec<Place> = self.lock().heard.values().map(|it| it.place.clone()).collect();
-        peers.extend(heard.into_iter().filter(|place| net.record_of(place.peer).is_none()));
+        peers.extend(heard.into_iter().filter(|place| net.nodes().record_of(place.peer).is_none()));
         let allows = self.admitted.now();
         peers.retain(|place| allows(place.peer));
         peers
@@ -103,7 +103,7 @@ impl Shared {
         let Some(net) = self.net.upgrade() else { return Vec::new() };
         let here = Carried::of(self.lock().tunnel.groups());
         let difference = |place: Place| {
-            let there = Carried::find(&net.record_of(place.peer)?.tunnels, &self.name)?;
+            let there = Carried::find(&net.nodes().record_of(place.peer)?.tunnels, &self.name)?;
             here.difference(&place.node, &there)
         };
         self.named_peers(&net).into_iter().filter_map(difference).collect()
@@ -112,7 +112,7 @@ impl Shared {
     /// The groups at which the peers listen for beacons.
     pub(crate) fn beacon_groups(&self, net: &Net) -> BTreeSet<Ipv4Addr> {
         let group = |place: Place| {
-            Carried::find(&net.record_of(place.peer)?.tunnels, &self.name)?.beacon_group()
+            Carried::find(&net.nodes().record_of(place.peer)?.tunnels, &self.name)?.beacon_group()
         };
         self.named_peers(net).into_iter().filter_map(group).collect()
     }
@@ -159,7 +159,7 @@ impl Shared {
         }
         // A record without the tunnel says that the peer has given it up.
         lost.retain(|peer, it| {
-            let may_return = net.record_of(*peer).is_none() || is_named(peer);
+            let may_return = net.nodes().record_of(*peer).is_none() || is_named(peer);
             allows(*peer) && may_return && it.since.elapsed() < LOST_TIME
         });
         refused.retain(|peer, _| is_named(peer));
@@ -169,7 +169,7 @@ impl Shared {
             match tunnel.add_peer(now, &place.peer.to_bytes()) {
                 Ok(address) => {
                     provisional.remove(place.peer);
-                    let record = net.record_of(place.peer);
+                    let record = net.nodes().record_of(place.peer);
                     // A node that signals knows all of these.
                     let knows = |item: &str| match &record {
                         Some(record) => record.tunnels.iter().any(|it| it == item),

@@ -29,7 +29,7 @@ pub fn change_member<'a>(
         let by_name = membership.members().iter().rev().find(|(_, m)| m.node == member);
         let id = member.parse().ok().or(by_name.map(|(&id, _)| id));
         let Some(id) = id else {
-            let observers = roster.net.observers_of(&found.id());
+            let observers = roster.net.nodes().observers_of(&found.id());
             if observers.iter().any(|(node, ..)| node == member) {
                 let text = not_a_member(action, member, found.name());
                 return Err(error(Code::Observer, text));

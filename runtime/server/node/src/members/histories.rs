@@ -104,7 +104,7 @@ async fn compare_histories(spaces: &Spaces, space: &Space, net: &Net) {
         }
         let file = split_file(spaces, space.name());
         // A node's name is gossiped, and may be known only later.
-        let node = net.node_of(peer).or_else(|| (!is_noted).then(|| peer.to_string()));
+        let node = net.nodes().node_of(peer).or_else(|| (!is_noted).then(|| peer.to_string()));
         let stored = match (split, node) {
             (Some(split), Some(node)) if is_noted || noted.is_none() => {
                 let what = split.describe(&node);

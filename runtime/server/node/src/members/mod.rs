@@ -126,7 +126,7 @@ fn observers(node: &str, space: &Space, net: &Net, index: u64) -> Vec<ObserverIn
         age_ms: None,
         trouble: None,
     };
-    let mut all: Vec<_> = net.observers_of(&space.id()).into_iter().map(info).collect();
+    let mut all: Vec<_> = net.nodes().observers_of(&space.id()).into_iter().map(info).collect();
     if let Some(follows) = space.observer_status() {
         all.push(ObserverInfo {
             node: node.to_owned(),

@@ -31,7 +31,7 @@ pub(crate) fn absent_members(space: &Space) -> BTreeSet<u64> {
 pub(crate) fn is_reachable(net: &Net, space: &Space, peer: &[u8]) -> bool {
     let is_adrift = space.leaderless_for().is_some_and(|time| time >= MAX_SILENCE);
     net.reaches(peer, &space.id())
-        && (!is_adrift || net.is_heard(peer))
+        && (!is_adrift || net.nodes().is_heard(peer))
         && !is_silent(net, space, peer)
 }
 

@@ -104,7 +104,7 @@ impl Network {
         tokio::spawn(async move {
             while let Some(net) = network.upgrade().map(|it| it.joined().cloned()) {
                 match net {
-                    Some(net) => return net.send_log(sender, follow),
+                    Some(net) => return synod_net::send_log(&net, sender, follow),
                     None if !follow || sender.is_closed() => return,
                     None => tokio::time::sleep(JOIN_CHECK_INTERVAL).await,
                 }
@@ -144,7 +144,7 @@ impl Network {
 
 /// Leaves the network when members of this node's spaces report another process with its identity.
 async fn watch_identity(network: Weak<Network>, net: Arc<Net>) {
-    let why = net.wait_until_rejected().await;
+    let why = net.duplicates().wait_until_rejected().await;
     if let Some(network) = network.upgrade() {
         network.leave_network(format!("{why}. {ADVICE}"), &net).await;
     }

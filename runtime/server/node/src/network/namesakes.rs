@@ -115,7 +115,7 @@ async fn ask(net: &Net, bridge: &Bridge, peer: PeerId, space: &str) -> Answer {
         return found.map_or(Answer::Lacks, Answer::Has);
     }
     loop {
-        match net.record_of(peer) {
+        match net.nodes().record_of(peer) {
             Some(record) if record.spaces.is_empty() => return Answer::Lacks,
             Some(record) => return Answer::Untold(record.node.clone()),
             None => sleep(POLL_INTERVAL).await,

@@ -133,7 +133,7 @@ async fn report(node: &Node, space: &Space, member: &Member, own: &Status) -> Re
             Report::of(known, &status, status.default_space.as_deref().unwrap_or_default())
         }
         // It may be busy, or have a release that does not tell.
-        _ => Report::silent(MemberOverview { up: net.is_heard(&member.peer), ..known }),
+        _ => Report::silent(MemberOverview { up: net.nodes().is_heard(&member.peer), ..known }),
     }
 }
 
