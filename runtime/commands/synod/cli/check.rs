@@ -6,10 +6,18 @@ use super::test::{AGENT, program_text, tested_by};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use synod_api::{AgentOptions, Problem};
-use synod_cli::{EngineArg, Failure, Global, PackArgs, Verdict, format_problem, say};
+use synod_cli::{EngineArg, Failure, Global, PackArgs, Verb, Verdict, format_problem, say};
 use synod_offline::check::{Checked, Report};
 use synod_offline::scratch::Files;
 use synod_programs::choice;
+
+/// The verb `check`.
+pub(super) static CHECK: Verb = Verb {
+    path: &["check"],
+    command: || Check::augment_args(clap::Command::new("check")),
+    run: |given, global| Verb::parse::<Check>(given)?.run(global),
+    examples: &[("check", &["synod check", "synod check bank.pl --json"])],
+};
 
 /// Find the mistakes in a program, without a node
 ///

@@ -13,8 +13,10 @@ use synod_api::{
     Status,
 };
 use synod_capability::MAX_BODY_BYTES;
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, Table, Verdict, consent, encode, say, units,
+    CallError, Client, EngineArg, Failure, Global, Table, Verb, Verdict, consent, encode, say,
+    units,
 };
 use synod_programs::sources;
 use synod_verbs::{SpaceArg, lines};
@@ -25,6 +27,26 @@ const FOLLOW_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long they get to end an agent that is no longer deployed.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
 const INTERVAL: Duration = Duration::from_millis(100);
+
+/// The verb `deploy`.
+pub(super) static DEPLOY: Verb = Verb {
+    path: &["deploy"],
+    command: || Deploy::augment_args(clap::Command::new("deploy")),
+    run: |given, global| block_on(Verb::parse::<Deploy>(given)?.run(global)),
+    examples: &[
+        (
+            "deploy",
+            &[
+                "synod deploy",
+                "synod deploy todo.pl --strict",
+                "synod deploy shop.pl --with prices.csv",
+            ],
+        ),
+        ("deploy history", &["synod deploy history todo"]),
+        ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),
+        ("deploy remove", &["synod deploy remove todo"]),
+    ],
+};
 
 /// Deploy a program to the members of a space
 ///

@@ -1,61 +1,28 @@
-//! Examples for each verb, shown by `--help` and in manual pages.
+//! Puts the examples of the verbs into their `--help` and their manual pages.
 
-use super::registered;
 use clap::Command;
-use synod_cli::Examples;
+use synod_cli::Verb;
 
-const EXAMPLES: Examples = &[
-    ("run", &["synod run bank.pl", "synod run --detach --max-time 30s bank.pl"]),
-    (
-        "deploy",
-        &[
-            "synod deploy",
-            "synod deploy todo.pl --strict",
-            "synod deploy shop.pl --with prices.csv",
-        ],
-    ),
-    ("deploy history", &["synod deploy history todo"]),
-    ("deploy rollback", &["synod deploy rollback todo", "synod deploy rollback todo 3"]),
-    ("deploy remove", &["synod deploy remove todo"]),
-    ("dev", &["synod dev", "synod dev shop.pl --reset --user eve"]),
-    ("up", &["synod up --detach --node alpha"]),
-    (
-        "replay",
-        &[
-            "synod replay --until 40 -q 'account(X, Y)'",
-            "synod replay yesterday.cbor --agent bank.pl",
-        ],
-    ),
-    ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),
-    ("rebuild diff", &["synod rebuild diff bank"]),
-    ("rebuild accept", &["synod rebuild accept bank"]),
-    ("rebuild back", &["synod rebuild back bank"]),
-    ("rebuild drop", &["synod rebuild drop bank"]),
-    ("check", &["synod check", "synod check bank.pl --json"]),
-    ("test", &["synod test bank.pl", "synod test bank.pl deposit"]),
-    ("doctor", &["synod doctor", "synod doctor --fix-network"]),
-    ("completions", &["synod completions bash > ~/.local/share/bash-completion/completions/synod"]),
-    ("man", &["synod man | man -l -", "synod man ~/.local/share/man/man1"]),
-];
-
-/// Returns all examples, with those of registered verbs.
-fn examples() -> impl Iterator<Item = &'static (&'static str, &'static [&'static str])> {
-    EXAMPLES.iter().chain(synod_verbs::EXAMPLES).chain(registered().flat_map(|verb| verb.examples))
+/// Returns the paths of these verbs and of those below them, each with its examples.
+fn examples(
+    verbs: &[&'static Verb],
+) -> impl Iterator<Item = &'static (&'static str, &'static [&'static str])> {
+    verbs.iter().flat_map(|verb| verb.examples)
 }
 
 /// Adds the examples to the help of each verb.
-pub(super) fn with_examples(command: Command) -> Command {
-    add_examples(command, "")
+pub(super) fn with_examples(command: Command, verbs: &[&'static Verb]) -> Command {
+    add_examples(command, "", verbs)
 }
 
-fn add_examples(command: Command, path: &str) -> Command {
+fn add_examples(command: Command, path: &str, verbs: &[&'static Verb]) -> Command {
     let names: Vec<String> =
         command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
     let command = names.iter().fold(command, |command, name| {
         let path = if path.is_empty() { name.clone() } else { format!("{path} {name}") };
-        command.mut_subcommand(name, |verb| add_examples(verb, &path))
+        command.mut_subcommand(name, |verb| add_examples(verb, &path, verbs))
     });
-    let Some((_, examples)) = examples().find(|(verb, _)| *verb == path) else {
+    let Some((_, examples)) = examples(verbs).find(|(verb, _)| *verb == path) else {
         return command;
     };
     let title = if examples.len() > 1 { "Examples" } else { "Example" };
@@ -82,14 +49,15 @@ mod tests {
                 }
             }
         }
+        let all = crate::cli::verbs::all();
         let mut found = Vec::new();
         verbs(&command(), "", &mut found);
         for verb in &found {
-            let known = examples().find(|(known, _)| known == verb);
+            let known = examples(&all).find(|(known, _)| known == verb);
             let (_, examples) = known.unwrap_or_else(|| panic!("{verb} has no example"));
             assert!(!examples.is_empty(), "{verb}");
         }
-        for (verb, examples) in examples() {
+        for (verb, examples) in examples(&all) {
             assert!(found.contains(&(*verb).to_owned()), "there is no {verb}");
             for example in *examples {
                 assert!(example.starts_with(&format!("synod {verb}")), "{example}");

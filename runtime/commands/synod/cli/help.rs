@@ -2,22 +2,8 @@
 //!
 //! The text about a verb or a flag is always its own doc comment. This file only arranges those texts.
 
+use super::verbs::HEADINGS;
 use clap::{Arg, Command};
-
-/// The headings of the overview with their verbs, the everyday ones first. Verbs that a build lacks are skipped.
-const HEADINGS: &[(&str, &[&str])] = &[
-    ("Run agents", &["run", "up", "down", "status", "agent", "deploy", "workflow"]),
-    ("Send events and query facts", &["broadcast", "query", "facts", "transact", "call", "import"]),
-    (
-        "Write and debug programs",
-        &["new", "dev", "example", "check", "test", "repl", "why", "pending", "outcome"],
-    ),
-    ("Share between nodes", &["space", "module", "publish", "subscribe", "file"]),
-    ("Connect networks", &["site", "peer", "tunnel", "net", "group"]),
-    ("Serve browsers and web clients", &["console", "web", "gateway"]),
-    ("Work with history", &["log", "diff", "replay", "rebuild", "backup", "restore", "forget"]),
-    ("Check and set up this host", &["doctor", "log-level", "bench", "completions", "man"]),
-];
 
 const FOOTER: &str = "
 Exit status:
@@ -44,8 +30,9 @@ pub(super) fn with_help(command: Command) -> Command {
 
 fn overview(command: &Command) -> String {
     let mut text = format!("{}\n\nUsage: synod [OPTIONS] COMMAND [ARGS]...\n", about(command));
-    for (heading, names) in HEADINGS {
-        let verbs = names.iter().filter_map(|name| command.find_subcommand(name));
+    for (heading, entries) in HEADINGS {
+        // Verbs that a build lacks are skipped.
+        let verbs = entries.iter().filter_map(|entry| command.find_subcommand(entry.name()));
         let rows: String =
             verbs.map(|verb| row(verb.get_name(), VERB_COLUMNS, &about(verb))).collect();
         if !rows.is_empty() {
@@ -146,7 +133,8 @@ mod tests {
         let overview = overview(&command);
         for verb in visible_verbs(&command) {
             let name = verb.get_name();
-            let headings = HEADINGS.iter().filter(|(_, names)| names.contains(&name)).count();
+            let entries = HEADINGS.iter().flat_map(|(_, entries)| *entries);
+            let headings = entries.filter(|entry| entry.name() == name).count();
             assert_eq!(headings, 1, "{name} must be under one of HEADINGS");
             let line = format!("  {name:VERB_COLUMNS$}  {}", about(verb));
             assert!(overview.lines().any(|it| it == line), "too long for one line: {line}");

@@ -6,9 +6,20 @@ use clap_complete::Shell;
 use std::io::{IsTerminal, Write, stdout};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use synod_cli::{Failure, Verdict};
+use synod_cli::{Failure, Verb, Verdict};
 
 const LANGUAGE: &str = include_str!("../../../../docs/reference/language.md");
+
+/// The verb `completions`.
+pub(super) static COMPLETIONS: Verb = Verb {
+    path: &["completions"],
+    command: || Completions::augment_args(clap::Command::new("completions")),
+    run: |given, _| Verb::parse::<Completions>(given)?.run(),
+    examples: &[(
+        "completions",
+        &["synod completions bash > ~/.local/share/bash-completion/completions/synod"],
+    )],
+};
 
 /// Print a completion script for a shell
 #[derive(Debug, Args)]
@@ -16,6 +27,14 @@ pub(crate) struct Completions {
     /// Shell to print the script for
     shell: Shell,
 }
+
+/// The verb `man`.
+pub(super) static MAN: Verb = Verb {
+    path: &["man"],
+    command: || Man::augment_args(clap::Command::new("man")),
+    run: |given, _| Verb::parse::<Man>(given)?.run(),
+    examples: &[("man", &["synod man | man -l -", "synod man ~/.local/share/man/man1"])],
+};
 
 /// Print the manual page, or write all manual pages to a folder
 #[derive(Debug, Args)]

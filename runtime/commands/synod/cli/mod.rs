@@ -1,5 +1,5 @@
-//! The command line, with one file for each verb that contains a node or an engine, or knows the capabilities. The other
-//! verbs are in `synod_verbs`. See `synod_cli` for the rules of output and exit status.
+//! The command line. `verbs` lists the verbs, and says which of them have their files here. See `synod_cli` for the rules
+//! of output and exit status.
 
 mod address_args;
 mod agent_options;
@@ -32,15 +32,13 @@ mod test;
 mod toplevel;
 mod up;
 mod user;
+mod verbs;
 mod watch;
 
-use crate::capabilities::CAPABILITIES;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{CommandFactory, Parser};
 use std::process::ExitCode;
-use synod_bench::BENCH;
-use synod_cli::client::block_on;
-use synod_cli::{Failure, Global, Verb as Registered, Verdict};
+use synod_cli::{Failure, Global, Verb, Verdict};
 
 /// Prolog programs as distributed agents that agree
 #[derive(Debug, Parser)]
@@ -48,48 +46,24 @@ use synod_cli::{Failure, Global, Verb as Registered, Verdict};
 struct Cli {
     #[command(flatten)]
     global: Global,
-    #[command(subcommand)]
-    verb: Verb,
-}
-
-#[derive(Debug, Subcommand)]
-enum Verb {
-    Run(Box<run::Run>),
-    Dev(Box<dev::Dev>),
-    Up(Box<up::Up>),
-    Deploy(deploy::Deploy),
-    Replay(replay::Replay),
-    Rebuild(rebuild::Rebuild),
-    Check(check::Check),
-    Test(test::Test),
-    Doctor(doctor::Doctor),
-    Completions(manual::Completions),
-    Man(manual::Man),
-    #[command(hide = true)]
-    Monitor(monitor::Monitor),
 }
 
 /// The descriptor of an engine's socket to its node.
 const ENGINE_SOCKET: std::os::fd::RawFd = 0;
 
-/// Returns the registered verbs: the benches, and those of this build's capabilities.
-fn registered() -> impl Iterator<Item = &'static Registered> {
-    std::iter::once(&BENCH).chain(CAPABILITIES.iter().flat_map(|capability| capability.verbs))
-}
-
 /// Returns the parser of the command line, with its help and examples for each verb.
 pub(crate) fn command() -> clap::Command {
-    let command = synod_verbs::with_verbs(Cli::command());
-    let command = registered().fold(command, |command, verb| match verb.path {
+    let verbs = verbs::all();
+    let command = verbs.iter().fold(Cli::command(), |command, verb| match verb.path {
         [above, _] => command.mut_subcommand(above, |above| above.subcommand((verb.command)())),
         _ => command.subcommand((verb.command)()),
     });
-    help::with_help(examples::with_examples(command))
+    help::with_help(examples::with_examples(command, &verbs))
 }
 
-/// Returns the registered verb that was called, and its own arguments.
-fn called(matches: &clap::ArgMatches) -> Option<(&'static Registered, &clap::ArgMatches)> {
-    let calls = registered().filter_map(|verb| {
+/// Returns the verb that was called, and its own arguments.
+fn called(matches: &clap::ArgMatches) -> Option<(&'static Verb, &clap::ArgMatches)> {
+    let calls = verbs::all().into_iter().filter_map(|verb| {
         let mut path = verb.path.iter();
         let own = path.try_fold(matches, |matches, name| matches.subcommand_matches(name))?;
         Some((verb, own))
@@ -117,36 +91,11 @@ pub fn main() -> ExitCode {
         Ok(global) => global,
         Err(error) => return usage_error(&error),
     };
-    let ended = match called(&matches) {
-        Some((verb, own)) => Some((verb.run)(own, &global)),
-        None if matches.subcommand_name() == Some("repl") && !global.is_remote() => {
-            let repl = || synod_verbs::run(&matches, &global).unwrap_or(Ok(Verdict::No));
-            Some(toplevel::with_node(&global, repl))
-        }
-        None => synod_verbs::run(&matches, &global),
-    };
-    if let Some(ended) = ended {
-        return exit(ended);
+    match called(&matches) {
+        Some((verb, own)) => exit((verb.run)(own, &global)),
+        // The parser lets no command line through that lacks a verb.
+        None => usage_error(&clap::Error::new(ErrorKind::MissingSubcommand)),
     }
-    let verb = match Cli::from_arg_matches(&matches) {
-        Ok(Cli { verb, .. }) => verb,
-        Err(error) => return usage_error(&error),
-    };
-    let ended = match verb {
-        Verb::Run(run) => run.run(&global),
-        Verb::Dev(dev) => block_on(dev.run(&global, command(), &matches)),
-        Verb::Deploy(deploy) => block_on(deploy.run(&global)),
-        Verb::Up(up) => up.run(&global),
-        Verb::Replay(replay) => block_on(replay.run(&global)),
-        Verb::Rebuild(rebuild) => block_on(rebuild.run(&global)),
-        Verb::Check(check) => check.run(&global),
-        Verb::Test(test) => test.run(&global),
-        Verb::Doctor(doctor) => block_on(doctor.run(&global)),
-        Verb::Completions(completions) => completions.run(),
-        Verb::Man(man) => man.run(),
-        Verb::Monitor(monitor) => monitor.run(),
-    };
-    exit(ended)
 }
 
 /// Runs an agent's engine, which a node has started. It has no use for the parser, and exit statuses of its own.
@@ -237,6 +186,7 @@ fn one_line(message: &str, suggested: Option<String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::capabilities::CAPABILITIES;
 
     #[test]
     fn the_arguments_are_consistent() {

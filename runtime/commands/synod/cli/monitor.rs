@@ -8,7 +8,7 @@ use rustix::thread::CapabilitySet;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use synod_cli::{Failure, Global, Verdict};
+use synod_cli::{Failure, Global, Verb, Verdict};
 use synod_net::remembered_listen;
 use synod_store::folder::NETWORK;
 use synod_store::process::this_program;
@@ -17,6 +17,14 @@ use synod_udp_shim::privileges;
 
 /// Lower ports need `CAP_NET_BIND_SERVICE`.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
+
+/// The verb `monitor`.
+pub(super) static MONITOR: Verb = Verb {
+    path: &["monitor"],
+    command: || Monitor::augment_args(clap::Command::new("monitor")).hide(true),
+    run: |given, _| Verb::parse::<Monitor>(given)?.run(),
+    examples: &[],
+};
 
 /// Hold a node's privileges (internal: started by the node)
 #[derive(Debug, Args)]

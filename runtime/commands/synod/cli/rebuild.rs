@@ -6,8 +6,9 @@ use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Out, Progress, Table, Verdict, encode, say, units,
+    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say, units,
 };
 use synod_programs::sources;
 use synod_verbs::lines::print_warnings;
@@ -15,6 +16,20 @@ use tokio::time::sleep;
 
 /// How often the progress is shown.
 const INTERVAL: Duration = Duration::from_millis(200);
+
+/// The verb `rebuild`.
+pub(super) static REBUILD: Verb = Verb {
+    path: &["rebuild"],
+    command: || Rebuild::augment_args(clap::Command::new("rebuild")),
+    run: |given, global| block_on(Verb::parse::<Rebuild>(given)?.run(global)),
+    examples: &[
+        ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),
+        ("rebuild diff", &["synod rebuild diff bank"]),
+        ("rebuild accept", &["synod rebuild accept bank"]),
+        ("rebuild back", &["synod rebuild back bank"]),
+        ("rebuild drop", &["synod rebuild drop bank"]),
+    ],
+};
 
 /// Recompute an agent's facts with a changed program
 ///

@@ -17,7 +17,8 @@ use synod_api::Code;
 use synod_api::clock::unix_micros;
 use synod_api::{AgentInfo, AgentOptions, LogLine, Reloaded, RunRequest, SpaceInfo};
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, Signals, Verdict, client, encode, say, units,
+    CallError, Client, EngineArg, Failure, Global, Signals, Verb, Verdict, client, encode, say,
+    units,
 };
 use synod_node::JOINING;
 use synod_verbs::{SpaceArg, down, lines};
@@ -25,6 +26,14 @@ use tracing::level_filters::LevelFilter;
 
 /// How long a node that answers no more may take to end.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The verb `run`.
+pub(super) static RUN: Verb = Verb {
+    path: &["run"],
+    command: || Run::augment_args(clap::Command::new("run")),
+    run: |given, global| Verb::parse::<Run>(given)?.run(global),
+    examples: &[("run", &["synod run bank.pl", "synod run --detach --max-time 30s bank.pl"])],
+};
 
 /// Run a Prolog program as an agent
 ///

@@ -15,7 +15,7 @@ use synod_api::{
     PublishRequest, RunRequest,
 };
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verdict, client, encode,
+    CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verb, Verdict, client, encode,
 };
 use synod_offline::scratch::Files;
 use synod_programs::{choice, sources};
@@ -25,6 +25,14 @@ use synod_verbs::{down, lines};
 pub(super) const AGENT: &str = "test";
 /// How the error about a program without tests begins.
 pub(super) const NO_TESTS: &str = "no tests found";
+
+/// The verb `test`.
+pub(super) static TEST: Verb = Verb {
+    path: &["test"],
+    command: || Test::augment_args(clap::Command::new("test")),
+    run: |given, global| Verb::parse::<Test>(given)?.run(global),
+    examples: &[("test", &["synod test bank.pl", "synod test bank.pl deposit"])],
+};
 
 /// Run the tests of a program
 ///

@@ -7,15 +7,24 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_api::{AgentInfo, Status};
-use synod_cli::{Client, Failure, Global, Verdict, client, lock, say};
-use synod_verbs::down;
+use synod_cli::{Client, Failure, Global, Verb, Verdict, client, lock, say};
+use synod_verbs::{down, repl};
 
 /// How long another toplevel's node may take to start.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The verb `repl`, which starts a node if it needs one.
+pub(super) static REPL: Verb = Verb {
+    run: |given, global| {
+        let toplevel = || (repl::REPL.run)(given, global);
+        if global.is_remote() { toplevel() } else { with_node(global, toplevel) }
+    },
+    ..repl::REPL
+};
+
 /// Runs `toplevel` with a node on the data folder.
-pub(crate) fn with_node(
+fn with_node(
     global: &Global,
     toplevel: impl FnOnce() -> Result<Verdict, Failure>,
 ) -> Result<Verdict, Failure> {

@@ -8,8 +8,16 @@ use serde_json::json;
 use std::path::Path;
 use synod_api::SOCKET_NAME;
 use synod_api::Status;
-use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, client, units};
+use synod_cli::{CallError, Client, Failure, Global, Out, Verb, Verdict, client, units};
 use tracing::level_filters::LevelFilter;
+
+/// The verb `up`.
+pub(super) static UP: Verb = Verb {
+    path: &["up"],
+    command: || Up::augment_args(clap::Command::new("up")),
+    run: |given, global| Verb::parse::<Up>(given)?.run(global),
+    examples: &[("up", &["synod up --detach --node alpha"])],
+};
 
 /// Start a node and its agents
 ///

@@ -7,9 +7,32 @@ use super::why::Trace;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use synod_api::{AgentInfo, ExportInfo, LogLine, MoveRequest, Reloaded};
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Table, Verdict, encode, say, table::bytes, units,
+    CallError, Client, Failure, Global, Table, Verb, Verdict, encode, say, table::bytes, units,
     until_stopped,
+};
+
+/// The verb `agent`.
+pub static AGENT: Verb = Verb {
+    path: &["agent"],
+    command: || Agent::augment_subcommands(Verb::with_subcommands("agent")),
+    run: |given, global| block_on(Verb::parse::<Agent>(given)?.run(global)),
+    examples: &[
+        ("agent list", &["synod agent list"]),
+        ("agent stop", &["synod agent stop bank"]),
+        ("agent restart", &["synod agent restart bank"]),
+        ("agent reload", &["synod agent reload bank"]),
+        ("agent exports", &["synod agent exports library"]),
+        ("agent invariants", &["synod agent invariants", "synod agent invariants --drop bank"]),
+        ("agent logs", &["synod agent logs bank -f", "synod agent logs bank -n 20"]),
+        ("agent letters", &["synod agent letters bank", "synod agent letters bank --retry --all"]),
+        (
+            "agent trace",
+            &["synod agent trace bank 12.0", "synod agent trace bank 12.0 --as-of now"],
+        ),
+        ("agent move", &["synod agent move bank beta"]),
+    ],
 };
 
 /// List, stop, reload and inspect agents

@@ -18,10 +18,25 @@ use std::collections::BTreeMap;
 use synod_api::{
     AgentInfo, Binding, BroadcastRequest, Broadcasted, EventStatus, Once, Outcome, Wait,
 };
-use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, say};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Failure, Global, Out, Verb, Verdict, say};
 use synod_core::similar::similar;
 use synod_term::text::{self, Dialect};
 use waiting::WaitArgs;
+
+/// The verb `broadcast`.
+pub static BROADCAST: Verb = Verb {
+    path: &["broadcast"],
+    command: || Broadcast::augment_args(clap::Command::new("broadcast")),
+    run: |given, global| block_on(Verb::parse::<Broadcast>(given)?.run(global)),
+    examples: &[(
+        "broadcast",
+        &[
+            "synod broadcast 'deposit(alice, 100)'",
+            "synod broadcast --lines may.csv --term 'deposit(Name, Amount)'",
+        ],
+    )],
+};
 
 /// Send an event to all agents of a space
 ///

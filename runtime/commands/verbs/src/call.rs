@@ -6,7 +6,19 @@ use super::space_arg::space_running;
 use super::text_args::TextArgs;
 use clap::Args;
 use synod_api::GoalRequest;
-use synod_cli::{Failure, Global, Verdict};
+use synod_cli::client::block_on;
+use synod_cli::{Failure, Global, Verb, Verdict};
+
+/// The verb `call`.
+pub static CALL: Verb = Verb {
+    path: &["call"],
+    command: || Call::augment_args(clap::Command::new("call")),
+    run: |given, global| block_on(Verb::parse::<Call>(given)?.run(global)),
+    examples: &[(
+        "call",
+        &["synod call bank 'account(alice, X)'", "synod call clock@beta 'now(T)'"],
+    )],
+};
 
 /// Call an agent on any node, and print the answers
 ///

@@ -4,8 +4,17 @@ use super::log::{Source, past};
 use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::FactDiff;
-use synod_cli::{Events, Failure, Global, Out, Verdict, encode};
+use synod_cli::client::block_on;
+use synod_cli::{Events, Failure, Global, Out, Verb, Verdict, encode};
 use synod_store::past::{At, diff, filter};
+
+/// The verb `diff`.
+pub static DIFF: Verb = Verb {
+    path: &["diff"],
+    command: || Diff::augment_args(clap::Command::new("diff")),
+    run: |given, global| block_on(Verb::parse::<Diff>(given)?.run(global)),
+    examples: &[("diff", &["synod diff yesterday now", "synod diff 09:30 now 'account(_, _)'"])],
+};
 
 /// Show how the facts changed between two points in time
 ///

@@ -7,12 +7,21 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde_json::Value;
 use std::time::Duration;
 use synod_api::Status;
-use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, say};
 
 /// How long the process of the node may take to exit, beyond the time for which it waits for calls to other systems.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the socket is tried if the process cannot be watched.
 const RETRY: Duration = Duration::from_millis(20);
+
+/// The verb `down`.
+pub static DOWN: Verb = Verb {
+    path: &["down"],
+    command: || clap::Command::new("down").about("Stop the node"),
+    run: |_, global| block_on(run(global)),
+    examples: &[("down", &["synod down"])],
+};
 
 /// Stops the node. Returns when its process has ended, so that the data folder can be used again. A node on the network
 /// has stopped when it says so.

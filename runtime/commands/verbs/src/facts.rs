@@ -6,9 +6,25 @@ use super::schema::Schema;
 use super::space_arg::SpaceArg;
 use clap::Args;
 use synod_api::{Code, Facts as Found, FactsRequest};
-use synod_cli::{CallError, Client, Events, Failure, Global, Verdict, say, units};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Events, Failure, Global, Verb, Verdict, say, units};
 use synod_term::Term;
 use synod_term::text::{self, Dialect};
+
+/// The verb `facts`.
+pub static FACTS: Verb = Verb {
+    path: &["facts"],
+    command: || Facts::augment_args(clap::Command::new("facts")),
+    run: |given, global| block_on(Verb::parse::<Facts>(given)?.run(global)),
+    examples: &[(
+        "facts",
+        &[
+            "synod facts 'account(alice, X)'",
+            "synod facts --limit 5 'account(_, _)'",
+            "synod facts --csv 'account(Name, Balance)'",
+        ],
+    )],
+};
 
 /// Print the facts that match a pattern
 ///

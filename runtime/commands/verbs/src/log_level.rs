@@ -2,7 +2,16 @@
 
 use clap::Args;
 use serde_json::{Value, json};
-use synod_cli::{Failure, Global, Verdict};
+use synod_cli::client::block_on;
+use synod_cli::{Failure, Global, Verb, Verdict};
+
+/// The verb `log-level`.
+pub static LOG_LEVEL: Verb = Verb {
+    path: &["log-level"],
+    command: || LogLevel::augment_args(clap::Command::new("log-level")),
+    run: |given, global| block_on(Verb::parse::<LogLevel>(given)?.run(global)),
+    examples: &[("log-level", &["synod log-level debug", "synod log-level"])],
+};
 
 /// Show or change how much the running node logs
 ///

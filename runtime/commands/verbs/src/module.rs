@@ -7,8 +7,10 @@ use std::fmt::Display;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use synod_api::{ModuleInfo, ModuleText, ModuleVersionInfo, PublishRequest, Published};
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, EngineArg, Failure, Global, Table, Verdict, encode, say, table::bytes, units,
+    CallError, Client, EngineArg, Failure, Global, Table, Verb, Verdict, encode, say, table::bytes,
+    units,
 };
 use synod_core::command::MAX_MODULE_BYTES;
 use synod_core::module_text;
@@ -18,6 +20,24 @@ use synod_core::plain_text::decode;
 const CONTEXT: usize = 3;
 /// Digits of a hash that are shown.
 const SHOWN_DIGITS: usize = 12;
+
+/// The verb `module`.
+pub static MODULE: Verb = Verb {
+    path: &["module"],
+    command: || Module::augment_subcommands(Verb::with_subcommands("module")),
+    run: |given, global| block_on(Verb::parse::<Module>(given)?.run(global)),
+    examples: &[
+        (
+            "module publish",
+            &["synod module publish prices prices.pl", "synod module publish shapes shapes/"],
+        ),
+        ("module history", &["synod module history prices"]),
+        ("module diff", &["synod module diff prices", "synod module diff prices 1 3"]),
+        ("module revert", &["synod module revert prices", "synod module revert prices 2"]),
+        ("module list", &["synod module list"]),
+        ("module get", &["synod module get prices"]),
+    ],
+};
 
 /// Share Prolog modules between the agents of a space
 #[derive(Debug, Subcommand)]

@@ -3,7 +3,16 @@
 use super::broadcast;
 use super::space_arg::SpaceArg;
 use clap::Args;
-use synod_cli::{CallError, Failure, Global, Verdict, encode, units};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Failure, Global, Verb, Verdict, encode, units};
+
+/// The verb `outcome`.
+pub static OUTCOME: Verb = Verb {
+    path: &["outcome"],
+    command: || Outcome::augment_args(clap::Command::new("outcome")),
+    run: |given, global| block_on(Verb::parse::<Outcome>(given)?.run(global)),
+    examples: &[("outcome", &["synod outcome 12-1"])],
+};
 
 /// Check whether a write with an unknown outcome was committed
 ///

@@ -9,9 +9,54 @@ use synod_api::{
     PeerRequest, PeerStats,
 };
 use synod_bridge::{IDENTITY_FILE, Identity, PrivateKey};
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Table, Verdict, say,
+    CallError, Client, Failure, Global, Table, Verb, Verdict, say,
     table::{bytes, seconds},
+};
+
+/// The verb `peer`.
+pub static PEER: Verb = Verb {
+    path: &["peer"],
+    command: || Peer::augment_subcommands(Verb::with_subcommands("peer")),
+    run: |given, global| block_on(Verb::parse::<Peer>(given)?.run(global)),
+    examples: &[
+        ("peer id", &["synod peer id"]),
+        ("peer own", &["synod peer own"]),
+        (
+            "peer listen",
+            &[
+                "synod peer listen ws",
+                "synod peer listen /ip4/0.0.0.0/tcp/4002/ws",
+                "synod peer listen --stop /ip4/0.0.0.0/tcp/4002/ws",
+            ],
+        ),
+        ("peer servers", &["synod peer servers"]),
+        ("peer log", &["synod peer log", "synod peer log --no-follow --json"]),
+        ("peer known", &["synod peer known"]),
+        ("peer connections", &["synod peer connections"]),
+        ("peer nodes", &["synod peer nodes"]),
+        (
+            "peer connect",
+            &[
+                "synod peer connect alpha:4001",
+                "synod peer connect ws://192.0.2.1:4002",
+                "synod peer connect /ip4/192.0.2.1/tcp/4001",
+            ],
+        ),
+        (
+            "peer disconnect",
+            &["synod peer disconnect beta", "synod peer disconnect 192.0.2.7:4001"],
+        ),
+        ("peer add", &["synod peer add /ip4/192.0.2.1/tcp/4001"]),
+        ("peer rm", &["synod peer rm /ip4/192.0.2.1/tcp/4001"]),
+        ("peer stats", &["synod peer stats"]),
+        (
+            "peer files",
+            &["synod peer files --out site", "synod peer files --out site --host p2p.example.org"],
+        ),
+        ("peer key", &["synod peer key network.key"]),
+    ],
 };
 
 /// Manage this node's connections and address book

@@ -6,11 +6,20 @@ use clap::Args;
 use serde_json::json;
 use synod_api::workflows::{MAX_LISTED, WorkflowStatus, Workflows, WorkflowsRequest};
 use synod_api::{Code, PendingEntry, PendingKind, PendingRequest};
-use synod_cli::{CallError, Failure, Global, Verdict, say, units};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Failure, Global, Verb, Verdict, say, units};
 use synod_term::text::{Dialect, read_named_as_written};
 
 const NOT_CANCELLED: &str =
     "workflows are not cancelled by a pattern: use `synod workflow cancel KEY`";
+
+/// The verb `pending`.
+pub static PENDING: Verb = Verb {
+    path: &["pending"],
+    command: || Pending::augment_args(clap::Command::new("pending")),
+    run: |given, global| block_on(Verb::parse::<Pending>(given)?.run(global)),
+    examples: &[("pending", &["synod pending", "synod pending --cancel 'charge(17)'"])],
+};
 
 /// List pending activities, scheduled events and workflows
 ///

@@ -4,9 +4,18 @@ use super::transact::LabelArg;
 use clap::Args;
 use serde_json::Value;
 use synod_api::{PublishTerm, PublishedLines, TopicMessage};
+use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Events, Failure, Global, Out, Verdict, client::parse_json, encode, say,
+    CallError, Events, Failure, Global, Out, Verb, Verdict, client::parse_json, encode, say,
     until_stopped, upload,
+};
+
+/// The verb `publish`.
+pub static PUBLISH: Verb = Verb {
+    path: &["publish"],
+    command: || Publish::augment_args(clap::Command::new("publish")),
+    run: |given, global| block_on(Verb::parse::<Publish>(given)?.run(global)),
+    examples: &[("publish", &["synod publish news 'hello'", "synod publish numbers -"])],
 };
 
 /// Publish a message to the subscribers of a topic
@@ -21,6 +30,14 @@ pub(crate) struct Publish {
     #[command(flatten)]
     label: LabelArg,
 }
+
+/// The verb `subscribe`.
+pub static SUBSCRIBE: Verb = Verb {
+    path: &["subscribe"],
+    command: || Subscribe::augment_args(clap::Command::new("subscribe")),
+    run: |given, global| block_on(Verb::parse::<Subscribe>(given)?.run(global)),
+    examples: &[("subscribe", &["synod subscribe news", "synod subscribe news --count 1 --json"])],
+};
 
 /// Print the messages of a topic as they arrive
 ///

@@ -9,8 +9,20 @@ use super::text_args::TextArgs;
 use super::user_args::UserArgs;
 use clap::Args;
 use synod_api::{GoalRequest, LiveRequest};
-use synod_cli::{Failure, Global, Verdict, units};
+use synod_cli::client::block_on;
+use synod_cli::{Failure, Global, Verb, Verdict, units};
 use synod_store::past::At;
+
+/// The verb `query`.
+pub static QUERY: Verb = Verb {
+    path: &["query"],
+    command: || Query::augment_args(clap::Command::new("query")),
+    run: |given, global| block_on(Verb::parse::<Query>(given)?.run(global)),
+    examples: &[(
+        "query",
+        &["synod query 'account(alice, X)'", "synod query --limit 5 'account(Name, X)'"],
+    )],
+};
 
 /// Solve a goal in an agent's program, and print the answers
 ///

@@ -12,7 +12,8 @@ use synod_api::{
     OwnRetention, RetainRequest, Retained, SpaceInfo, TicketInfo, TicketRequest, VotersRequest,
     rfc3339,
 };
-use synod_cli::{Client, Failure, Global, Table, Verdict, encode, say, units};
+use synod_cli::client::block_on;
+use synod_cli::{Client, Failure, Global, Table, Verb, Verdict, encode, say, units};
 use synod_core::retention::{Retention, Setting};
 use synod_store::folder::LOCAL;
 
@@ -20,6 +21,48 @@ use synod_store::folder::LOCAL;
 const OF_A_LEADER: &str = "while this node leads, this also decides what lagging members get, \
     whatever they or other members keep: a snapshot replaces deleted commands, and their agents \
     get on(gap(From, To))";
+
+/// The verb `space`.
+pub static SPACE: Verb = Verb {
+    path: &["space"],
+    command: || Space::augment_subcommands(Verb::with_subcommands("space")),
+    run: |given, global| block_on(Verb::parse::<Space>(given)?.run(global)),
+    examples: &[
+        ("space create", &["synod space create bank"]),
+        (
+            "space ticket",
+            &["synod space ticket bank", "synod space ticket bank --uses 2 --valid 1h"],
+        ),
+        (
+            "space join",
+            &["synod space join synod-ticket:...", "synod space join synod-ticket:... --observe"],
+        ),
+        ("space leave", &["synod space leave bank"]),
+        ("space list", &["synod space list"]),
+        ("space default", &["synod space default", "synod space default staging"]),
+        ("space members", &["synod space members bank"]),
+        ("space promote", &["synod space promote delta"]),
+        ("space remove", &["synod space remove gamma"]),
+        ("space transfer", &["synod space transfer beta"]),
+        ("space correct-time", &["synod space correct-time bank"]),
+        ("space voters", &["synod space voters home 1", "synod space voters bank 5"]),
+        (
+            "space retain",
+            &[
+                "synod space retain bank 30d --all-members",
+                "synod space retain bank 64MiB",
+                "synod space retain bank everything",
+            ],
+        ),
+        (
+            "space recover",
+            &[
+                "synod space recover bank",
+                "synod space recover bank --understood 'recover bank and lose what others have'",
+            ],
+        ),
+    ],
+};
 
 /// Create, join and manage spaces that several nodes share
 #[derive(Debug, Subcommand)]

@@ -6,8 +6,9 @@ use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
 use synod_api::{AgentInfo, MonitorInfo, Overview, Ready, SpaceInfo};
+use synod_cli::client::block_on;
 use synod_cli::{
-    Client, Failure, Global, Out, Table, Verdict, bar, say,
+    Client, Failure, Global, Out, Table, Verb, Verdict, bar, say,
     table::{bytes, seconds},
     units, until_stopped,
 };
@@ -20,6 +21,14 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 const MIN_FALLBACKS: u64 = 100;
 /// The most reasons that are shown of one agent.
 const MAX_FALLBACK_LINES: usize = 3;
+
+/// The verb `status`.
+pub static STATUS: Verb = Verb {
+    path: &["status"],
+    command: || Status::augment_args(clap::Command::new("status")),
+    run: |given, global| block_on(Verb::parse::<Status>(given)?.run(global)),
+    examples: &[("status", &["synod status", "synod status --ready --strict"])],
+};
 
 /// Show the state of the node, its spaces, agents and tunnels
 ///

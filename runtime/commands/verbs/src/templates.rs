@@ -6,7 +6,7 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use synod_api::hex::hex;
-use synod_cli::{Failure, Global, Table, Verdict, units};
+use synod_cli::{Failure, Global, Table, Verb, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
@@ -141,12 +141,28 @@ const WEB: [(&str, &str); 7] = [
     ("web/app.css", include_str!("new_web/app.css")),
 ];
 
+/// The verb `example`.
+pub static EXAMPLE: Verb = Verb {
+    path: &["example"],
+    command: || Example::augment_args(clap::Command::new("example")),
+    run: |given, global| Verb::parse::<Example>(given)?.run(global),
+    examples: &[("example", &["synod example", "synod example bank"])],
+};
+
 /// List the examples, or write one to the current folder
 #[derive(Debug, Args)]
 pub(crate) struct Example {
     /// Example to write; omit it to list the examples
     name: Option<String>,
 }
+
+/// The verb `new`.
+pub static NEW: Verb = Verb {
+    path: &["new"],
+    command: || New::augment_args(clap::Command::new("new")),
+    run: |given, global| Verb::parse::<New>(given)?.run(global),
+    examples: &[("new", &["synod new chat"])],
+};
 
 /// Create a starter program with a test
 ///

@@ -9,7 +9,8 @@ use clap::Args;
 use synod_api::{
     AbortRequest, Code, GoalEvent, GoalRequest, Once, Outcome, SessionOpened, SessionRequest,
 };
-use synod_cli::{CallError, Client, Failure, Global, Verdict, say};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, say};
 
 /// The number of the only proposal in the session of a verb.
 pub(crate) const FIRST_SEQ: u64 = 1;
@@ -62,6 +63,14 @@ async fn abort(client: &Client, space: &SpaceArg, once: Once) -> Result<bool, Fa
         }
     }
 }
+
+/// The verb `transact`.
+pub static TRANSACT: Verb = Verb {
+    path: &["transact"],
+    command: || Transact::augment_args(clap::Command::new("transact")),
+    run: |given, global| block_on(Verb::parse::<Transact>(given)?.run(global)),
+    examples: &[("transact", &["synod transact 'transfer(alice, bob, 30)'"])],
+};
 
 /// Run a goal once, as an atomic transaction
 ///

@@ -38,6 +38,8 @@ pub struct Global {
     /// CA certificates (PEM) for verifying --node [default: the system's]
     #[arg(long, env = "SYNOD_CA", value_name = "FILE", hide_env = true)]
     ca: Option<PathBuf>,
+    #[arg(skip)]
+    is_node_typed: bool,
 }
 
 /// The result of a verb that ended without an error.
@@ -55,6 +57,7 @@ impl Global {
         let global = Self::from_arg_matches(matches)?;
         let is_data_named = matches.value_source("data") == Some(ValueSource::CommandLine);
         let is_url_named = matches.value_source("url") == Some(ValueSource::CommandLine);
+        let global = Self { is_node_typed: is_data_named || is_url_named, ..global };
         match is_data_named && !is_url_named {
             true => Ok(Self { url: None, ..global }),
             false => Ok(global),
@@ -102,6 +105,11 @@ impl Global {
     /// Whether the data folder was given by flag or environment variable.
     pub fn has_data_option(&self) -> bool {
         self.data.is_some()
+    }
+
+    /// Whether the command line itself has `--data` or `--node`. Their environment variables do not count.
+    pub fn is_node_typed(&self) -> bool {
+        self.is_node_typed
     }
 
     /// Returns stdout in the requested format.

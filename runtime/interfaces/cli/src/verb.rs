@@ -1,4 +1,8 @@
-//! A verb of the command line that another crate registers.
+//! A verb of the command line.
+//!
+//! Verbs come from many crates, and the program `synod` has to parse, describe and run them alike. So each is a [`Verb`]
+//! beside its arguments and its code, which the program or a capability lists. The parser must have the last name of the
+//! path. Use a static where another crate lists the verb, since the code behind a constant would be compiled there.
 
 use crate::{Failure, Global, Verdict};
 use clap::{ArgMatches, Command, FromArgMatches};

@@ -29,7 +29,6 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn new(mut synod: Command, matches: &ArgMatches, file: PathBuf) -> Self {
         synod.build();
-        let matches = matches.subcommand_matches("dev").unwrap_or(matches);
         let given = passed_flags(&synod, "dev").filter_map(|(name, flag)| {
             let is_given = match matches.value_source(flag.get_id().as_str())? {
                 ValueSource::EnvVariable => name != MULTICAST,

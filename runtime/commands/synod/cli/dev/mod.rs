@@ -9,12 +9,20 @@ mod session;
 
 use super::agent_options::OptionArgs;
 use super::project::{self, Project};
-use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command};
 use session::{Session, Setup};
 use std::path::PathBuf;
 use synod_api::ActAs;
-use synod_cli::{EngineArg, Failure, Global, Out, Signals, Verdict, units};
+use synod_cli::client::block_on;
+use synod_cli::{EngineArg, Failure, Global, Out, Signals, Verb, Verdict, units};
+
+/// The verb `dev`.
+pub(super) static DEV: Verb = Verb {
+    path: &["dev"],
+    command: || Dev::augment_args(Command::new("dev")),
+    run: |given, global| block_on(Verb::parse::<Dev>(given)?.run(global, super::command(), given)),
+    examples: &[("dev", &["synod dev", "synod dev shop.pl --reset --user eve"])],
+};
 
 /// Run a project, and check, test and reload it on each save
 ///
@@ -52,17 +60,14 @@ pub(super) struct Dev {
 }
 
 impl Dev {
-    /// `synod` is the parser of all verbs, and `matches` the whole command line: most flags are passed on as they were typed.
+    /// `synod` is the parser of all verbs, and `matches` are those of this one: most flags are passed on as they were typed.
     pub(super) async fn run(
         self,
         global: &Global,
         synod: Command,
         matches: &ArgMatches,
     ) -> Result<Verdict, Failure> {
-        if ["data", "url"]
-            .iter()
-            .any(|id| matches.value_source(id) == Some(ValueSource::CommandLine))
-        {
+        if global.is_node_typed() {
             return Err(Failure::error(
                 "synod dev starts a node of its own: leave out --data and --node",
             ));

@@ -17,7 +17,8 @@ use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
 use synod_api::{Finding, KnownPeer, LogEntry, NodeRecord, PeerAnswer, Status};
 use synod_bridge::IDENTITY_FILE;
-use synod_cli::{CallError, Client, Failure, Global, Out, Verdict, encode, units};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Failure, Global, Out, Verb, Verdict, encode, units};
 use synod_store::images::verify_tables;
 
 /// Number of writes that are timed.
@@ -29,6 +30,14 @@ const MAX_SYNC_TIME: Duration = Duration::from_secs(5);
 /// Maximum number of peers that are dialed.
 const MAX_PEERS: usize = 16;
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The verb `doctor`.
+pub(super) static DOCTOR: Verb = Verb {
+    path: &["doctor"],
+    command: || Doctor::augment_args(clap::Command::new("doctor")),
+    run: |given, global| block_on(Verb::parse::<Doctor>(given)?.run(global)),
+    examples: &[("doctor", &["synod doctor", "synod doctor --fix-network"])],
+};
 
 /// Check this node's setup, and suggest fixes
 ///

@@ -5,11 +5,26 @@ mod kb;
 
 use clap::Args;
 use std::path::PathBuf;
-use synod_cli::{EngineArg, Failure, Global, PackArgs, Verdict, say, units};
+use synod_cli::client::block_on;
+use synod_cli::{EngineArg, Failure, Global, PackArgs, Verb, Verdict, say, units};
 use synod_core::kb::Kb;
 use synod_core::subject::{Declared, Subjects};
 use synod_store::past::At;
 use synod_verbs::SpaceArg;
+
+/// The verb `replay`.
+pub(super) static REPLAY: Verb = Verb {
+    path: &["replay"],
+    command: || Replay::augment_args(clap::Command::new("replay")),
+    run: |given, global| block_on(Verb::parse::<Replay>(given)?.run(global)),
+    examples: &[(
+        "replay",
+        &[
+            "synod replay --until 40 -q 'account(X, Y)'",
+            "synod replay yesterday.cbor --agent bank.pl",
+        ],
+    )],
+};
 
 /// Query past facts, or test a program against past events
 ///

@@ -18,11 +18,26 @@ use input::Watched;
 use into::{Destination, IntoArgs};
 use serde_json::json;
 use synod_api::{Code, ImportedFacts, InvariantInfo, RevisedFacts};
-use synod_cli::client::parse_json;
+use synod_cli::client::{block_on, parse_json};
 use synod_cli::{
-    CallError, Client, Failure, Global, Signals, Verdict, encode, say, units, upload, whole,
+    CallError, Client, Failure, Global, Signals, Verb, Verdict, encode, say, units, upload, whole,
 };
 use synod_term::Term;
+
+/// The verb `import`.
+pub static IMPORT: Verb = Verb {
+    path: &["import"],
+    command: || Import::augment_args(clap::Command::new("import")),
+    run: |given, global| block_on(Verb::parse::<Import>(given)?.run(global)),
+    examples: &[(
+        "import",
+        &[
+            "synod import facts.pl",
+            "synod import items.csv --term item",
+            "synod import prices.csv --term 'price(Sku:atom, Euros)' --decimal-comma",
+        ],
+    )],
+};
 
 /// Import facts from a Prolog, CSV or JSON file
 ///

@@ -14,7 +14,23 @@ mod verify;
 
 use clap::Subcommand;
 pub use source::{Source, chunks, past, path};
-use synod_cli::{Failure, Global, Verdict};
+use synod_cli::client::block_on;
+use synod_cli::{Failure, Global, Verb, Verdict};
+
+/// The verb `log`.
+pub static LOG: Verb = Verb {
+    path: &["log"],
+    command: || Log::augment_subcommands(Verb::with_subcommands("log")),
+    run: |given, global| block_on(Verb::parse::<Log>(given)?.run(global)),
+    examples: &[
+        ("log show", &["synod log show", "synod log show --fact 'account(alice, _)'"]),
+        ("log tail", &["synod log tail"]),
+        ("log export", &["synod log export bank.cbor", "synod log export --events bank.csv"]),
+        ("log import", &["synod log import bank.cbor"]),
+        ("log repair", &["synod log repair bank /mnt/gamma/spaces/bank"]),
+        ("log verify", &["synod log verify"]),
+    ],
+};
 
 /// Show, export, import, verify or repair the log of a space
 #[derive(Debug, Subcommand)]

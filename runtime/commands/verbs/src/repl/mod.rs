@@ -29,7 +29,8 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use synod_api::{AgentInfo, PredicateInfo};
-use synod_cli::{Client, EngineArg, Failure, Global, Out, PackArgs, Verdict, encode, say};
+use synod_cli::client::block_on;
+use synod_cli::{Client, EngineArg, Failure, Global, Out, PackArgs, Verb, Verdict, encode, say};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use watch::{ChangePrinter, Watches};
 
@@ -38,6 +39,14 @@ const PROMPT: &str = "?- ";
 const CONTINUATION_PROMPT: &str = "|  ";
 /// Older names of predicates are fetched again before a line is read.
 const MAX_NAMES_AGE: Duration = Duration::from_secs(30);
+
+/// The verb `repl`.
+pub static REPL: Verb = Verb {
+    path: &["repl"],
+    command: || Repl::augment_args(clap::Command::new("repl")),
+    run: |given, global| block_on(Verb::parse::<Repl>(given)?.run(global)),
+    examples: &[("repl", &["synod repl", "synod repl family.pl", "synod repl --agent bank"])],
+};
 
 /// Start an interactive Prolog toplevel
 ///

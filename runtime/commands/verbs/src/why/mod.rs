@@ -12,8 +12,20 @@ use clap::Args;
 use synod_api::{
     CallFilter, Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest,
 };
-use synod_cli::{CallError, Client, Failure, Global, Verdict, encode, units};
+use synod_cli::client::block_on;
+use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, encode, units};
 use synod_store::past::At;
+
+/// The verb `why`.
+pub static WHY: Verb = Verb {
+    path: &["why"],
+    command: || Why::augment_args(clap::Command::new("why")),
+    run: |given, global| block_on(Verb::parse::<Why>(given)?.run(global)),
+    examples: &[(
+        "why",
+        &["synod why 'may(ann, read, doc7)'", "synod why --as-of yesterday 'may(bob, read, doc7)'"],
+    )],
+};
 
 /// Explain why a goal succeeds or fails
 ///

@@ -7,7 +7,28 @@ use super::space_arg::SpaceArg;
 use clap::{Args, Subcommand};
 use requests::Asker;
 use synod_api::workflows::{WorkflowCommand, WorkflowStatus};
-use synod_cli::{Failure, Global, Verdict, units};
+use synod_cli::client::block_on;
+use synod_cli::{Failure, Global, Verb, Verdict, units};
+
+/// The verb `workflow`.
+pub static WORKFLOW: Verb = Verb {
+    path: &["workflow"],
+    command: || Workflow::augment_subcommands(Verb::with_subcommands("workflow")),
+    run: |given, global| block_on(Verb::parse::<Workflow>(given)?.run(global)),
+    examples: &[
+        (
+            "workflow list",
+            &["synod workflow list", "synod workflow list --status parked 'trip(_)'"],
+        ),
+        ("workflow show", &["synod workflow show 'trip(1)'"]),
+        ("workflow start", &["synod workflow start 'trip(1)' 'trip(1, Seat)' --wait"]),
+        ("workflow result", &["synod workflow result 'trip(1)' --wait"]),
+        ("workflow signal", &["synod workflow signal 'trip(1)' 'approved(ada)'"]),
+        ("workflow cancel", &["synod workflow cancel 'trip(1)'"]),
+        ("workflow resume", &["synod workflow resume 'trip(1)'", "synod workflow resume --all"]),
+        ("workflow drop", &["synod workflow drop 'trip(1)'"]),
+    ],
+};
 
 /// Inspect, start, signal, cancel and resume workflows
 ///
