@@ -153,7 +153,11 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "api bridge capability cli core net space store term udp-shim",
     ),
     ("synod-udp-shim", "udp-shim", ""),
-    ("synod-verbs", "runtime/commands/verbs", "api bridge cli core json net store term"),
+    (
+        "synod-verbs",
+        "runtime/commands/verbs",
+        "api bridge capability cli core json net offline programs prolog store term",
+    ),
     ("synod-web", "runtime/capabilities/web", "api capability cli core http net space store"),
 ];
 

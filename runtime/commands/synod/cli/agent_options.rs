@@ -4,6 +4,7 @@
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
 use synod_api::{AgentOptions, Letters};
+use synod_cli::path::absolute;
 use synod_cli::{Failure, PackArgs, units};
 
 /// The options of `synod run` that the agent keeps, and those of `synod up` for deployed agents.
@@ -157,15 +158,4 @@ pub(super) fn of_agent(path: &Path, is_replica: bool) -> Result<String, Failure>
         (Err(_), Ok(path)) if is_replica => Ok(path.display().to_string()),
         (found, _) => found,
     }
-}
-
-/// Returns the absolute path of a file or folder that exists.
-pub(super) fn absolute(path: &Path) -> Result<String, Failure> {
-    let absolute = path.canonicalize();
-    let absolute =
-        absolute.map_err(|error| Failure::error(format!("{}: {error}", path.display())))?;
-    absolute
-        .into_os_string()
-        .into_string()
-        .map_err(|path| Failure::error(format!("{}: the path is not UTF-8", path.display())))
 }

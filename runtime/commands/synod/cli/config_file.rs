@@ -6,7 +6,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use synod_cli::Failure;
 use synod_core::similar::similar;
-use toml::{Table, Value};
+use synod_verbs::project::read;
+use toml::Value;
 
 pub(super) const VARIABLE: &str = "SYNOD_CONFIG";
 /// The keys that describe a project, and are no flags of its node.
@@ -56,16 +57,6 @@ pub(super) fn completed(
         }
     }
     Ok(args)
-}
-
-pub(super) fn read(path: &Path) -> Result<Table, String> {
-    let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
-    let text = synod_core::plain_text::decode(&bytes)
-        .map_err(|_| "the file is not in UTF-8: save it as UTF-8")?;
-    text.parse().map_err(|e: toml::de::Error| {
-        let before = text.bytes().take(e.span().unwrap_or_default().start);
-        format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, e.message())
-    })
 }
 
 /// Relative paths are meant from the file's folder.

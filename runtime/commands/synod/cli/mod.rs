@@ -3,11 +3,8 @@
 
 mod address_args;
 mod agent_options;
-mod check;
 mod cluster_args;
-mod comparison;
 mod config_file;
-mod deploy;
 mod detach;
 mod dev;
 mod doctor;
@@ -19,15 +16,11 @@ mod help;
 mod logging;
 mod manual;
 mod monitor;
-mod project;
-mod rebuild;
-mod replay;
 mod resending;
 mod run;
 mod run_as_node;
 mod settings;
 mod space_setup;
-mod strict;
 mod test;
 mod toplevel;
 mod up;

@@ -1,28 +1,26 @@
 //! `synod test FILE`: runs a program's tests on a node of their own, which ends with them.
 
-use super::agent_options::absolute;
 use super::detach;
 use super::foreground::NodeArgs;
-use super::project::{self, Project};
 use clap::Args;
 use serde_json::{Value, json};
 use std::convert::Infallible;
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use synod_api::{
     AgentInfo, AgentOptions, Answers, Code, EngineKind, GoalRequest, LogLine, ModuleText,
     PublishRequest, RunRequest,
 };
+use synod_cli::path::absolute;
 use synod_cli::{
     CallError, Client, EngineArg, Failure, Global, PackArgs, Signals, Verb, Verdict, client, encode,
 };
 use synod_offline::scratch::Files;
 use synod_programs::{choice, sources};
+use synod_verbs::project::{self, Project};
+use synod_verbs::test_files::{AGENT, program_text, tested_by, tests_beside};
 use synod_verbs::{down, lines};
 
-/// The name of the agent whose program is tested.
-pub(super) const AGENT: &str = "test";
 /// How the error about a program without tests begins.
 pub(super) const NO_TESTS: &str = "no tests found";
 
@@ -285,28 +283,4 @@ async fn publish(
         client.post::<Value>("/v1/modules", &request).await?;
     }
     Ok(())
-}
-
-/// Returns the path of the file with a program's tests.
-pub(super) fn tests_beside(file: &Path) -> PathBuf {
-    let name = file.file_stem().unwrap_or_default().to_string_lossy();
-    file.with_file_name(format!("{name}_test.pl"))
-}
-
-/// Returns the program that a file `NAME_test.pl` has the tests of.
-pub(super) fn tested_by(file: &Path) -> Option<PathBuf> {
-    let name = file.file_stem()?.to_str()?.strip_suffix("_test")?;
-    Some(file.with_file_name(format!("{name}.pl"))).filter(|program| program.is_file())
-}
-
-/// Returns the text of a program that loads both. It handles no triggers itself, because it has no clause of on/1.
-pub(super) fn program_text(file: &Path) -> String {
-    let mut text =
-        String::from(":- use_module(library(synod)).\n:- use_module(library(synod_test)).\n");
-    let tests = tests_beside(file);
-    for path in [file, &tests].into_iter().filter(|path| path.is_file()) {
-        let path = path.to_string_lossy().replace('\\', "\\\\").replace('\'', "\\'");
-        let _ = writeln!(text, ":- ensure_loaded('{path}').");
-    }
-    text
 }

@@ -5,16 +5,15 @@
 //! entry there, and nothing else. Its file belongs in `synod_verbs`, unless it needs a node's code or flags, the list of
 //! capabilities, or this list.
 
-use super::{
-    check, deploy, dev, doctor, manual, monitor, rebuild, replay, run, test, toplevel, up,
-};
+use super::{dev, doctor, manual, monitor, run, test, toplevel, up};
 use crate::capabilities::CAPABILITIES;
 use Entry::{OfCapability, Own};
 use synod_bench::BENCH;
 use synod_cli::Verb;
 use synod_verbs::{
-    agent, broadcast, call, diff, down, facts, import, log, log_level, module, outcome, peer,
-    pending, publish, query, spaces, status, templates, transact, why, workflow,
+    agent, broadcast, call, check, deploy, diff, down, facts, import, log, log_level, module,
+    outcome, peer, pending, publish, query, rebuild, replay, spaces, status, templates, transact,
+    why, workflow,
 };
 
 /// The verbs under the headings of `synod help`, the everyday ones first.

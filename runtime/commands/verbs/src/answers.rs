@@ -6,7 +6,7 @@ use synod_cli::{CallError, Client, Events, Failure, Global, Out, Verdict, eprint
 
 /// How a goal ended.
 #[derive(Clone, Copy, Debug)]
-pub struct Ended {
+pub(crate) struct Ended {
     /// Whether it has succeeded.
     pub verdict: Verdict,
     /// Whether a limit has been reached, so that there may be more answers.
@@ -151,7 +151,11 @@ pub(crate) fn say_warnings(end: &GoalEvent) {
 }
 
 /// Prints an event of a goal. Returns how the goal ended if this was the last event.
-pub fn print_event(out: &mut Out, goal: &str, event: GoalEvent) -> Result<Option<Ended>, Failure> {
+pub(crate) fn print_event(
+    out: &mut Out,
+    goal: &str,
+    event: GoalEvent,
+) -> Result<Option<Ended>, Failure> {
     match event {
         GoalEvent::Answer(answer) => out.either(&answer, format_args!("{}.", answer.text))?,
         GoalEvent::Output { text } if out.is_json() => eprint(&text),

@@ -14,6 +14,7 @@ mod failure;
 mod global;
 pub mod lock;
 mod out;
+pub mod path;
 mod progress;
 mod remote;
 mod repeated;

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use synod_cli::Failure;
+use synod_verbs::project;
 
 /// The flags that are passed on, beside permissions and limits.
 const FURTHER: [&str; 4] = ["engine", "web-files", "web-origin", "with"];
@@ -45,7 +46,7 @@ impl Source {
         if !path.exists() {
             return Ok(flags);
         }
-        for (key, value) in config_file::read(path).map_err(|why| Failure::in_file(path, why))? {
+        for (key, value) in project::read(path).map_err(|why| Failure::in_file(path, why))? {
             let name = key.replace('_', "-");
             let flag = passed_flags(&self.synod, "up").find(|it| it.0 == name && name != MULTICAST);
             if let Some((_, flag)) = flag {

@@ -8,13 +8,14 @@ mod node;
 mod session;
 
 use super::agent_options::OptionArgs;
-use super::project::{self, Project};
 use clap::{ArgMatches, Args, Command};
 use session::{Session, Setup};
 use std::path::PathBuf;
 use synod_api::ActAs;
 use synod_cli::client::block_on;
 use synod_cli::{EngineArg, Failure, Global, Out, Signals, Verb, Verdict, units};
+use synod_verbs::project::{self, Project};
+use synod_verbs::test_files::tested_by;
 
 /// The verb `dev`.
 pub(super) static DEV: Verb = Verb {
@@ -75,7 +76,7 @@ impl Dev {
         let mut signals = Signals::new()?;
         let program = project::program(self.file.as_deref())?;
         std::fs::read(&program).map_err(|why| Failure::in_file(&program, why))?;
-        let program = super::test::tested_by(&program).unwrap_or(program);
+        let program = tested_by(&program).unwrap_or(program);
         let source = flags::Source::new(synod, matches, Project::of(&program)?.file());
         let flags = source.read()?;
         let folder = folder::Folder::open(&program)?;

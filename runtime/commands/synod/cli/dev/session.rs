@@ -5,7 +5,7 @@ use super::flags::{Flags, Source};
 use super::folder::Folder;
 use super::links::Links;
 use super::node::{Node, show_log};
-use crate::cli::test::{NO_TESTS, publish_modules, tests_beside};
+use crate::cli::test::{NO_TESTS, publish_modules};
 use crate::cli::watch::Watch;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -15,6 +15,7 @@ use std::time::Instant;
 use synod_api::{ActAs, Deployment, EngineKind};
 use synod_cli::{Client, Failure, Global, encode, eprint, say};
 use synod_programs::{choice, sources};
+use synod_verbs::test_files::tests_beside;
 
 /// What the command line has asked for.
 pub(super) struct Setup {

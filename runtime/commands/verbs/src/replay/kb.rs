@@ -1,6 +1,8 @@
 //! `synod replay` without `--agent`: the facts as of an index or time, or a goal's answers on them.
 
 use super::Replay;
+use crate::answers::print_event;
+use crate::log::{Source, chunks, past, path};
 use serde_json::json;
 use std::fs::File;
 use std::io::Read;
@@ -14,8 +16,6 @@ use synod_store::past::{At, Filter, Span, is_bookkeeping};
 use synod_store::process::this_program;
 use synod_term::Term;
 use synod_term::text::{WriteOptions, write};
-use synod_verbs::answers::print_event;
-use synod_verbs::log::{Source, chunks, past, path};
 
 impl Replay {
     pub(super) async fn kb(self, global: &Global) -> Result<Verdict, Failure> {

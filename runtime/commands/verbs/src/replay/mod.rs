@@ -3,6 +3,7 @@
 mod agent;
 mod kb;
 
+use crate::SpaceArg;
 use clap::Args;
 use std::path::PathBuf;
 use synod_cli::client::block_on;
@@ -10,10 +11,9 @@ use synod_cli::{EngineArg, Failure, Global, PackArgs, Verb, Verdict, say, units}
 use synod_core::kb::Kb;
 use synod_core::subject::{Declared, Subjects};
 use synod_store::past::At;
-use synod_verbs::SpaceArg;
 
 /// The verb `replay`.
-pub(super) static REPLAY: Verb = Verb {
+pub static REPLAY: Verb = Verb {
     path: &["replay"],
     command: || Replay::augment_args(clap::Command::new("replay")),
     run: |given, global| block_on(Verb::parse::<Replay>(given)?.run(global)),

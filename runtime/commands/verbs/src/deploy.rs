@@ -3,6 +3,7 @@
 use super::comparison::show_all;
 use super::project;
 use super::strict::{self, StrictArgs};
+use crate::{SpaceArg, lines};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::ffi::OsStr;
@@ -19,7 +20,6 @@ use synod_cli::{
     units,
 };
 use synod_programs::sources;
-use synod_verbs::{SpaceArg, lines};
 use tokio::time::{Instant, sleep};
 
 /// How long the other members get to load a version before those that lack it are named.
@@ -29,7 +29,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(2);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// The verb `deploy`.
-pub(super) static DEPLOY: Verb = Verb {
+pub static DEPLOY: Verb = Verb {
     path: &["deploy"],
     command: || Deploy::augment_args(clap::Command::new("deploy")),
     run: |given, global| block_on(Verb::parse::<Deploy>(given)?.run(global)),

@@ -4,7 +4,7 @@
 
 use super::check::{line_of, summary};
 use super::project::Project;
-use super::test::tests_beside;
+use super::test_files::tests_beside;
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeMap;

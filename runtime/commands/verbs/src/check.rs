@@ -1,18 +1,18 @@
 //! `synod check [FILE]`: the errors and warnings of a program, without a node.
 
-use super::agent_options::absolute;
 use super::project::{self, Project};
-use super::test::{AGENT, program_text, tested_by};
+use super::test_files::{AGENT, program_text, tested_by};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use synod_api::{AgentOptions, Problem};
+use synod_cli::path::absolute;
 use synod_cli::{EngineArg, Failure, Global, PackArgs, Verb, Verdict, format_problem, say};
 use synod_offline::check::{Checked, Report};
 use synod_offline::scratch::Files;
 use synod_programs::choice;
 
 /// The verb `check`.
-pub(super) static CHECK: Verb = Verb {
+pub static CHECK: Verb = Verb {
     path: &["check"],
     command: || Check::augment_args(clap::Command::new("check")),
     run: |given, global| Verb::parse::<Check>(given)?.run(global),

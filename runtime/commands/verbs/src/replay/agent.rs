@@ -2,6 +2,7 @@
 
 use super::super::comparison::{say_gaps, show, totals};
 use super::Replay;
+use crate::log::{Source, chunks, past, path};
 use bytes::Bytes;
 use clap::ValueEnum;
 use serde::Serialize;
@@ -21,7 +22,6 @@ use synod_store::past::export::Exporter;
 use synod_store::past::subjects_of;
 use synod_store::past::{At, Filter, Past, PastError, Span};
 use synod_store::process::this_program;
-use synod_verbs::log::{Source, chunks, past, path};
 
 const CHUNK_BYTES: usize = 256 << 10;
 /// Maximum memory of the engine.

@@ -1,6 +1,7 @@
 //! `synod rebuild`.
 
 use super::strict::{self, StrictArgs};
+use crate::lines::print_warnings;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -11,14 +12,13 @@ use synod_cli::{
     CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say, units,
 };
 use synod_programs::sources;
-use synod_verbs::lines::print_warnings;
 use tokio::time::sleep;
 
 /// How often the progress is shown.
 const INTERVAL: Duration = Duration::from_millis(200);
 
 /// The verb `rebuild`.
-pub(super) static REBUILD: Verb = Verb {
+pub static REBUILD: Verb = Verb {
     path: &["rebuild"],
     command: || Rebuild::augment_args(clap::Command::new("rebuild")),
     run: |given, global| block_on(Verb::parse::<Rebuild>(given)?.run(global)),

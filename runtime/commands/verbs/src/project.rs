@@ -1,6 +1,5 @@
 //! A project: a folder whose `synod.toml` names its program, and says how that is checked and deployed.
 
-use super::config_file::read;
 use std::path::{Path, PathBuf};
 use synod_cli::Failure;
 use toml::{Table, Value};
@@ -9,13 +8,13 @@ const FILE: &str = "synod.toml";
 
 /// A folder with its settings. Without a file it has none.
 #[derive(Debug)]
-pub(super) struct Project {
+pub struct Project {
     folder: PathBuf,
     settings: Table,
 }
 
 /// Returns the file of the command line, or else the program of the project that the current folder is in.
-pub(super) fn program(given: Option<&Path>) -> Result<PathBuf, Failure> {
+pub fn program(given: Option<&Path>) -> Result<PathBuf, Failure> {
     if let Some(file) = given.filter(|it| !it.is_dir()) {
         return Ok(file.to_owned());
     }
@@ -28,9 +27,20 @@ pub(super) fn program(given: Option<&Path>) -> Result<PathBuf, Failure> {
     named.ok_or_else(|| project.wrong("program", "name the main file, as in program = \"todo.pl\""))
 }
 
+/// Reads a file of settings, such as `synod.toml`.
+pub fn read(path: &Path) -> Result<Table, String> {
+    let bytes = std::fs::read(path).map_err(|e| e.to_string())?;
+    let text = synod_core::plain_text::decode(&bytes)
+        .map_err(|_| "the file is not in UTF-8: save it as UTF-8")?;
+    text.parse().map_err(|e: toml::de::Error| {
+        let before = text.bytes().take(e.span().unwrap_or_default().start);
+        format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, e.message())
+    })
+}
+
 impl Project {
     /// Returns the project of a program: the one in its folder, or the one above that names the program.
-    pub(super) fn of(program: &Path) -> Result<Self, Failure> {
+    pub fn of(program: &Path) -> Result<Self, Failure> {
         let folder = program.parent().unwrap_or(Path::new(""));
         let is_it = |named: PathBuf| named.canonicalize().ok() == program.canonicalize().ok();
         match Self::around(folder)? {
@@ -49,7 +59,7 @@ impl Project {
     }
 
     /// Returns the path of its settings, whether that file exists or not.
-    pub(super) fn file(&self) -> PathBuf {
+    pub fn file(&self) -> PathBuf {
         self.folder.join(FILE)
     }
 
@@ -88,12 +98,12 @@ impl Project {
     }
 
     /// Returns the folders that its nodes may read, as far as this host has them.
-    pub(super) fn readable(&self) -> impl Iterator<Item = PathBuf> {
+    pub fn readable(&self) -> impl Iterator<Item = PathBuf> {
         self.texts("allow-read").filter_map(|it| self.folder.join(it).canonicalize().ok())
     }
 
     /// Returns the packs that its nodes may load, as names or absolute paths.
-    pub(super) fn packs(&self) -> impl Iterator<Item = String> {
+    pub fn packs(&self) -> impl Iterator<Item = String> {
         self.texts("allow-pack").filter_map(|it| match it.contains('/') {
             true => Some(self.folder.join(it).canonicalize().ok()?.display().to_string()),
             false => Some(it.to_owned()),
