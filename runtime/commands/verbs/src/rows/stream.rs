@@ -2,32 +2,25 @@
 
 use super::columns::{Maker, Target};
 use super::csv_rows::MAX_ABOVE;
-use super::decode::{Decoder, line_feeds};
+use super::decode::line_feeds;
 use super::read::{Form, ReadError, Row, has_events};
 use super::source::Source;
 use super::{Format, Template};
-use std::io::{ErrorKind, Read};
+use std::io::Read;
 use synod_term::Term;
 
 /// The maximum length of a row, in bytes.
 const MAX_ROW: usize = synod_term::MAX_TEXT_BYTES;
-/// What a pipe holds.
-const CHUNK: usize = 64 << 10;
 
 /// Yields the events that have arrived, each with its line. An error is the last item.
 pub(crate) struct RowStream<'a, R> {
-    input: R,
+    source: Source<R>,
     format: Option<Format>,
-    decoder: Decoder,
     maker: Maker<'a>,
     form: Option<Form>,
-    /// What is decoded and not yet read, and the number of lines before it.
-    text: String,
-    before: usize,
     cutter: Cutter,
     /// Whether carriage returns end the lines.
     has_returns: bool,
-    has_ended: bool,
     error: Option<ReadError>,
     /// The number of lines that were passed over as the titles of a table.
     pub(crate) titles: usize,
@@ -35,17 +28,17 @@ pub(crate) struct RowStream<'a, R> {
 
 impl<'a, R: Read> RowStream<'a, R> {
     pub(crate) fn new(input: R, template: Option<&'a Template>, format: Option<Format>) -> Self {
+        Self::of(Source::new(input), template, format)
+    }
+
+    fn of(source: Source<R>, template: Option<&'a Template>, format: Option<Format>) -> Self {
         Self {
-            input,
+            source,
             format,
-            decoder: Decoder::default(),
             maker: Maker::new(template.map_or(Target::Whole, Target::Template)),
             form: None,
-            text: String::new(),
-            before: 0,
             cutter: Cutter::default(),
             has_returns: false,
-            has_ended: false,
             error: None,
             titles: 0,
         }
@@ -53,16 +46,16 @@ impl<'a, R: Read> RowStream<'a, R> {
 
     /// Passes each row of a file whose form is known to `take`, wrong ones too, as long as that returns true.
     pub(super) fn read_all(
-        source: Source<R>,
+        mut source: Source<R>,
         template: &'a Template,
         form: Form,
         mut take: impl FnMut(Row) -> bool,
     ) -> Result<(), ReadError> {
-        let Source { input, decoder, text, .. } = source;
-        let mut stream =
-            Self { decoder, text, form: Some(form), ..Self::new(input, Some(template), None) };
+        // A short file has ended already, and its rows are still to be read.
+        source.has_ended = false;
+        let mut stream = Self { form: Some(form), ..Self::of(source, Some(template), None) };
         let mut goes_on = true;
-        while goes_on && !stream.has_ended {
+        while goes_on && !stream.source.has_ended {
             stream.advance(|form, text, before, maker| {
                 goes_on = form.rows(text, before, maker).all(&mut take);
                 Ok(())
@@ -73,37 +66,36 @@ impl<'a, R: Read> RowStream<'a, R> {
 
     /// Waits for more text.
     fn fill(&mut self) -> Result<(), String> {
-        let mut chunk = [0; CHUNK];
-        let len = match self.input.read(&mut chunk) {
-            Err(e) if e.kind() == ErrorKind::Interrupted => return Ok(()),
-            read => read.map_err(|e| e.to_string())?,
-        };
-        self.has_ended = len == 0;
-        self.decoder.bytes.extend_from_slice(&chunk[..len]);
-        self.decoder.decode(self.has_ended, &mut self.text)?;
+        if !self.source.fill_once()? {
+            return Ok(());
+        }
         // As in a file, they end lines only if there is no line feed.
-        self.has_returns |= self.cannot_wait() && !self.text.contains('\n');
+        self.has_returns |= self.cannot_wait() && !self.source.text.contains('\n');
         if self.has_returns {
-            self.text = self.text.replace('\r', "\n");
+            self.source.text = self.source.text.replace('\r', "\n");
             self.cutter = Cutter::default();
         }
         Ok(())
     }
 
     fn cannot_wait(&self) -> bool {
-        self.has_ended || self.text.len() > MAX_ROW
+        !self.source.can_grow()
     }
 
     /// Returns where the complete rows of the text end.
     fn complete(&mut self, is_whole: bool) -> usize {
         let separator = self.form.as_ref().and_then(Form::separator);
-        if is_whole { self.text.len() } else { self.cutter.cut(&self.text, separator) }
+        if is_whole {
+            self.source.text.len()
+        } else {
+            self.cutter.cut(&self.source.text, separator)
+        }
     }
 
     /// Settles the form, unless a header may still come.
     fn find_form(&mut self, is_whole: bool) -> Result<(), ReadError> {
         let end = self.complete(is_whole);
-        let head = &self.text[..end];
+        let head = &self.source.text[..end];
         let is_final = self.cannot_wait() && (is_whole || end > 0)
             || head.lines().filter(|line| !line.is_empty()).nth(MAX_ABOVE).is_some();
         match Form::find(head, self.maker.target, self.format) {
@@ -123,25 +115,25 @@ impl<'a, R: Read> RowStream<'a, R> {
         read: impl FnOnce(&Form, &str, usize, &mut Maker<'a>) -> Result<(), ReadError>,
     ) -> Result<(), ReadError> {
         let filled = self.fill();
-        let is_whole = self.has_ended && filled.is_ok();
+        let is_whole = self.source.has_ended && filled.is_ok();
         if self.form.is_none() {
             self.find_form(is_whole)?;
         }
         let end = self.complete(is_whole);
         if let Some(form) = self.form.as_mut().filter(|_| end > 0) {
-            read(form, &self.text[..end], self.before, &mut self.maker)?;
+            read(form, &self.source.text[..end], self.source.before, &mut self.maker)?;
             if is_whole {
                 return Ok(());
             }
             form.pass_header();
             // The last line feed stays: at the beginning of a text, the reader of CSV would drop U+FEFF.
-            self.before += line_feeds(self.text.drain(..end - 1).as_str());
+            self.source.before += line_feeds(self.source.text.drain(..end - 1).as_str());
             self.cutter.seen -= end - 1;
             self.cutter.end = 0;
         }
-        filled.map_err(|why| ReadError { line: self.before + line_feeds(&self.text) + 1, why })?;
-        if self.text.len() > MAX_ROW {
-            let line = self.before + 1 + usize::from(self.text.starts_with('\n'));
+        filled.map_err(|why| self.source.error_at_end(why))?;
+        if self.source.text.len() > MAX_ROW {
+            let line = self.source.before + 1 + usize::from(self.source.text.starts_with('\n'));
             let why =
                 format!("the row is longer than {} MiB, or a quote is never closed", MAX_ROW >> 20);
             return Err(ReadError { line, why });
@@ -155,13 +147,13 @@ impl<R: Read> Iterator for RowStream<'_, R> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut events = Vec::new();
-        while events.is_empty() && !self.has_ended {
+        while events.is_empty() && !self.source.has_ended {
             let advanced = self.advance(|form, text, before, maker| {
                 form.events(text, before, maker)
                     .try_for_each(|event| event.map(|it| events.push(it)))
             });
             self.error = advanced.err();
-            self.has_ended |= self.error.is_some();
+            self.source.has_ended |= self.error.is_some();
         }
         if events.is_empty() { self.error.take().map(Err) } else { Some(Ok(events)) }
     }
