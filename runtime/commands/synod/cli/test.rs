@@ -21,8 +21,8 @@ use synod_verbs::project::{self, Project};
 use synod_verbs::test_files::{AGENT, program_text, tested_by, tests_beside};
 use synod_verbs::{down, lines};
 
-/// How the error about a program without tests begins.
-pub(super) const NO_TESTS: &str = "no tests found";
+/// `synod dev` sets this variable, since a program without tests is no error there. Their summary is then `none`.
+pub(super) const ARE_OPTIONAL: &str = "SYNOD_INTERNAL_OPTIONAL_TESTS";
 
 /// The verb `test`.
 pub(super) static TEST: Verb = Verb {
@@ -197,9 +197,13 @@ impl Test {
             )));
         }
         if passed + failed == 0 {
+            if std::env::var_os(ARE_OPTIONAL).is_some() {
+                out.line(format_args!("none"))?;
+                return Ok(Verdict::Yes);
+            }
             let tests = tests_beside(file);
             return Err(Failure::error(format!(
-                "{NO_TESTS}: add `test(Name) :- Goal.` to {}",
+                "no tests found: add `test(Name) :- Goal.` to {}",
                 tests.display()
             )));
         }

@@ -1,6 +1,7 @@
 //! Verbs as child processes, which know of no other node and never outlive `synod dev`.
 
 use crate::cli::detach::end_with_parent;
+use crate::cli::test;
 use rustix::fs::{MemfdFlags, OFlags, fcntl_setfl, memfd_create};
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsString;
@@ -28,6 +29,7 @@ pub(super) fn command(verb: &str, data: &Path) -> io::Result<Command> {
             command.env_remove(name);
         }
     }
+    command.env(test::ARE_OPTIONAL, "1");
     // In a group of its own the child gets no Ctrl-C, so that the children can be stopped in order.
     command.arg(verb).arg("--data").arg(data).stdin(Stdio::null()).process_group(0);
     end_with_parent(command.as_std_mut());

@@ -5,7 +5,7 @@ use super::flags::{Flags, Source};
 use super::folder::Folder;
 use super::links::Links;
 use super::node::{Node, show_log};
-use crate::cli::test::{NO_TESTS, publish_modules};
+use crate::cli::test::publish_modules;
 use crate::cli::watch::Watch;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -146,10 +146,6 @@ impl Session {
                 files = self.watch.changed() => return files.map(Round::Outdated),
             };
             let last = output.lines().last().unwrap_or_default();
-            if last.strip_prefix("synod: ").is_some_and(|it| it.starts_with(NO_TESTS)) {
-                "none".clone_into(&mut summary);
-                continue;
-            }
             last.split(", in ").next().unwrap_or_default().clone_into(&mut summary);
             if !is_success {
                 output
