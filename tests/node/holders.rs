@@ -197,6 +197,7 @@ fn a_standby_takes_over_with_a_new_program_and_not_with_one_that_was_replaced() 
     let standby =
         group.places[holder].start().wait_agent("fee", |agent| agent["state"] == "standby");
     assert!(standby["why"].as_str().unwrap().ends_with("with another program"), "{standby}");
+    assert_eq!(standby["has_other_program"], true, "{standby}");
     group.places[second].down();
     assert_eq!(group.holder("fee"), holder);
 }

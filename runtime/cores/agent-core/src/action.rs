@@ -107,8 +107,13 @@ pub enum Note {
     Running,
     /// Why it waits.
     Waiting(String),
-    /// Where it runs while this node stands by.
-    Standby(String),
+    /// This node stands by.
+    Standby {
+        /// Where the agent runs, for people.
+        runs_on: String,
+        /// Whether it runs there with another program than this node has.
+        has_other_program: bool,
+    },
     /// Why it does not take over.
     Outdated(Outdated),
     /// Why it has paused.

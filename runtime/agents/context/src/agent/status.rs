@@ -69,6 +69,8 @@ pub struct Status {
     overdue_index: AtomicU64,
     /// Whether the program was mended, and has its letters to handle before anything else.
     begins_with_letters: AtomicBool,
+    /// While it stands by: whether its holder has another program.
+    pub has_other_program: AtomicBool,
 }
 
 /// What an agent does on this node.
@@ -199,7 +201,8 @@ impl Status {
     }
 
     /// Notes that `node` runs it, and that an engine stands by here.
-    pub fn set_standby(&self, node: &str, pid: u32) {
+    pub fn set_standby(&self, node: &str, has_other_program: bool, pid: u32) {
+        self.has_other_program.store(has_other_program, Ordering::Relaxed);
         let why = Some(format!("runs on node {node}"));
         *self.lock() = RunState { state: State::Standby, why, pid: Some(pid) };
     }

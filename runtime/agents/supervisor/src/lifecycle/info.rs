@@ -87,6 +87,8 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         space: agent.definition.space.clone(),
         state: run_state.state.name().to_owned(),
         why: run_state.why,
+        has_other_program: (run_state.state == State::Standby)
+            .then(|| agent.status.has_other_program.load(Ordering::Relaxed)),
         program: agent.definition.program.display().to_string(),
         engine: agent.side_engines.accepted_program().map(|(_, hash)| engine_in(&hash)),
         holder: known.as_ref().and_then(|known| known.holder.clone()),

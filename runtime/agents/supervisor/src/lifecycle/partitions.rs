@@ -48,6 +48,8 @@ pub(super) async fn add_to(info: &mut AgentInfo, node: &str, agent: &AgentHandle
             .map(|why| format!("this node takes no partitions, because {why}")),
     );
     info.why = Some(remarks.join("; "));
+    // That is about the main engine alone.
+    info.has_other_program = None;
     if !agent.partitions.paused().is_empty() {
         State::Paused.name().clone_into(&mut info.state);
     } else if own > 0 && info.state == State::Standby.name() {

@@ -25,7 +25,7 @@ impl Task {
             Note::Held(_) if self.activities.is_none() => {
                 self.activities = Some(holder::start(&self.context, &self.handle, &self.name));
             }
-            Note::Standby(_) | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
+            Note::Standby { .. } | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
             _ => {}
         }
         match note {
@@ -34,7 +34,9 @@ impl Task {
             Note::Engine => status.set_engine(pid),
             Note::Running => status.set_running(pid),
             Note::Waiting(why) => status.set_waiting(&why),
-            Note::Standby(node) => status.set_standby(&node, pid),
+            Note::Standby { runs_on, has_other_program } => {
+                status.set_standby(&runs_on, has_other_program, pid);
+            }
             Note::Outdated(why) => self.say_outdated(why),
             Note::Paused(why) => {
                 self.log("error", &why);

@@ -164,7 +164,7 @@ impl Start<'_> {
             match (holder, refused.take_if(|(epoch, _)| *epoch == standing.epoch)) {
                 // The answer to the request says so, and does not wait for the task.
                 (Holder::Node(node), _) if self.is_requested => {
-                    self.handle.status.set_standby(&node, pid)
+                    self.handle.status.set_standby(&node, false, pid)
                 }
                 _ if !is_fit && !self.is_requested => {}
                 // It takes over once there is a quorum.

@@ -17,7 +17,7 @@ const DECLARING: [&str; 4] = ["use_module(", "op(", "dynamic", "set_prolog_flag(
 /// How long a goal may take. Ctrl-C ends it before.
 const MAX_TIME_MS: u64 = 3_600_000;
 
-/// What nodes of 0.2.0 end the error of a failed reload with. They say it only in these words, and later ones never do.
+/// What nodes up to 0.3.0 end the error of a failed reload with. They say it only in these words, and later ones never do.
 const GOES_ON: &str = "; the program from before goes on";
 
 /// An agent that runs for the time of the toplevel.

@@ -198,7 +198,7 @@ impl Standby {
                         Level::Info,
                         format!("this node is a standby: the agent runs on node {runs}"),
                     );
-                    out.note(Note::Standby(runs));
+                    out.note(Note::Standby { runs_on: runs, has_other_program: !is_same });
                 }
             }
         }
