@@ -9,7 +9,8 @@ use synod_term::Term;
 pub(crate) fn of_goal(text: String, thrown: Option<&[u8]>) -> ErrorBody {
     let ball = thrown.and_then(|it| Term::decode_spelled(it).ok());
     let Some(why) = ball.as_ref().and_then(reason_in) else {
-        return error(Code::Threw, text).because(thrown.and_then(reason_of));
+        let unexported = ball.as_ref().is_some_and(is_unexported).then_some(Reason::NotExported);
+        return error(Code::Threw, text).because(thrown.and_then(reason_of).or(unexported));
     };
     let data =
         json!({"status": "refused", "text": why.to_string(), "value": synod_api::json::of(why)});
@@ -45,6 +46,14 @@ pub(crate) fn of_constraint(ball: &Term) -> Option<ErrorBody> {
     };
     let data = json!({"constraint": name, "relation": &**relation, "columns": columns});
     Some(ErrorBody { data: Some(Box::new(data)), ..error(Code::Refused, message) })
+}
+
+/// Whether it is `error(permission_error(call, remote, _), _)`.
+fn is_unexported(ball: &Term) -> bool {
+    inside(ball, ("error", 2)).is_some_and(|formal| {
+        inside(formal, ("permission_error", 3)) == Some(&Term::atom("call"))
+            && argument(formal, 1) == Some(&Term::atom("remote"))
+    })
 }
 
 fn reason_in(ball: &Term) -> Option<&Term> {

@@ -39,6 +39,8 @@ pub enum Reason {
     WouldWrite,
     /// Its goal has called `refuse/1`.
     Refused,
+    /// Its goal has called a predicate that its caller may not call from outside of the agent.
+    NotExported,
     /// One of a later release.
     #[serde(other)]
     Other,

@@ -13,7 +13,7 @@ use synod_api::workflows::{
     WorkflowCommandRequest, WorkflowCommanded, WorkflowInfo, WorkflowRequest, Workflows,
     WorkflowsRequest,
 };
-use synod_api::{Code, GoalEvent, GoalRequest};
+use synod_api::{Code, GoalEvent, GoalRequest, Reason};
 use synod_capability::Role::{Read, Write};
 use synod_capability::{ApiError, JsonInSpace, Routes, read_text};
 use synod_goals::SolveKind;
@@ -95,7 +95,7 @@ async fn command(
         match events.recv().await.ok_or_else(unknown)? {
             GoalEvent::End { succeeded: true, index, .. } => break index,
             GoalEvent::End { .. } => return Err(prepared.failure().into()),
-            GoalEvent::Error(why) if why.message.contains("permission_error(call,remote,") => {
+            GoalEvent::Error(why) if why.reason == Some(Reason::NotExported) => {
                 let why = format!(
                     "only an administrator of a node that has the agent {} may steer its workflows: others call its exports",
                     prepared.agent
