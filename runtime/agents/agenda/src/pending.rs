@@ -51,7 +51,7 @@ pub async fn cancel(
     let (found, _) = find(space, request, Some(pattern), 0).await?;
     super::declared::check_cancellable(space, &found).await?;
     let (mut writer, mut rest, mut cancelled, mut conflicts) =
-        (Writer::new(), &found[..], Vec::new(), 0);
+        (Writer::default(), &found[..], Vec::new(), 0);
     while !rest.is_empty() {
         let (some, others) = rest.split_at(writer.max.min(rest.len()));
         let some = some.to_vec();

@@ -37,7 +37,7 @@ pub async fn fire_schedules(space: Space) {
 }
 
 async fn fire_while_open(space: Space) {
-    let (mut agenda, upgrade, mut writer) = (space.agenda(), space.into_weak(), Writer::new());
+    let (mut agenda, upgrade, mut writer) = (space.agenda(), space.into_weak(), Writer::default());
     let first = |all: &Summaries| all.get(SCHEDULES).map(|it| it.due);
     while let Some(space) = upgrade().filter(|space| !space.is_closed()) {
         let (due, now, max) = (first(&agenda.borrow()), space.time(), writer.max);

@@ -17,12 +17,13 @@ pub struct Writer {
     pub max: usize,
 }
 
-impl Writer {
-    /// Starts with the largest batches.
-    pub fn new() -> Self {
+impl Default for Writer {
+    fn default() -> Self {
         Self { max: MAX_TAKEN }
     }
+}
 
+impl Writer {
     /// Tries once. Returns whether it is committed.
     pub async fn commit(&mut self, space: &Space, by: &NodeSession, ops: Vec<Op>) -> bool {
         let draft = Draft { version: 0, reads: Vec::new(), ops };

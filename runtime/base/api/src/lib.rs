@@ -16,6 +16,7 @@ mod export_calls;
 mod facts;
 mod goal;
 pub mod hex;
+pub mod histogram;
 mod import;
 mod invariants;
 pub mod json;

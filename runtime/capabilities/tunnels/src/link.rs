@@ -3,7 +3,6 @@
 
 mod by_udp;
 
-use super::latency::Latency;
 use super::reachability::round_trip;
 use super::signal::MARKER;
 use super::udp::UdpPath;
@@ -16,6 +15,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_api::histogram::Histogram;
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
 use synod_udp_shim::tunnel::{FrameWriter, Head, without_ttl};
@@ -50,7 +50,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Link {
     pub(super) place: Place,
     queue: Arc<Queue>,
-    latency: Arc<Latency>,
+    latency: Arc<Histogram>,
     writer: AbortHandle,
 }
 
@@ -98,7 +98,7 @@ impl Link {
         runtime: &Handle,
         net: Weak<Net>,
         place: Place,
-        latency: Arc<Latency>,
+        latency: Arc<Histogram>,
         head: &Head<'_>,
     ) -> Self {
         let [first, marker] = [0, MARKER]
@@ -203,7 +203,7 @@ async fn write(
     net: Weak<Net>,
     place: Place,
     queue: Arc<Queue>,
-    latency: Arc<Latency>,
+    latency: Arc<Histogram>,
     first: Bytes,
 ) {
     let mut delay = MIN_RETRY_DELAY;
@@ -257,7 +257,7 @@ async fn watch(net: &Weak<Net>, peer: PeerId, queue: &Queue) -> Infallible {
 async fn write_to(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     queue: &Queue,
-    latency: &Latency,
+    latency: &Histogram,
     first: &[u8],
 ) -> io::Result<()> {
     let mut written: Vec<(Instant, u64)> = Vec::new();
@@ -286,7 +286,7 @@ async fn write_to(
             bytes.clear();
             // After each write, since the queue for a slow peer may never be empty.
             for (at, datagrams) in written.drain(..) {
-                latency.count(at.elapsed(), datagrams);
+                latency.add(at.elapsed(), datagrams);
             }
         }
         stream.flush().await?;
@@ -330,7 +330,8 @@ mod tests {
             let frame = Queued { bytes: bytes.clone(), datagrams: 1, at };
             *queue.waiting.lock() =
                 Waiting { frames: [frame].into(), bytes: bytes.len(), ..Waiting::default() };
-            let ((stream, mut peer), latency) = (tokio::io::duplex(1024), Latency::default());
+            let ((stream, mut peer), latency) =
+                (tokio::io::duplex(1024), crate::latency::latency());
             // Two lengths, the head of an array, and the version.
             let mut start = [0; 10];
             tokio::select! {
@@ -343,7 +344,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_written_is_counted_while_more_waits() {
-        let (queue, latency) = (Queue::default(), Latency::default());
+        let (queue, latency) = (Queue::default(), crate::latency::latency());
         queue.knows_ttl.store(true, Ordering::Relaxed);
         // These do not grow too old, however slowly the test runs.
         let at = Instant::now() + Duration::from_secs(3600);

@@ -8,7 +8,6 @@ mod receive;
 mod signals;
 
 use super::admitted::Admitted;
-use super::latency::Latency;
 use super::link::{Link, Queued};
 use super::ordering::Ordering;
 use super::provisional::ProvisionalPeers;
@@ -26,6 +25,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use synod_api::histogram::Histogram;
 use synod_bridge::PeerId;
 use synod_net::{Net, Place};
 use synod_udp_shim::network::{Captured, Foreign, Injector};
@@ -55,7 +55,7 @@ pub(super) struct Shared {
     /// Datagrams are read and written on the bridge's thread, so that none is woken between a socket and the network.
     bridge_runtime: Handle,
     started: Instant,
-    pub(super) latency: Arc<Latency>,
+    pub(super) latency: Arc<Histogram>,
     state: Mutex<State>,
     /// Buffers for reuse, at most one for each capturing task.
     spare: Mutex<Vec<Captured>>,
@@ -153,7 +153,7 @@ impl Shared {
             net: Arc::downgrade(net),
             bridge_runtime,
             started: Instant::now(),
-            latency: Arc::default(),
+            latency: Arc::new(crate::latency::latency()),
             state: Mutex::new(state),
             spare: Mutex::default(),
             segment,
@@ -452,7 +452,7 @@ impl Shared {
                 let is_any_old = all.values().any(Link::is_old);
                 let plain = is_any_old.then(|| without_ttl(&bytes).ok()).flatten();
                 match self.topic.publish(is_ipv6, plain.as_ref().unwrap_or(&bytes)) {
-                    Ok(()) => self.latency.count(at.elapsed(), datagrams),
+                    Ok(()) => self.latency.add(at.elapsed(), datagrams),
                     Err(_) => lost += datagrams,
                 }
             }

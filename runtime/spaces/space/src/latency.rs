@@ -1,13 +1,13 @@
 //! How long writes take, as a histogram.
 
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_api::WriteTimes;
+use synod_api::histogram::Histogram;
 use synod_core::time::SLOW_COMMIT;
 
 /// The upper bounds of the histogram's classes, in microseconds. Further writes are in none.
-const BOUNDS: [u64; 12] = [
+static BOUNDS: [u64; 12] = [
     500, 1000, 2500, 5000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 10_000_000,
 ];
 
@@ -15,25 +15,23 @@ const BOUNDS: [u64; 12] = [
 const RECENT: Duration = Duration::from_millis(500);
 
 /// The times of the writes that this node has proposed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Latency {
-    counts: [AtomicU64; BOUNDS.len()],
-    all: AtomicU64,
-    micros: AtomicU64,
+    times: Histogram,
     /// The least time of the recent writes, and when the last has ended.
     least: Mutex<Option<(Duration, Instant)>>,
+}
+
+impl Default for Latency {
+    fn default() -> Self {
+        Self { times: Histogram::new(&BOUNDS), least: Mutex::default() }
+    }
 }
 
 impl Latency {
     /// Adds a write.
     pub(super) fn add(&self, time: Duration) {
-        let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        let class = BOUNDS.iter().position(|bound| micros <= *bound);
-        if let Some(class) = class {
-            self.counts[class].fetch_add(1, Ordering::Relaxed);
-        }
-        self.micros.fetch_add(micros, Ordering::Relaxed);
-        self.all.fetch_add(1, Ordering::Relaxed);
+        self.times.add(time, 1);
         let mut least = self.least.lock();
         // It rises slowly, since a few large writes or a busy moment say nothing of the distance.
         let before = least.map_or(Duration::ZERO, |(least, _)| least).max(SLOW_COMMIT / 10);
@@ -48,15 +46,10 @@ impl Latency {
 
     /// Returns the number of writes up to each bound.
     pub(super) fn times(&self) -> WriteTimes {
-        let mut sum = 0;
-        let up_to = BOUNDS.iter().zip(&self.counts).map(|(bound, count)| {
-            sum += count.load(Ordering::Relaxed);
-            (*bound as f64 / 1e6, sum)
-        });
         WriteTimes {
-            up_to: up_to.collect(),
-            count: self.all.load(Ordering::Relaxed),
-            seconds: self.micros.load(Ordering::Relaxed) as f64 / 1e6,
+            up_to: self.times.up_to(),
+            count: self.times.count(),
+            seconds: self.times.seconds(),
         }
     }
 }

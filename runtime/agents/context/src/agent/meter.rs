@@ -6,11 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_api::clock::unix_micros;
+use synod_api::histogram::Histogram;
 use synod_api::{CallFailure, CallMinute, ExportCalls};
 
-/// The upper bounds of the histogram's classes, in seconds.
-const BOUNDS: [f64; 15] =
-    [0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+/// The upper bounds of the histogram's classes, in microseconds.
+static BOUNDS: [u64; 15] = [
+    250, 500, 1000, 2500, 5000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
+    2_500_000, 5_000_000, 10_000_000,
+];
 /// The minutes for which charts have the calls.
 const MAX_MINUTES: u64 = 60;
 const MINUTE_MICROS: u64 = 60_000_000;
@@ -73,13 +76,21 @@ pub struct Meter {
     failures: Mutex<Vec<Failures>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Figures {
     outcomes: [u64; OUTCOMES.len()],
-    /// The last class has the calls beyond all bounds.
-    classes: [u64; BOUNDS.len() + 1],
-    seconds: f64,
+    times: Histogram,
     minutes: VecDeque<CallMinute>,
+}
+
+impl Default for Figures {
+    fn default() -> Self {
+        Self {
+            outcomes: Default::default(),
+            times: Histogram::new(&BOUNDS),
+            minutes: VecDeque::new(),
+        }
+    }
 }
 
 /// The failures of one kind.
@@ -128,10 +139,8 @@ impl Meter {
         last.errors += u64::from(outcome == Outcome::Error);
         // Requests that never reach the program would make it look fast.
         if outcome != Outcome::Rejected {
-            let seconds = took.as_secs_f64();
-            figures.classes[BOUNDS.partition_point(|it| *it < seconds)] += 1;
-            figures.seconds += seconds;
-            last.slowest = last.slowest.max(seconds);
+            figures.times.add(took, 1);
+            last.slowest = last.slowest.max(took.as_secs_f64());
         }
     }
 
@@ -182,17 +191,13 @@ impl Meter {
     /// Returns the figures as the API shows them. `now` is in microseconds since 1970.
     pub fn calls(&self, agent: &str, now: u64) -> ExportCalls {
         let figures = self.figures.lock();
-        let sums = figures.classes.iter().scan(0, |sum, count| {
-            *sum += count;
-            Some(*sum)
-        });
         ExportCalls {
             agent: agent.to_owned(),
             export: self.predicate.clone(),
             outcomes: OUTCOMES.map(str::to_owned).into_iter().zip(figures.outcomes).collect(),
-            timed: figures.classes.iter().sum(),
-            seconds: figures.seconds,
-            up_to: BOUNDS.into_iter().zip(sums).collect(),
+            timed: figures.times.count(),
+            seconds: figures.times.seconds(),
+            up_to: figures.times.up_to(),
             minutes: figures.minutes.iter().filter(|it| is_recent(it, now)).copied().collect(),
         }
     }

@@ -47,7 +47,7 @@ fn news(state: &State, (agent, node): (&str, &str), after: Slot, asked: Vec<Slot
 
 pub(crate) async fn run(attempts: &Arc<Attempts>, name: &str) {
     let (space, mut writer, turns) =
-        (&attempts.agent.space, Writer::new(), Arc::new(Semaphore::new(MAX_LIVE)));
+        (&attempts.agent.space, Writer::default(), Arc::new(Semaphore::new(MAX_LIVE)));
     // Each task sends once, so the channel is bounded as they are.
     let (mut agenda, (report, mut reports)) = (space.agenda(), mpsc::unbounded_channel());
     let (mut followed, mut ended) =

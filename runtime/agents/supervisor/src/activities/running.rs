@@ -43,7 +43,8 @@ struct Begun {
 }
 
 pub(crate) async fn run(attempts: Arc<Attempts>, name: &str) {
-    let (space, mut writer, agent) = (attempts.agent.space.clone(), Writer::new(), name.to_owned());
+    let (space, mut writer, agent) =
+        (attempts.agent.space.clone(), Writer::default(), name.to_owned());
     let (mut agenda, (report, mut reports)) = (space.agenda(), mpsc::unbounded_channel());
     let Some(in_doubt) = space.read_state(move |state| may_have_begun(state, &agent)).await else {
         return;

@@ -55,7 +55,7 @@ impl Link {
                     && let Some(path) = &waiting.path
                 {
                     path.send(frame.bytes, frame.datagrams, room, &self.queue.dropped);
-                    self.latency.count(frame.at.elapsed(), frame.datagrams);
+                    self.latency.add(frame.at.elapsed(), frame.datagrams);
                 }
                 return;
             }
