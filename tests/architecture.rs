@@ -10,7 +10,7 @@ mod source;
 
 use crate::{root, support};
 use source::{dependencies, hash_names, iterates_over, rust, std_modules, text_files, words};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 /// The packages, their folders, and the packages of this workspace that each may depend on. Tests may also use the
@@ -196,6 +196,9 @@ const CORE_WORDS: &[&str] = &["Instant", "SystemTime", "thread_local", "tokio"];
 /// The maximal length of a source file.
 const MAX_LINES: usize = 600;
 
+/// The most files of a crate that may have methods of one type.
+const MAX_FILES_OF_A_TYPE: usize = 7;
+
 fn is_core(path: &str) -> bool {
     CORE.iter().any(|folder| path.starts_with(folder))
 }
@@ -369,6 +372,28 @@ fn no_source_file_is_long() {
         .map(|(lines, path)| format!("{path}: {lines} lines"))
         .collect();
     assert_none(&format!("files of more than {MAX_LINES} lines"), &long);
+}
+
+#[test]
+fn no_type_is_spread_over_many_files() {
+    let (files, mut spread) = (rust(), BTreeMap::<_, BTreeSet<_>>::new());
+    for file in files.iter().filter(|file| !file.is_test()) {
+        let Some((package, _)) = file.path.split_once("/src/") else { continue };
+        let heads = file.without_tests().lines().filter_map(|line| line.strip_prefix("impl"));
+        for head in heads.filter(|head| !head.contains(" for ")) {
+            let without_parameters = head.split_once("> ").filter(|_| head.starts_with('<'));
+            let name = words(without_parameters.map_or(head, |it| it.1)).find(|it| !it.is_empty());
+            let name = name.unwrap_or_default();
+            // The state machines for agents and for goals each have a type `Agent`.
+            let scope = if file.path.contains("agent-core/src/goals/") { "goals" } else { package };
+            spread.entry((scope, name)).or_default().insert(&file.path);
+        }
+    }
+    assert!(spread[&("prolog", "Host")].len() > 1, "the methods of types are found");
+    spread.retain(|_, files| files.len() > MAX_FILES_OF_A_TYPE);
+    let all =
+        spread.iter().map(|((package, name), files)| format!("{package}: {name} in {files:?}"));
+    assert_none("types that should be made of parts", &Vec::from_iter(all));
 }
 
 #[test]
