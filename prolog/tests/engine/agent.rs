@@ -259,7 +259,7 @@ on(T) :- writeq(T), nl.
         site: "s".into(),
         payload,
         is_term,
-        mark: 0,
+        fingerprint: 0,
         has_details: false,
     };
     node.handle(vec![Trigger::Engine]);

@@ -14,8 +14,8 @@ use synod_core::agenda::{BY_DECLARATION, SCHEDULES, author_by};
 use synod_core::apply::{Agent, State};
 use synod_core::command::{Draft, split_name};
 use synod_core::subject::{SealError, Subjects};
+use synod_programs::annotations::schedule_in;
 use synod_programs::deployment::is_retired;
-use synod_programs::marks::schedule_in;
 use synod_space::{Committed, Space, commit_draft, proposal_error, unknown_outcome};
 use tokio::time::{Instant, sleep};
 
@@ -49,8 +49,8 @@ fn declarations(state: &State) -> Vec<Declared> {
     all
 }
 
-/// Returns the schedules of all events that were ever declared, and of further ones. A space keeps the marks of earlier claims
-/// as predicates, which saves a search through all its deadlines.
+/// Returns the schedules of all events that were ever declared, and of further ones. A space keeps the annotations of
+/// earlier claims as predicates, which saves a search through all its deadlines.
 fn planned(state: &State, keys: Option<&Subjects>, further: &[Declared]) -> Vec<Planned> {
     let known = state.kb().predicates().filter_map(|(of, _)| Declared::read("", &schedule_in(of)?));
     let mut numbers = BTreeSet::new();

@@ -70,9 +70,13 @@ async fn changed_elsewhere(context: &Context, space: &Space, callee: &Callee) ->
     let (net, membership) = (context.net()?, space.membership());
     let member = membership.members().values().rev().find(|it| it.node == callee.node)?;
     let place = Place { peer: PeerId::from_bytes(&member.peer).ok()?, node: callee.node.clone() };
-    let tokens = net.tokens_for(place.peer, |it| it.is(space));
-    let watch =
-        Watch { tokens, space: space.id(), agent: callee.agent.clone(), stamp: callee.stamp };
+    let membership_proofs = net.tokens_for(place.peer, |it| it.is(space));
+    let watch = Watch {
+        membership_proofs,
+        space: space.id(),
+        agent: callee.agent.clone(),
+        stamp: callee.stamp,
+    };
     let mut stream = CallStream::new(net.open_to(&place, WATCH).await.ok()?, WATCH);
     drop(net);
     with_timeout(stream.send(&[watch.encode()])).await.ok()?;

@@ -16,8 +16,8 @@ pub trait Capabilities: Send + Sync {
     /// Solves a goal for an agent, with a file that its program has named and may read.
     fn solve(&self, agent: &str, space: &Space, goal: Term, file: Option<File>) -> Solving;
 
-    /// Where a datagram for a group comes from, if a tunnel of this node carries the group.
-    fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin>;
+    /// Where a datagram for a multicast group comes from, if a tunnel of this node carries it.
+    fn origin(&self, space: &Space, multicast: SocketAddrV4, source: Ipv4Addr) -> Option<Origin>;
 
     /// Whether some member may append datagrams to a space, if that can be known.
     fn may_order(&self, space: &Space) -> Option<bool>;

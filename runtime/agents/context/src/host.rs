@@ -30,7 +30,7 @@ impl Context {
 
     /// Whether an agent is started again after a failure, and the node is not ready without it.
     pub fn is_kept(&self, agent: &str) -> bool {
-        self.replica_agents.lock().contains_key(agent) || self.folders.has_autostart(agent)
+        self.transient_agents.lock().contains_key(agent) || self.folders.has_autostart(agent)
     }
 
     /// Whether an agent is here only because it is deployed.

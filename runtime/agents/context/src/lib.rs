@@ -22,10 +22,10 @@ pub mod subscriptions;
 use crate::agent::conversations::Conversations;
 use crate::agent::echoes::Echoes;
 use crate::agent::mailbox::Mailbox;
+use crate::agent::multicast_group::{MulticastGroup, MulticastGroups};
 use crate::agent::partitions::Partitions;
 use crate::agent::request::TaskRequest;
 use crate::agent::status::Status;
-use crate::agent::udp_group::{Group, Groups};
 use crate::begun::{Begun, ExpectedAgents};
 use crate::pacing::Paces;
 use crate::subscriptions::readers::Live;
@@ -79,7 +79,7 @@ pub struct Context {
     /// The files of deployed programs, and the rules for accepting them.
     pub deployed: deployed::Deployed,
     /// The agents that are kept until the node ends, each with when its `run` began and its `--from`.
-    pub replica_agents: Mutex<BTreeMap<String, (Begun, Option<String>)>>,
+    pub transient_agents: Mutex<BTreeMap<String, (Begun, Option<String>)>>,
     /// The agents that are about to start, for senders that wait for replies.
     pub expected: ExpectedAgents,
     /// The keys of `once_outside/2` whose goals are being solved.
@@ -141,7 +141,7 @@ pub struct AgentHandle {
     topics_changed: Arc<Notify>,
     /// What it has lately heard and sent by UDP.
     pub conversations: Arc<Mutex<Conversations>>,
-    groups: Arc<OnceLock<Groups>>,
+    multicast_groups: Arc<OnceLock<MulticastGroups>>,
 }
 
 impl Context {
@@ -154,7 +154,7 @@ impl Context {
             template: Arc::new(Template::new(executable)),
             folders: Folders(folder),
             deployed: Default::default(),
-            replica_agents: Mutex::default(),
+            transient_agents: Mutex::default(),
             expected: ExpectedAgents::default(),
             outside_locks: OutsideLocks::default(),
             http: OnceCell::new(),
@@ -341,7 +341,7 @@ impl AgentHandle {
             topics: Arc::default(),
             topics_changed: Arc::clone(&context.topics_changed),
             conversations: Arc::default(),
-            groups: Arc::default(),
+            multicast_groups: Arc::default(),
         }
     }
 
@@ -397,14 +397,14 @@ impl AgentHandle {
     }
 
     /// Hands the agent's multicast groups to its handle.
-    pub fn set_groups(&self, groups: Groups) {
+    pub fn set_multicast_groups(&self, multicast_groups: MulticastGroups) {
         // An agent is started once for each handle.
-        drop(self.groups.set(groups));
+        drop(self.multicast_groups.set(multicast_groups));
     }
 
     /// Returns a multicast group of the agent.
-    pub fn group(&self, scope: &str) -> Option<Arc<Group>> {
-        self.groups.get()?.of(scope).cloned()
+    pub fn multicast_group(&self, scope: &str) -> Option<Arc<MulticastGroup>> {
+        self.multicast_groups.get()?.of(scope).cloned()
     }
 
     /// Whether it may get datagrams.

@@ -168,10 +168,10 @@ fn shortened(mut run: Comparison) -> Comparison {
     if all > MAX_LINES {
         // Each side gets half of the room.
         let mut counts = [0; 2];
-        run.lines.retain(|(mark, _)| {
-            let count = &mut counts[usize::from(*mark == LineMark::Was)];
-            *count += usize::from(*mark != LineMark::Same);
-            *mark != LineMark::Same && *count <= MAX_LINES / 2
+        run.lines.retain(|(line_mark, _)| {
+            let count = &mut counts[usize::from(*line_mark == LineMark::Was)];
+            *count += usize::from(*line_mark != LineMark::Same);
+            *line_mark != LineMark::Same && *count <= MAX_LINES / 2
         });
         run.notes.insert(0, format!("{} more lines are not shown", all - run.lines.len()));
     }

@@ -1,5 +1,5 @@
-//! Finds the pending work whose clauses a new program lacks, and keeps the record by which that work becomes dead letters.
-//! [`synod_agent_core::agenda::in_flight`] has the rules.
+//! Finds the pending work whose clauses a new program lacks, and keeps the registry entry by which that work becomes dead
+//! letters. [`synod_agent_core::agenda::in_flight`] has the rules.
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -23,7 +23,7 @@ use synod_core::kb::Position;
 use synod_core::migration::is_same_agent;
 use synod_core::registry::{Entry, Registry};
 use synod_programs::Loaded;
-use synod_programs::marks::handlers_of;
+use synod_programs::annotations::handlers_of;
 use synod_prolog::frame::Trigger;
 use synod_space::Space;
 
@@ -162,18 +162,18 @@ struct StoredClause {
     origins: Option<BTreeSet<u64>>,
 }
 
-/// Returns the record of an agent or instance. No agent has its key for a name.
-fn record_of(state: &State, agent: &str) -> Entry {
+/// Returns the registry entry of an agent or instance. No agent has its key for a name.
+fn registry_entry_of(state: &State, agent: &str) -> Entry {
     let key = format!("{agent}/dropped");
     Registry::Deployments.entry(state.kb(), &key).unwrap_or(Entry { key, ..Entry::default() })
 }
 
-fn clauses_in(record: &Entry) -> Vec<DroppedClause> {
+fn clauses_in(entry: &Entry) -> Vec<DroppedClause> {
     let read = |StoredClause { head, until, origins }| {
         let head = Head::read(&HEXLOWER.decode(head.as_bytes()).ok()?)?;
         Some(DroppedClause { head, until, origins })
     };
-    let stored: Vec<StoredClause> = serde_json::from_str(&record.text).unwrap_or_default();
+    let stored: Vec<StoredClause> = serde_json::from_str(&entry.text).unwrap_or_default();
     stored.into_iter().filter_map(read).collect()
 }
 
@@ -187,9 +187,10 @@ fn text_of(clauses: Vec<DroppedClause>) -> String {
     serde_json::to_string(&stored).ok().filter(|_| !stored.is_empty()).unwrap_or_default()
 }
 
-/// Adds lost clauses to the record of an agent or instance. Once a program with the heads `claimed` holds the agent, the work
-/// that is pending for these clauses can only become less. Then it is noted, and clauses that no work needs are removed.
-pub async fn record(
+/// Adds lost clauses to the registry entry of an agent or instance. Once a program with the heads `claimed` holds the agent,
+/// the work that is pending for these clauses can only become less. Then it is noted, and clauses that no work needs are
+/// removed.
+pub async fn note_dropped(
     space: &Space,
     agent: &str,
     lost: &[Head],
@@ -199,10 +200,10 @@ pub async fn record(
         let name = agent.to_owned();
         let look = space.read_state(move |state| {
             let cursor = state.cursor_of(&name).unwrap_or_default().index;
-            has_agenda(state).then(|| (record_of(state, &name), cursor))
+            has_agenda(state).then(|| (registry_entry_of(state, &name), cursor))
         });
-        let Some((record, cursor)) = look.await.ok_or_else(stopping)? else { return Ok(()) };
-        let mut clauses = clauses_in(&record);
+        let Some((entry, cursor)) = look.await.ok_or_else(stopping)? else { return Ok(()) };
+        let mut clauses = clauses_in(&entry);
         clauses.retain(|it| lost.iter().all(|new| new.encoded() != it.head.encoded()));
         clauses.extend(lost.iter().cloned().map(DroppedClause::new));
         if let Some(heads) = claimed {
@@ -211,8 +212,8 @@ pub async fn record(
         }
         limit_dropped(&mut clauses);
         let text = text_of(clauses);
-        if text == record.text
-            || space.register(Registry::Deployments, vec![Entry { text, ..record }]).await?
+        if text == entry.text
+            || space.register(Registry::Deployments, vec![Entry { text, ..entry }]).await?
         {
             return Ok(());
         }
@@ -244,7 +245,7 @@ async fn find_work(
     Ok(())
 }
 
-/// The record of an agent's dropped clauses, as its task has read it. The record changes only with a claim.
+/// An agent's dropped clauses, as its task has read them from the registry. They change only with a claim.
 #[derive(Default)]
 pub struct DroppedClauses {
     clauses: Vec<DroppedClause>,
@@ -264,8 +265,8 @@ impl DroppedClauses {
         let epoch = handle.status.held().map(|(_, epoch)| epoch);
         if epoch.is_none() || epoch != self.read_in_epoch {
             let name = agent.to_owned();
-            let record = handle.space.read_state(move |state| record_of(state, &name)).await;
-            *self = Self { clauses: clauses_in(&record.unwrap_or_default()), read_in_epoch: epoch };
+            let entry = handle.space.read_state(move |state| registry_entry_of(state, &name)).await;
+            *self = Self { clauses: clauses_in(&entry.unwrap_or_default()), read_in_epoch: epoch };
         }
         if !self.clauses.is_empty() {
             triggers.iter_mut().for_each(|it| mark_if_pending(&self.clauses, it));

@@ -35,7 +35,7 @@ pub async fn serve_watch(
 ) -> io::Result<()> {
     let mut stream = CallStream::new(stream, WATCH);
     let watch = Watch::decode(&with_timeout(stream.receive()).await?).map_err(io::Error::other)?;
-    let Some(rights) = net.rights_of(peer, &watch.tokens) else { return Ok(()) };
+    let Some(rights) = net.rights_of(peer, &watch.membership_proofs) else { return Ok(()) };
     let space = net.spaces().into_iter().find(|it| it.id() == watch.space && rights.cover(it));
     let Some(space) = space else { return Ok(()) };
     tokio::select! {
@@ -85,8 +85,8 @@ async fn serve_call(
     let open = context.running_agent(&request.agent);
     let is_open = open.is_some_and(|agent| agent.status.is_open_to_anyone());
     let rights = match is_open {
-        true => Some(net.rights_of_anyone(peer, &request.tokens)),
-        false => net.rights_of(peer, &request.tokens),
+        true => Some(net.rights_of_anyone(peer, &request.membership_proofs)),
+        false => net.rights_of(peer, &request.membership_proofs),
     };
     let Some(rights) = rights else {
         let text = "the node that was asked shares no space with this one: only members may call";
@@ -122,7 +122,7 @@ async fn serve_call(
             false => "stranger".to_owned(),
         },
     };
-    // The tokens keep the goal to a space already.
+    // The membership proofs keep the goal to a space already.
     let scope = request.is_for_agent.then(|| Scope {
         space: agent.definition.space.clone(),
         agent: Some(agent.definition.name.clone()),

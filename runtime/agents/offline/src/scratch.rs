@@ -20,8 +20,8 @@ use synod_engine_client::blocking::{EngineFailure, Process};
 use synod_engine_client::engine::sealed::sealed_facts;
 use synod_engine_client::exchange::{Chunk, Loading, Stop};
 use synod_engine_client::goal::frames::{answer_of, problems, reply};
+use synod_programs::annotations::is_annotation_of_work;
 use synod_programs::choice::installation;
-use synod_programs::marks::is_mark_of_work;
 use synod_prolog::frame::{
     self, Ask, End, FromEngine, GoalContext, GoalKind, GoalText, Member, Role, Start, ToEngine,
 };
@@ -295,7 +295,7 @@ fn program_of(state: &State, kind: EngineKind) -> String {
     let indicator = |name: &str, arity: u32| {
         Term::structure("/", [Term::atom(name), Term::integer(u64::from(arity))])
     };
-    for (known, predicate) in state.kb().predicates().filter(|(of, _)| !is_mark_of_work(of)) {
+    for (known, predicate) in state.kb().predicates().filter(|(of, _)| !is_annotation_of_work(of)) {
         let keys = predicate.declared().iter();
         let declared = keys.fold(indicator(&known.name, known.arity), |of, key| {
             let kind = if *key > ORDERED { "ordered" } else { "key" };

@@ -1,7 +1,7 @@
 //! The engine of a program, as part of what a space knows the program by.
 //!
 //! One text means different things to the two engines, so a node that has it on the other one must not stand by. The hash
-//! of a program for SWI-Prolog therefore ends with a mark. To members of any release it is another program, and a replay
+//! of a program for SWI-Prolog therefore has a fixed suffix. To members of any release it is another program, and a replay
 //! reads the engine from the log.
 
 use super::definition::{Definition, definition_of};
@@ -13,20 +13,20 @@ use synod_prolog::frame::Swi;
 use synod_prolog::installation::{find, with_packs};
 use synod_space::Space;
 
-const SWI_MARK: [u8; 8] = *b"\0\0\0\0\0swi";
+const SWI_SUFFIX: [u8; 8] = *b"\0\0\0\0\0swi";
 
 /// Returns the hash by which a space knows a program.
 pub fn identity(text: &str, asked: Option<EngineKind>) -> [u8; 32] {
     let mut hash = *blake3::hash(text.as_bytes()).as_bytes();
     if EngineKind::of(text, asked) == EngineKind::Swi {
-        hash[32 - SWI_MARK.len()..].copy_from_slice(&SWI_MARK);
+        hash[32 - SWI_SUFFIX.len()..].copy_from_slice(&SWI_SUFFIX);
     }
     hash
 }
 
 /// Returns the engine of the program with this hash.
 pub fn engine_in(identity: &[u8; 32]) -> EngineKind {
-    if identity.ends_with(&SWI_MARK) { EngineKind::Swi } else { EngineKind::Scryer }
+    if identity.ends_with(&SWI_SUFFIX) { EngineKind::Swi } else { EngineKind::Scryer }
 }
 
 /// Returns the engine for a program's file. Blocks.

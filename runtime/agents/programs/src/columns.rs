@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::migration::{Migration, all_applied, applied, is_same_agent, within};
 use synod_core::subject::Declared;
-use synod_json::{Column, Difference, Record, Relation};
+use synod_json::{Column, Difference, Record as RecordType, Relation};
 use synod_prolog::invariant::relation::{among, in_space, predicate};
 use synod_term::Term;
 
@@ -128,8 +128,8 @@ impl Columns {
         }))
     }
 
-    /// Returns the old value and the new one, which share a variable for each column that stays. `path` leads to the record.
-    fn rule(&self, old: &Record, new: &Record, path: &str) -> Result<[Term; 2], Unfit> {
+    /// Returns the old value and the new one, which share a variable for each column that stays. `path` leads to the record type.
+    fn rule(&self, old: &RecordType, new: &RecordType, path: &str) -> Result<[Term; 2], Unfit> {
         let (sources, path_of) = (old.sources_of(new), |it: &Column| format!("{path}{}", it.name));
         let before = old.columns.iter().enumerate().map(|(n, it)| match it.when_missing() {
             _ if sources.contains(&Some(n)) => Ok(Term::Var(n as u32)),
@@ -141,13 +141,13 @@ impl Columns {
             let Some(n) = *source else {
                 return it.when_missing().ok_or_else(|| Unfit::Needs(path_of(it)));
             };
-            let (value, records) =
+            let (value, record_types) =
                 (Term::Var(n as u32), old.columns[n].kind.record().zip(it.kind.record()));
-            let records = records.filter(|(old, new)| old.name == new.name);
-            match records.map(|(old, new)| self.rule(old, new, &(path_of(it) + "."))) {
+            let record_types = record_types.filter(|(old, new)| old.name == new.name);
+            match record_types.map(|(old, new)| self.rule(old, new, &(path_of(it) + "."))) {
                 Some(Ok(rule)) if rule[0] != rule[1] => Ok(within(value, rule)),
                 Some(Err(why @ Unfit::Outdated(_))) => Err(why),
-                // No fact may have such a record. The check of types names any that has.
+                // No fact may have a value of such a record type. The check of types names any that has.
                 _ => Ok(value),
             }
         });

@@ -1,4 +1,5 @@
-//! The record of an agent in its space: its deployed versions, the last one of a removed deployment, and where it is placed.
+//! The deployment record of an agent in its space: its deployed versions, the last one of a removed deployment, and where it
+//! is placed.
 //!
 //! These are three entries of a registry, since to any release an entry under the agent's own name means that it is deployed.
 //!
@@ -6,7 +7,7 @@
 
 use super::versions;
 use std::collections::BTreeMap;
-use synod_agent_core::placement::Record;
+use synod_agent_core::placement::Record as DeploymentRecord;
 use synod_api::hex::hex;
 use synod_api::stopping;
 use synod_api::{AgentOptions, Code, Deployment, ErrorBody, Version, error};
@@ -42,7 +43,7 @@ struct Removed {
 }
 
 impl Seen {
-    /// Reads the record of an agent from a state.
+    /// Reads the deployment record of an agent from a state.
     pub fn of(state: &State, agent: &str) -> Self {
         let entry = entry_of(state, agent.to_owned());
         let mut deployment: Deployment = serde_json::from_str(&entry.text).unwrap_or_default();
@@ -64,10 +65,10 @@ impl Seen {
         Self { deployment, holder, is_unsettled, placed, removed: Removed::of(state, agent), entry }
     }
 
-    /// Returns the record as a node reads it.
-    pub fn record(&self, node: &str) -> Record<'_> {
+    /// Returns the deployment record as a node reads it.
+    pub fn deployment_record(&self, node: &str) -> DeploymentRecord<'_> {
         let removed = self.removed.as_ref().filter(|it| it.except_on.iter().all(|on| on != node));
-        Record {
+        DeploymentRecord {
             deployment: &self.deployment,
             removed: removed.map(|it| &it.version),
             holder: self.holder.as_deref(),
@@ -76,7 +77,7 @@ impl Seen {
         }
     }
 
-    /// Reads the record of an agent as this node has applied it.
+    /// Reads the deployment record of an agent as this node has applied it.
     pub async fn read(space: &Space, agent: &str) -> Result<Self, ErrorBody> {
         let agent = agent.to_owned();
         let mut seen =

@@ -6,6 +6,7 @@
 //! run. The caller decides what follows from an answer.
 
 pub mod alias;
+pub mod annotations;
 pub mod choice;
 pub mod columns;
 pub mod definition;
@@ -13,7 +14,6 @@ pub mod deployment;
 pub mod dialects;
 pub mod errors;
 pub mod file_names;
-pub mod marks;
 pub mod modules;
 pub mod needs;
 pub mod outside_answers;
@@ -109,14 +109,14 @@ impl Loaded {
     pub fn for_core(&self) -> Program {
         let Self { program: hash, mode, records, letters, datagrams, .. } = *self;
         let (files, mut declared) = (Arc::clone(&self.files), self.declared.clone());
-        declared.extend(marks::of(&self.reading, self.modules.keys(), &self.needs.all));
-        declared.extend(marks::of_work(&self.handlers, &self.schedules));
-        declared.extend(marks::of_links(&self.exports, &self.imports));
+        declared.extend(annotations::of(&self.reading, self.modules.keys(), &self.needs.all));
+        declared.extend(annotations::of_work(&self.handlers, &self.schedules));
+        declared.extend(annotations::of_links(&self.exports, &self.imports));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         // The core only compares these. With one more, the first load after the space has got dialects counts as a change,
         // and so claims the agent anew, which stores its invariants with their dialect.
-        let mark = self.lacks_dialects.then(Vec::new);
-        let invariants = self.invariants.iter().cloned().chain(mark).collect();
+        let extra = self.lacks_dialects.then(Vec::new);
+        let invariants = self.invariants.iter().cloned().chain(extra).collect();
         let mut layout = self.layout.clone();
         if layout.count > 0 {
             layout.files = self.files_hash();

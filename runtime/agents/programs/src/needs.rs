@@ -171,15 +171,16 @@ pub fn missing_flags(needed: &[Need], granted: &[Need]) -> Option<String> {
 }
 
 fn named_in(options: &AgentOptions) -> Vec<Need> {
-    // The folder of a pack and the interface of a group differ from host to host.
+    // The folder of a pack and the interface of a multicast group differ from host to host.
     let pack = |it: &String| Need::Pack(it.rsplit('/').next().unwrap_or_default().to_owned());
-    let group = |it: &String| Need::Multicast(it.split('%').next().unwrap_or_default().to_owned());
+    let multicast =
+        |it: &String| Need::Multicast(it.split('%').next().unwrap_or_default().to_owned());
     (options.allow_http.iter().cloned().map(Need::Http))
         .chain(options.secrets.keys().cloned().map(Need::Secret))
         .chain(options.allow_read.iter().cloned().map(Need::Read))
         .chain(options.allow_write.iter().cloned().map(Need::Write))
         .chain(options.allow_pack.iter().map(pack))
-        .chain(options.multicast.iter().map(group))
+        .chain(options.multicast.iter().map(multicast))
         .chain(options.allow_net.then_some(Need::Net))
         .chain((!options.sandbox).then_some(Need::NoSandbox))
         .collect()

@@ -6,7 +6,7 @@ use synod_api::stopping;
 use synod_api::{ColumnInfo, ErrorBody, RelationInfo};
 use synod_core::invariant::{Definition, stored};
 use synod_core::kb::{Indicator, Kb};
-pub use synod_json::Record;
+pub use synod_json::Record as RecordType;
 use synod_json::{Column, Relation};
 use synod_prolog::invariant::relation::{self, in_space, predicate};
 use synod_space::Space;
@@ -24,7 +24,7 @@ pub async fn list(space: &Space) -> Result<Vec<RelationInfo>, ErrorBody> {
 }
 
 /// Returns the columns of one predicate. Each read of facts asks for them, so no other invariant is decoded.
-pub fn columns_of(kb: &Kb, of: &Indicator) -> Option<Record> {
+pub fn columns_of(kb: &Kb, of: &Indicator) -> Option<RecordType> {
     let name = Some((&*of.name, of.arity as usize));
     let own = stored(kb)
         .filter(|(_, it)| shape::argument(&it.bytes, 2).and_then(shape::predicate) == name);
@@ -32,8 +32,8 @@ pub fn columns_of(kb: &Kb, of: &Indicator) -> Option<Record> {
 }
 
 /// Returns a fact as a JSON object. A `Value` would lose the order of the columns, and the digits of large integers.
-pub fn object_of(record: &Record, fact: &Term) -> Option<Box<RawValue>> {
-    RawValue::from_string(synod_json::to_text(&record.write(fact, false)?).ok()?).ok()
+pub fn object_of(record_type: &RecordType, fact: &Term) -> Option<Box<RawValue>> {
+    RawValue::from_string(synod_json::to_text(&record_type.write(fact, false)?).ok()?).ok()
 }
 
 fn info((agent, relation): (String, Relation)) -> RelationInfo {

@@ -8,7 +8,7 @@ use synod_term::{Term, spelling};
 
 /// The version of messages; others are refused.
 const VERSION: u64 = 1;
-/// In the label of the node, the marks of a term's spelling follow this. Gossip has no negotiation, and older nodes and guests
+/// In the label of the node, a term's spelling marks follow this. Gossip has no negotiation, and older nodes and guests
 /// refuse any other field, and any term that is not in normal form.
 const BEFORE_MARKS: &str = " ~";
 /// Bytes of a topic's name, at most.
@@ -61,8 +61,9 @@ impl Message {
     pub fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
         w.array(4).uint(VERSION).text(&self.agent);
-        let marks = spelling::is_spelled(&self.term).then(|| spelling::marks(&self.term)).flatten();
-        let label = marks.map(|marks| format!("{}{BEFORE_MARKS}{marks}", self.node));
+        let spelling_marks =
+            spelling::is_spelled(&self.term).then(|| spelling::marks(&self.term)).flatten();
+        let label = spelling_marks.map(|marks| format!("{}{BEFORE_MARKS}{marks}", self.node));
         match label.filter(|label| label.len() <= MAX_NAME_BYTES) {
             Some(label) => w.text(&label).bytes(&spelling::normal(&self.term)),
             None => w.text(&self.node).bytes(&self.term),
@@ -87,9 +88,11 @@ impl Message {
         if Term::decode(term).is_err() {
             return Err(r.invalid("a term that cannot be read"));
         }
-        let marked = node.rsplit_once(BEFORE_MARKS).filter(|(_, marks)| !marks.is_empty());
-        let spelled = marked
-            .and_then(|(node, marks)| Some((node.to_owned(), spelling::with_marks(term, marks)?)));
+        let marked =
+            node.rsplit_once(BEFORE_MARKS).filter(|(_, spelling_marks)| !spelling_marks.is_empty());
+        let spelled = marked.and_then(|(node, spelling_marks)| {
+            Some((node.to_owned(), spelling::with_marks(term, spelling_marks)?))
+        });
         let (node, term) = spelled
             .filter(|(_, term)| term.len() <= MAX_TERM_BYTES)
             .unwrap_or_else(|| (node, term.to_vec()));

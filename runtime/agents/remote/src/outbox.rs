@@ -3,7 +3,7 @@
 //! They are sent over one stream for each peer and space, in order, at most once:
 //!
 //! ```text
-//! hello   = [1, [* token: bstr .size 16]]               proves which spaces the sender is a member of
+//! hello   = [1, [* membership_proof: bstr .size 16]]    proves which spaces the sender is a member of
 //! message = [1, to: tstr, from: tstr, term: bstr]
 //! ```
 //!
@@ -11,7 +11,7 @@
 
 use super::lookup::Location;
 use super::stream::open_newest;
-use super::wire::MAX_TOKENS;
+use super::wire::MAX_MEMBERSHIP_PROOFS;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -130,30 +130,30 @@ async fn send_queued(
 async fn open_stream(net: &Net, location: &Location) -> Result<(Stream, bool), String> {
     let Location { place, space } = location;
     let (mut stream, protocol) = open_newest(net, place, &SEND[..1], SEND[1]).await?;
-    // Only the token of the agents' space, so that the messages reach no other.
-    let mut tokens = net.tokens_for(place.peer, |known| Some(known.id()) == *space);
-    tokens.truncate(MAX_TOKENS);
+    // Only the membership proof for the agents' space, so that the messages reach no other.
+    let mut membership_proofs = net.tokens_for(place.peer, |known| Some(known.id()) == *space);
+    membership_proofs.truncate(MAX_MEMBERSHIP_PROOFS);
     let mut w = Writer::new();
-    w.array(2).uint(VERSION).array(tokens.len());
-    for token in &tokens {
-        w.bytes(token);
+    w.array(2).uint(VERSION).array(membership_proofs.len());
+    for proof in &membership_proofs {
+        w.bytes(proof);
     }
     write_message(&mut stream, w.as_slice()).await.map_err(|e| e.to_string())?;
     Ok((stream, protocol == SEND[0]))
 }
 
-/// Reads the first message of a stream: the sender's tokens for its spaces.
+/// Reads the first message of a stream: the sender's membership proofs for its spaces.
 pub fn read_hello(bytes: &[u8]) -> Result<Vec<[u8; 16]>, Error> {
     let mut r = Reader::new(bytes);
     r.array_of(2)?;
     version(&mut r)?;
     let len = r.array()?;
-    if len > MAX_TOKENS {
-        return Err(r.error(ErrorKind::TooMany { bound: MAX_TOKENS, of: "tokens" }));
+    if len > MAX_MEMBERSHIP_PROOFS {
+        return Err(r.error(ErrorKind::TooMany { bound: MAX_MEMBERSHIP_PROOFS, of: "tokens" }));
     }
-    let tokens = (0..len).map(|_| r.fixed()).collect::<Result<_, _>>()?;
+    let membership_proofs = (0..len).map(|_| r.fixed()).collect::<Result<_, _>>()?;
     r.end()?;
-    Ok(tokens)
+    Ok(membership_proofs)
 }
 
 fn encode_message(to: &str, from: &str, term: &[u8]) -> Vec<u8> {

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //! sources = [8, [* [name, arity, [* key], [* [sorting, low: bstr, high: bstr]]]], [* [agent, node, stamp]], needs_polling]
-//! watch   = [[* token: bstr .size 16], space: bstr .size 32, agent, stamp]
+//! watch   = [[* membership_proof: bstr .size 16], space: bstr .size 32, agent, stamp]
 //! ```
 //!
 //! Sources precede the events that they cover, and replace the sources before. A watch is the only message of the client on a
 //! stream of [`WATCH`]. The other node replies an empty message once the agent has another stamp there.
 
-use super::wire::{MAX_TOKENS, array};
+use super::wire::{MAX_MEMBERSHIP_PROOFS, array};
 use synod_core::kb::{Indicator, MAX_PREDICATES, Range, Sorting};
 use synod_core::transaction::Reading;
 use synod_engine_client::goal::reads::{Callee, MAX_CALLEES, MAX_KEYS, Sources};
@@ -77,8 +77,8 @@ fn reading(r: &mut Reader<'_>) -> Result<Reading, Error> {
 /// The request to be told when an agent has another stamp.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Watch {
-    /// Proofs of the spaces that the asking node is in.
-    pub tokens: Vec<[u8; 16]>,
+    /// One for each of the spaces that the asking node is in.
+    pub membership_proofs: Vec<[u8; 16]>,
     /// The id of the callee's space.
     pub space: [u8; 32],
     /// The name of the callee.
@@ -91,9 +91,9 @@ impl Watch {
     /// Returns the request as a message of the stream.
     pub fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
-        w.array(4).array(self.tokens.len());
-        for token in &self.tokens {
-            w.bytes(token);
+        w.array(4).array(self.membership_proofs.len());
+        for proof in &self.membership_proofs {
+            w.bytes(proof);
         }
         w.bytes(&self.space).text(&self.agent).uint(self.stamp);
         w.into_vec()
@@ -103,11 +103,15 @@ impl Watch {
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
         let mut r = Reader::new(bytes);
         r.array_of(4)?;
-        let tokens = (0..array(&mut r, MAX_TOKENS, "tokens")?)
+        let membership_proofs = (0..array(&mut r, MAX_MEMBERSHIP_PROOFS, "tokens")?)
             .map(|_| r.fixed())
             .collect::<Result<_, _>>()?;
-        let watch =
-            Self { tokens, space: r.fixed()?, agent: r.text()?.to_owned(), stamp: r.uint()? };
+        let watch = Self {
+            membership_proofs,
+            space: r.fixed()?,
+            agent: r.text()?.to_owned(),
+            stamp: r.uint()?,
+        };
         r.end().map(|()| watch)
     }
 }
@@ -126,7 +130,7 @@ mod tests {
             let predicate = Indicator::new(&name, 2);
             let mut sources = Sources::of([Reading { predicate, keys, ranges }]);
             sources.callees.insert(Callee { agent: name.clone(), node: "n".into(), stamp });
-            let watch = Watch { tokens: vec![[byte; 16]], space: [1; 32], agent: name, stamp };
+            let watch = Watch { membership_proofs: vec![[byte; 16]], space: [1; 32], agent: name, stamp };
             let written = [encode(&sources), watch.encode()];
             prop_assert!(is_one(&written[0]));
             prop_assert_eq!(decode(&written[0]).unwrap(), sources);

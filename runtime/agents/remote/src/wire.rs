@@ -1,7 +1,7 @@
 //! Encoding of goals for agents of other nodes, and of what comes of them.
 //!
 //! ```text
-//! request  = [1, [* token: bstr .size 16], agent, space: bstr .size 32 / null, kind, goal, chunk, limit / null,
+//! request  = [1, [* membership_proof: bstr .size 16], agent, space: bstr .size 32 / null, kind, goal, chunk, limit / null,
 //!             at_least, as_of / null, once / null, depth, ? caller, ? limits, ? secrets]
 //!   kind   = 0 query / 1 transact / 2 call / 3 terms / [max_steps, is_for_member] a part of a proof
 //!   goal   = tstr (Prolog text) / bstr (a term)
@@ -24,7 +24,7 @@
 //!
 //! The caller is the agent that calls. By the first version of the protocol it is left out, a stream carries one goal,
 //! there is no event 6 and no remark, and the control is the byte alone. Before each other message is its length: four bytes,
-//! big-endian. The tokens prove which spaces the sender is a member of. The agent is in one of these, and so are those that
+//! big-endian. The membership proofs show which spaces the sender is in. The agent is in one of these, and so are those that
 //! the goal calls and sends to.
 //!
 //! Parts of proofs, the last two limits and the sources are of the fourth version. The only answer for a part has an encoded
@@ -38,10 +38,10 @@ use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 const VERSION: u64 = 1;
 /// Bytes of one request or event, at most.
 pub const MAX_BYTES: usize = 16 << 20;
-/// Tokens in one request, at most.
-pub const MAX_TOKENS: usize = 256;
+/// Membership proofs in one request, at most.
+pub const MAX_MEMBERSHIP_PROOFS: usize = 256;
 /// A message with more bytes than this takes no further answer.
-const GROUP_BYTES: usize = 64 << 10;
+const ANSWERS_BYTES: usize = 64 << 10;
 /// Bindings or residual goals of one answer, or answers of one message, at most.
 const MAX_PARTS: usize = 1 << 16;
 
@@ -49,7 +49,7 @@ const MAX_PARTS: usize = 1 << 16;
 #[derive(Clone, Debug)]
 pub struct CallRequest {
     /// Proofs of the spaces that the caller may reach.
-    pub tokens: Vec<[u8; 16]>,
+    pub membership_proofs: Vec<[u8; 16]>,
     /// The name of the callee.
     pub agent: String,
     /// The space that indexes and sessions in the request are from.
@@ -89,7 +89,8 @@ pub struct CallRequest {
 impl CallRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::new();
-        let tokens = &self.tokens[..self.tokens.len().min(MAX_TOKENS)];
+        let membership_proofs =
+            &self.membership_proofs[..self.membership_proofs.len().min(MAX_MEMBERSHIP_PROOFS)];
         let limits = [
             self.is_visitor,
             self.is_for_agent,
@@ -102,9 +103,9 @@ impl CallRequest {
         let has_caller = has_limits || !self.caller.is_empty();
         w.array(12 + usize::from(has_caller) + usize::from(has_limits) + usize::from(has_secrets))
             .uint(VERSION)
-            .array(tokens.len());
-        for token in tokens {
-            w.bytes(token);
+            .array(membership_proofs.len());
+        for proof in membership_proofs {
+            w.bytes(proof);
         }
         w.text(&self.agent);
         match &self.space {
@@ -170,8 +171,8 @@ impl CallRequest {
         if !matches!(len, 12..=15) || r.uint()? != VERSION {
             return Err(r.invalid("an unsupported request version"));
         }
-        let of = array(&mut r, MAX_TOKENS, "tokens")?;
-        let tokens = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;
+        let of = array(&mut r, MAX_MEMBERSHIP_PROOFS, "tokens")?;
+        let membership_proofs = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;
         let agent = r.text()?.to_owned();
         let space = if r.null() { None } else { Some(r.fixed()?) };
         let kind = read_kind(&mut r)?;
@@ -204,7 +205,7 @@ impl CallRequest {
         let secrets = if len == 15 { r.bytes()?.to_vec() } else { Vec::new() };
         r.end()?;
         Ok(Self {
-            tokens,
+            membership_proofs,
             agent,
             space,
             kind,
@@ -266,16 +267,16 @@ fn encode_answers(answers: &[Answer], gathers: bool) -> Vec<Vec<u8>> {
         }
         return messages;
     }
-    let (mut group, mut count) = (Writer::new(), 0);
+    let (mut encoded, mut count) = (Writer::new(), 0);
     for (n, answer) in answers.iter().enumerate() {
-        group.array(4);
-        write_answer(&mut group, answer);
+        encoded.array(4);
+        write_answer(&mut encoded, answer);
         count += 1;
-        if n + 1 == answers.len() || group.as_slice().len() > GROUP_BYTES {
+        if n + 1 == answers.len() || encoded.as_slice().len() > ANSWERS_BYTES {
             let mut w = Writer::new();
             w.array(2).uint(6).array(count);
             let mut message = w.into_vec();
-            message.append(&mut std::mem::take(&mut group).into_vec());
+            message.append(&mut std::mem::take(&mut encoded).into_vec());
             messages.push(message);
             count = 0;
         }
@@ -438,7 +439,7 @@ mod tests {
 
     fn request(goal: GoalText) -> CallRequest {
         CallRequest {
-            tokens: vec![[1; 16]],
+            membership_proofs: vec![[1; 16]],
             agent: "bank".to_owned(),
             space: None,
             kind: GoalKind::Call,

@@ -2,8 +2,8 @@
 //!
 //! Each event must be handled exactly once, although engines die and agents move. So each agent is a [`task`] that owns one
 //! engine and carries out what [`synod_agent_core`] decides; its cursor is committed with its writes. [`lifecycle`] starts and
-//! ends such tasks on request, and [`placement`] as the space's records say. The node makes one [`Agents`], and drains it before
-//! it closes a space.
+//! ends such tasks on request, and [`placement`] as the deployment records say. The node makes one [`Agents`], and drains it
+//! before it closes a space.
 
 mod activities;
 mod datagrams;

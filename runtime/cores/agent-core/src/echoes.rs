@@ -38,8 +38,8 @@ const MAX_CAUSES: usize = 128;
 const NOBODY: u64 = 0;
 const VERSION: u8 = 1;
 
-/// Identifies a datagram wherever it is heard: tunnels change a source's address, but keep its port. No mark is a port.
-pub fn mark(port: u16, bytes: &[u8]) -> u64 {
+/// Identifies a datagram wherever it is heard: tunnels change a source's address, but keep its port. No fingerprint is a port.
+pub fn fingerprint(port: u16, bytes: &[u8]) -> u64 {
     let hash = blake3::Hasher::new().update(&port.to_be_bytes()).update(bytes).finalize();
     hash.as_bytes().first_chunk().map_or(0, |it| u64::from_be_bytes(*it)) | 1 << 63
 }
@@ -49,11 +49,11 @@ pub fn mark(port: u16, bytes: &[u8]) -> u64 {
 pub struct Said {
     /// The port of its source.
     pub port: u16,
-    /// Its [`mark`].
-    pub mark: u64,
+    /// Its [`fingerprint`].
+    pub fingerprint: u64,
 }
 
-/// What has caused a datagram, by their marks; or the datagrams from a port, by the ports.
+/// What has caused a datagram, by their fingerprints; or the datagrams from a port, by the ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     about: u64,
@@ -62,7 +62,7 @@ pub struct Note {
 
 impl Note {
     /// Whether it has the hashes of payloads, and so is only for those who have heard these.
-    pub fn has_marks(&self) -> bool {
+    pub fn has_fingerprints(&self) -> bool {
         self.about > u16::MAX.into()
     }
 
@@ -97,7 +97,7 @@ impl Notes {
         if self.new.len() >= MAX_NOTES {
             self.old = std::mem::take(&mut self.new);
         }
-        let life = if note.has_marks() { DATAGRAM_LIFE } else { WINDOW_LIFE };
+        let life = if note.has_fingerprints() { DATAGRAM_LIFE } else { WINDOW_LIFE };
         self.new.insert(note.about, (now + life, note.causes));
     }
 
@@ -157,13 +157,16 @@ impl Sender {
         let mut verdict = Verdict::default();
         let port = cause.map_or(NOBODY, |it| it.port.into());
         if stores_nothing {
-            let note = Note { about: said.mark, causes: vec![cause.map_or(NOBODY, |it| it.mark)] };
+            let note = Note {
+                about: said.fingerprint,
+                causes: vec![cause.map_or(NOBODY, |it| it.fingerprint)],
+            };
             // An answer that is sent once is part of no circle.
-            if notes.causes(said.mark, now).is_some() && cause.is_some() {
+            if notes.causes(said.fingerprint, now).is_some() && cause.is_some() {
                 verdict.notes.extend(self.publish(&note, now));
             }
             notes.add(note, now);
-            verdict.is_echo = notes.circle(said.mark, now).is_some();
+            verdict.is_echo = notes.circle(said.fingerprint, now).is_some();
         }
         verdict.is_echo |= now < self.cut.1 && self.cut.0.contains(&port);
         if !verdict.is_echo {
@@ -238,7 +241,10 @@ mod tests {
         }
 
         fn send(&mut self, port: u16, payload: u32, cause: Option<(u16, u32)>) {
-            let said = |(port, it): (u16, u32)| Said { port, mark: mark(port, &it.to_be_bytes()) };
+            let said = |(port, it): (u16, u32)| Said {
+                port,
+                fingerprint: fingerprint(port, &it.to_be_bytes()),
+            };
             let own = usize::from(port) - 1;
             let node = if self.shares_node { 0 } else { own };
             let mut notes = std::mem::take(&mut self.agents[node].1);

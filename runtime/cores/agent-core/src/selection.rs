@@ -1,6 +1,6 @@
 //! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
-use crate::echoes::mark;
+use crate::echoes::fingerprint;
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
 use synod_core::agenda::{SENDER, result_in};
@@ -100,12 +100,12 @@ pub fn heard(
     bytes: Vec<u8>,
     is_swi: bool,
 ) -> (Heard, Option<String>) {
-    let (term, mark) = (swi_term(&bytes, is_swi), mark(from.port(), &bytes));
+    let (term, fingerprint) = (swi_term(&bytes, is_swi), fingerprint(from.port(), &bytes));
     let why = term.as_ref().err().map(|why| format!("from {from}: {why}"));
     let term = term.ok().flatten();
     let (group, from, is_term) = (group.to_string(), from.to_string(), term.is_some());
     let payload = term.unwrap_or(bytes);
-    (Heard { group, from, node, site, payload, is_term, mark, has_details: false }, why)
+    (Heard { group, from, node, site, payload, is_term, fingerprint, has_details: false }, why)
 }
 
 /// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.

@@ -54,13 +54,13 @@ pub async fn list(
     for agent in agents.clone() {
         counted.push((census::of(space, &agent).await?, agent));
     }
-    let mut groups = Vec::new();
+    let mut by_agent = Vec::new();
     for status in WorkflowStatus::ALL.into_iter().filter(is_wanted) {
-        groups.extend(counted.iter().map(|(census, agent)| (agent, census.with(status))));
+        by_agent.extend(counted.iter().map(|(census, agent)| (agent, census.with(status))));
     }
-    let total = pattern.is_none().then(|| groups.iter().map(|it| it.1.len() as u64).sum());
+    let total = pattern.is_none().then(|| by_agent.iter().map(|it| it.1.len() as u64).sum());
     let (mut workflows, mut bytes) = (Vec::new(), 0);
-    for (agent, orders) in groups {
+    for (agent, orders) in by_agent {
         for some in orders.chunks(MAX_FACTS) {
             for key in keys_at(space, agent, some, pattern.clone()).await? {
                 if workflows.len() as u64 == limit || bytes > MAX_BYTES {

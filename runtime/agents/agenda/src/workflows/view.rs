@@ -204,8 +204,8 @@ impl View<'_> {
             ("signal" | "until", [_, timeout]) if parts(timeout).0 != "none" => {
                 self.add_planned(&mut branch, SCHEDULES, schedule("timeout"))
             }
-            ("activity", [_, _, name]) if let [group, digest] = parts(name).1 => {
-                let what = Term::structure(parts(group).0, [id, n, digest].map(Term::clone));
+            ("activity", [_, _, name]) if let [functor, digest] = parts(name).1 => {
+                let what = Term::structure(parts(functor).0, [id, n, digest].map(Term::clone));
                 self.add_planned(&mut branch, self.reader.agent, what);
             }
             ("join", _) => {

@@ -106,7 +106,7 @@ pub(super) fn clauses(rest: &Term) -> impl Iterator<Item = WorkflowClause> {
     })
 }
 
-/// Returns the goals that follow a wait that succeeds, without the interpreter's marks.
+/// Returns the goals that follow a wait that succeeds, without the interpreter's wrappers.
 pub(super) fn goals_after(rest: &Term) -> Vec<String> {
     let later = towards_wait(rest).filter_map(|it| match parts(it) {
         ("," | "->", [_, goal]) if parts(goal).0 != "true" => Some(goal.clone()),

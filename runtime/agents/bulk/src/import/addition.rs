@@ -1,7 +1,7 @@
-//! Adds facts: one transaction after another, each of which moves the import's [record].
+//! Adds facts: one transaction after another, each of which moves the import's [progress].
 
 use super::present::Present;
-use super::record::{self, Record};
+use super::progress::{self, Progress};
 use super::rows::Rows;
 use super::shapes::{self, MAX_NAMED};
 use crate::staging::batches::{self, Batch, MAX_ATTEMPTS, MAX_BYTES};
@@ -81,7 +81,7 @@ struct Import<'a> {
     starts: Vec<String>,
     rows: Rows,
     guard: Guard,
-    /// The clause order that its record last had. A newer one has a higher order.
+    /// The clause order that its progress last had. Newer progress has a higher order.
     seen: i64,
     /// The index at which it began, or at which the import that it continues last wrote.
     began: u64,
@@ -98,16 +98,16 @@ struct Import<'a> {
 
 impl Import<'_> {
     async fn run(&mut self) -> Result<(), ErrorBody> {
-        let (mut inherited, (found, _)) = (None, self.record().await?);
+        let (mut inherited, (found, _)) = (None, self.progress().await?);
         let continues_again = found.as_ref().is_some_and(|(_, it)| it.is_again);
         let looks_at_facts = self.query.mode == ImportMode::Missing;
         let compares = looks_at_facts && !self.query.again && !continues_again;
-        // After the record, so that these facts include those that the record counts.
+        // After the progress, so that these facts include those that the progress counts.
         self.rows.present = compares.then(|| Present::new(self.space));
-        if let Some((order, record)) = found {
-            let (is_own, is_done) = (record.id == self.query.id, record.is_done());
-            if is_own && record.count != self.query.count {
-                return Err(other_facts(&record));
+        if let Some((order, progress)) = found {
+            let (is_own, is_done) = (progress.id == self.query.id, progress.is_done());
+            if is_own && progress.count != self.query.count {
+                return Err(other_facts(&progress));
             }
             let is_undone = looks_at_facts && self.has_no_facts().await?;
             // While an import is unfinished, an agent may have consumed its facts, and must not get them twice.
@@ -121,13 +121,13 @@ impl Import<'_> {
                 return Ok(());
             }
             if !begins_anew {
-                let lacking = self.skip(&record).await?;
-                self.began = record.index;
+                let lacking = self.skip(&progress).await?;
+                self.began = progress.index;
                 // A program may have changed some imported facts. The import then goes on, and does not undo that.
                 self.gone = if compares { lacking } else { 0 };
                 if lacking > 0 && is_undone {
                     self.refuse_migrated().await?;
-                    return Err(retracted(lacking, &record));
+                    return Err(retracted(lacking, &progress));
                 }
             }
             inherited = Some(order);
@@ -152,32 +152,33 @@ impl Import<'_> {
         look.await.ok_or_else(stopping)
     }
 
-    /// Returns its record, and the one that a new one would displace.
-    async fn record(&mut self) -> Result<(Option<(i64, Record)>, Option<i64>), ErrorBody> {
+    /// Returns its progress, and that of the import which a new one would displace.
+    async fn progress(&mut self) -> Result<(Option<(i64, Progress)>, Option<i64>), ErrorBody> {
         let (id, starts, from) = (self.query.id.clone(), self.starts.clone(), self.seen);
         let look = self.space.read_state(move |state| {
-            (Record::find(state.kb(), &id, &starts, from), record::surplus(state.kb()))
+            (Progress::find(state.kb(), &id, &starts, from), progress::surplus(state.kb()))
         });
         let (found, surplus) = look.await.ok_or_else(stopping)?;
         self.seen = found.as_ref().map_or(from, |(order, _)| *order);
         Ok((found, surplus))
     }
 
-    /// Passes over the facts that are done, which must be those of the record, or else all in the space. Returns how many
-    /// are not known to be there.
-    async fn skip(&mut self, record: &Record) -> Result<u64, ErrorBody> {
+    /// Passes over the facts that are done, which must be those that the progress counts, or else all in the space. Returns
+    /// how many are not known to be there.
+    async fn skip(&mut self, progress: &Progress) -> Result<u64, ErrorBody> {
         let mut lacking = 0;
         self.has_resumed = true;
-        while let left @ 1.. = record.done.min(self.query.count).saturating_sub(self.rows.position)
+        while let left @ 1.. =
+            progress.done.min(self.query.count).saturating_sub(self.rows.position)
         {
             let len = self.rows.peek(MAX_BYTES).await?.len();
             lacking += self.rows.pass(left.min(len as u64) as usize);
         }
         let are_present = lacking == 0 && self.rows.present.is_some();
-        if are_present || self.rows.hash_with(0) == record.hash {
+        if are_present || self.rows.hash_with(0) == progress.hash {
             Ok(lacking)
         } else {
-            Err(other_facts(record))
+            Err(other_facts(progress))
         }
     }
 
@@ -216,7 +217,7 @@ impl Import<'_> {
         self.admit().await.map(|len| self.advance(len))
     }
 
-    /// Commits the next transaction, or finds that another request has. `inherited` is the record that it began with.
+    /// Commits the next transaction, or finds that another request has. `inherited` is the progress that it began with.
     async fn write(&mut self, inherited: Option<i64>) -> Result<(), ErrorBody> {
         let space = self.space;
         self.rows.peek(self.batch_bytes).await?;
@@ -226,16 +227,16 @@ impl Import<'_> {
             if self.is_contended {
                 hold.try_extend(self.guard.reads.clone()).await;
             }
-            // In this order, the replica has none of the facts that the record lacks.
+            // In this order, the replica has none of the facts that the progress lacks.
             self.guard = take(&mut self.guard).renew(space, &self.rows.predicates).await?;
-            let (found, surplus) = self.record().await?;
+            let (found, surplus) = self.progress().await?;
             let (position, id) = (self.rows.position, &self.query.id);
             let (replaced, reads) = match found {
                 // The file from before remains known.
                 Some((order, it)) if Some(order) == inherited && it.is_done() && it.id != *id => {
-                    (surplus, record::successor_keys())
+                    (surplus, progress::successor_keys())
                 }
-                Some((order, _)) if Some(order) == inherited => (Some(order), record::keys(id)),
+                Some((order, _)) if Some(order) == inherited => (Some(order), progress::keys(id)),
                 Some((order, it)) if it.id == *id && it.done == position => {
                     (Some(order), Vec::new())
                 }
@@ -243,7 +244,7 @@ impl Import<'_> {
                     drop(hold);
                     return self.skip(&it).await.map(drop);
                 }
-                _ if position == 0 => (surplus, record::keys(id)),
+                _ if position == 0 => (surplus, progress::keys(id)),
                 _ => {
                     return Err(error(
                         Code::Exists,
@@ -269,7 +270,7 @@ impl Import<'_> {
                     return Err(error(Code::TooLarge, why));
                 }
                 Batch::Postponed => {}
-                // The record lets only one of the attempts commit.
+                // The progress lets only one of the attempts commit.
                 Batch::Unknown => catch_up(space).await?,
             }
         }
@@ -292,7 +293,7 @@ impl Import<'_> {
             spellings::normalize(&mut ops);
             self.has_lost_spellings = true;
         }
-        let record = Record {
+        let progress = Progress {
             id: self.query.id.clone(),
             start: self.start.clone(),
             hash: self.rows.hash_with(len),
@@ -302,16 +303,16 @@ impl Import<'_> {
             index: 0,
         };
         let version = self.guard.version;
-        ops.extend(replaced.map(record::retraction));
-        ops.push(record.assertion());
+        ops.extend(replaced.map(progress::retraction));
+        ops.push(progress.assertion());
         ops.extend(self.guard.is_needed().then(|| invariant::checked(version)));
         let reads = self.guard.reads.union(&reads.into_iter().collect()).copied().collect();
         Ok(Draft { version, reads, ops })
     }
 }
 
-fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
-    let why = match record.is_done() {
+fn other_facts(progress @ Progress { done, count, .. }: &Progress) -> ErrorBody {
+    let why = match progress.is_done() {
         true => format!(
             "a file that began like this one was imported, but this file does not start with all \
              its {count} facts, so some would be duplicated: use --replace or --update to change \
@@ -326,7 +327,7 @@ fn other_facts(record @ Record { done, count, .. }: &Record) -> ErrorBody {
     error(Code::Exists, why)
 }
 
-fn retracted(lacking: u64, Record { done, .. }: &Record) -> ErrorBody {
+fn retracted(lacking: u64, Progress { done, .. }: &Progress) -> ErrorBody {
     let why = format!(
         "of the {done} facts that were imported before, the space no longer has {lacking}: use \
          --replace or --update to bring them back, --only-new to go on without them, or --again \

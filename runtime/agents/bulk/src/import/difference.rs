@@ -5,7 +5,7 @@ use crate::staging::{Old, Row};
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
 use synod_api::RevisedFacts;
-use synod_json::{NULL, Record};
+use synod_json::{NULL, Record as RecordType};
 use synod_term::spelling::normal;
 use synod_term::{Term, shape};
 
@@ -86,7 +86,7 @@ pub(super) struct Key {
     /// From 1.
     pub(super) arguments: Vec<usize>,
     /// The columns of the predicate, if it is declared with some.
-    pub(super) record: Option<Record>,
+    pub(super) record_type: Option<RecordType>,
     pub(super) keeps_spellings: bool,
 }
 
@@ -100,7 +100,7 @@ impl Key {
     }
 
     fn name(&self, argument: usize) -> String {
-        let column = self.record.as_ref().and_then(|it| it.columns.get(argument - 1));
+        let column = self.record_type.as_ref().and_then(|it| it.columns.get(argument - 1));
         column.map_or_else(|| format!("Arg{argument}"), |it| it.name.clone())
     }
 
@@ -124,7 +124,7 @@ impl Key {
         for (n, value) in fact.parts_mut().enumerate().filter(|it| matches!(it.1, Term::Var(_))) {
             let known = match &before {
                 Some(before) => before.parts().nth(n).cloned(),
-                None => self.record.as_ref().and_then(|it| it.columns.get(n)?.when_missing()),
+                None => self.record_type.as_ref().and_then(|it| it.columns.get(n)?.when_missing()),
             };
             *value = known
                 .ok_or_else(|| format!("is new, so it needs the column {}", self.name(n + 1)))?;

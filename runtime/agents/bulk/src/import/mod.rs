@@ -4,7 +4,7 @@
 mod addition;
 mod difference;
 mod present;
-mod record;
+mod progress;
 mod revision;
 mod rows;
 mod shapes;

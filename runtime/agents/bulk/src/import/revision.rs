@@ -105,8 +105,8 @@ async fn key_of(
     };
     let arguments = arguments.ok_or_else(wrong)?;
     let look = space.read_state(move |state| schema::columns_of(state.kb(), &of));
-    let record = look.await.ok_or_else(stopping)?;
-    Ok(Some(Key { arguments, record, keeps_spellings: space.levels().keeps_spellings() }))
+    let record_type = look.await.ok_or_else(stopping)?;
+    Ok(Some(Key { arguments, record_type, keeps_spellings: space.levels().keeps_spellings() }))
 }
 
 type ByPredicate = BTreeMap<Indicator, Vec<Row>>;

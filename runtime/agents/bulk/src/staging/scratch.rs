@@ -1,6 +1,6 @@
 //! The one stage of a space for work that begins anew if it is interrupted, such as a migration.
 //!
-//! Its users take turns. Each writes a token anew and watches it, so one that has lost its turn can write nothing more.
+//! Its users take turns. Each writes a fence anew and watches it, so one that has lost its turn can write nothing more.
 
 use super::batches;
 use super::hold::Hold;
@@ -14,13 +14,13 @@ use synod_core::kb::{End, Indicator, key};
 use synod_space::Space;
 use synod_term::Term;
 
-fn token() -> Indicator {
+fn fence() -> Indicator {
     Indicator::new("$migrating", 0)
 }
 
 fn wanted() -> Wanted {
-    let token = key::whole(&token()).0;
-    Wanted { reads: [token].into(), writes: [token].into(), lock: None }
+    let fence = key::whole(&fence()).0;
+    Wanted { reads: [fence].into(), writes: [fence].into(), lock: None }
 }
 
 /// Returns a hold that also waits for its turn on the stage.
@@ -30,13 +30,13 @@ pub fn hold(space: &Space) -> Hold {
 
 /// Takes the stage, and removes what is on it. Returns a watch on the stage and on further predicates.
 pub async fn take(space: &Space, mut watched: BTreeSet<Indicator>) -> Result<Watch, ErrorBody> {
-    let look = space.read_state(|state| (state.index(), retractions(state.kb(), &token().name)));
+    let look = space.read_state(|state| (state.index(), retractions(state.kb(), &fence().name)));
     let (version, mut ops) = look.await.ok_or_else(stopping)?;
-    let fact = Term::atom(&*token().name).encode().unwrap_or_default().into();
+    let fact = Term::atom(&*fence().name).encode().unwrap_or_default().into();
     ops.push(Op::Assert { end: End::Last, fact });
-    let draft = Draft { version, reads: vec![key::whole(&token()).0], ops };
+    let draft = Draft { version, reads: vec![key::whole(&fence()).0], ops };
     let index = batches::commit(space, draft).await?.index()?.ok_or_else(|| disturbed("facts"))?;
-    watched.insert(token());
+    watched.insert(fence());
     let watch = Watch::since(space, watched, index).await?.map_err(disturbed)?;
     Stage::scratch().clear(space, &watch).await?;
     Ok(watch)
@@ -56,7 +56,7 @@ impl Drop for Sweep {
 
 async fn sweep(space: Space) {
     // With a lock it waits longer for a user that has fallen silent.
-    let mut hold = Hold::wanting(&space, Wanted { lock: Some(key::whole(&token()).0), ..wanted() });
+    let mut hold = Hold::wanting(&space, Wanted { lock: Some(key::whole(&fence()).0), ..wanted() });
     if is_used(&space).await
         && hold.extend([]).await.is_ok()
         && is_used(&space).await

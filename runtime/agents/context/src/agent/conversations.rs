@@ -17,8 +17,8 @@ pub type Event = (u64, u32);
 /// How an address was last heard of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// At the agent's sockets for this group.
-    InGroup(SocketAddrV4),
+    /// At the agent's sockets for this multicast group.
+    InMulticastGroup(SocketAddrV4),
     /// As the source of an ordered datagram.
     InLog(Event),
 }
@@ -32,7 +32,7 @@ pub struct Conversations {
     pub stores_nothing: bool,
     /// The senders that it may answer, and how each was heard.
     pub heard: Recent<SocketAddr, Way, MAX_SENDERS>,
-    /// The marks of what the agent has sent.
+    /// The fingerprints of what the agent has sent.
     pub sent: Recent<u64, (), MAX_ECHOES>,
     /// What it has answered, by the port from which it sends.
     pub senders: BTreeMap<u16, Sender>,
@@ -43,8 +43,8 @@ pub struct Conversations {
 }
 
 impl Conversations {
-    /// Whether the agent has sent the datagram with this mark.
-    pub fn is_own(&self, mark: u64) -> bool {
-        self.sent.get(&mark).is_some()
+    /// Whether the agent has sent the datagram with this fingerprint.
+    pub fn is_own(&self, fingerprint: u64) -> bool {
+        self.sent.get(&fingerprint).is_some()
     }
 }

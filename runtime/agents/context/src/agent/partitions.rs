@@ -38,7 +38,7 @@ pub struct Known {
     /// Why this node takes none.
     pub obstacle: Option<String>,
     /// How the main engine is to be loaded, while the agent is swapped with its rebuild.
-    pub grouping: Option<Grouping>,
+    pub partition_mode: Option<PartitionMode>,
     /// The number of partitions that wait for a node to take them, and since when it has been that number.
     pub vacant: Option<(usize, Instant)>,
 }
@@ -53,7 +53,7 @@ impl Known {
 
 /// Whether an agent's program runs with its partitions.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Grouping {
+pub enum PartitionMode {
     /// The main engine handles all events.
     Joined,
     /// As the program says.

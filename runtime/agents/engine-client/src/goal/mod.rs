@@ -127,14 +127,16 @@ pub fn context_of(visitor: Option<Visitor>) -> GoalContext {
 /// Returns the caller that a visitor is for programs.
 fn caller_of(visitor: Visitor) -> Caller {
     let is_acted = visitor.is_acted();
-    let (role, claims) = match visitor.credential {
+    let (role, caller_claims) = match visitor.credential {
         // The request of another member has a scope. That member's administrator gets no more than the user's rights here.
-        Credential::Acted(claims) if visitor.scope.is_some() => (Caller::USER.to_owned(), claims),
-        Credential::Acted(claims) => (Caller::ADMIN.to_owned(), claims),
+        Credential::Acted(caller_claims) if visitor.scope.is_some() => {
+            (Caller::USER.to_owned(), caller_claims)
+        }
+        Credential::Acted(caller_claims) => (Caller::ADMIN.to_owned(), caller_claims),
         Credential::Token => (Caller::VISITOR.to_owned(), String::new()),
-        Credential::User(claims) => (Caller::USER.to_owned(), claims),
-        Credential::Webhook(claims) => (Caller::WEBHOOK.to_owned(), claims),
+        Credential::User(caller_claims) => (Caller::USER.to_owned(), caller_claims),
+        Credential::Webhook(caller_claims) => (Caller::WEBHOOK.to_owned(), caller_claims),
         Credential::Member(role) => (role, String::new()),
     };
-    Caller { agent: String::new(), node: visitor.name, role, claims, is_acted }
+    Caller { agent: String::new(), node: visitor.name, role, claims: caller_claims, is_acted }
 }

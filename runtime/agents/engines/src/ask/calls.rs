@@ -12,7 +12,7 @@ use synod_engine_client::goal::clock::now;
 use synod_engine_client::goal::open_call::{OpenCall, TimedOut, no_answers, thrown};
 use synod_engine_client::goal::rebuild_calls::CallingRebuild;
 use synod_engine_client::goal::{Goal, MAX_CALL_DEPTH, SideEvent};
-use synod_net::{Place, Record, Rights};
+use synod_net::{Place, Record as NodeRecord, Rights};
 use synod_programs::errors::{existence_error, limit_error, refused_call, system_error};
 use synod_prolog::frame::{Caller, GoalKind, ToEngine};
 use synod_remote::call as remote;
@@ -169,7 +169,7 @@ fn fit_to_space(
 async fn wait_for_takeover(context: &Context, agent: &str, rights: &Rights, patience: Duration) {
     let Some(net) = context.net() else { return };
     let is_connected = |place: &Place| net.is_connected(&place.peer.to_bytes());
-    let stands_by = |record: &Record| record.agents.iter().any(|it| it.name == agent && !it.runs);
+    let stands_by = |node: &NodeRecord| node.agents.iter().any(|it| it.name == agent && !it.runs);
     let end = Instant::now() + patience;
     while context.running_agent(agent).is_none() && Instant::now() < end {
         let found = locate(&context.peers, agent, None, rights).await;
@@ -214,12 +214,12 @@ pub(crate) async fn open_udp_request(
     term: &[u8],
     time: Duration,
 ) -> Result<OpenCall, Term> {
-    let group = context.agent(agent).and_then(|agent| agent.group(&scope));
-    let group = group.ok_or_else(|| existence_error("udp_scope", Term::atom(scope)))?;
+    let multicast = context.agent(agent).and_then(|agent| agent.multicast_group(&scope));
+    let multicast = multicast.ok_or_else(|| existence_error("udp_scope", Term::atom(scope)))?;
     if engine.calls.len() >= MAX_CALLS {
         return Err(limit_error("open_calls"));
     }
-    let events = group.request(term, time).await.map_err(system_error)?;
+    let events = multicast.request(term, time).await.map_err(system_error)?;
     let timeout = time.saturating_add(CALL_TIMEOUT);
     Ok(OpenCall::new(events, timeout, None, String::new(), false))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use synod_context::Context;
 use synod_engine_client::engine::Engine;
 use synod_engine_client::goal::frames::argument;
-use synod_programs::marks::{exports_of, imports_of, indicator_list};
+use synod_programs::annotations::{exports_of, imports_of, indicator_list};
 use synod_term::Term;
 
 /// Returns the callee's exports as a list of `Name/Arity`, and notes them for the claim of the engine's program.

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use synod_api::{Code, error};
 use synod_context::{AgentHandle, Context};
-use synod_programs::marks::needs_of;
+use synod_programs::annotations::needs_of;
 use synod_programs::needs::{Need, absent_folder, granted_by, missing_flags};
 use synod_programs::{LoadError, Loaded};
 

@@ -5,7 +5,7 @@ pub mod first_events;
 mod fit;
 pub mod fitness;
 pub mod left_behind;
-mod regroup;
+mod repartition;
 mod reported;
 mod source;
 
@@ -58,8 +58,8 @@ pub fn load<'a>(
     known: Option<[u8; 32]>,
 ) -> BoxFuture<'a, Result<(Engine, Loaded), LoadError>> {
     Box::pin(async move {
-        if let Some(regrouped) = regroup::load(context, handle, epoch).await {
-            return regrouped;
+        if let Some(repartitioned) = repartition::load(context, handle, epoch).await {
+            return repartitioned;
         }
         if let Some((n, _)) = handle.partition {
             // It has the files that the main engine has read, which has declared all that is in them.

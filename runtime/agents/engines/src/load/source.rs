@@ -35,7 +35,7 @@ pub(super) async fn deployed(
         .side_engines
         .wants_file
         .fetch_and(seen.deployment.current().is_none(), Ordering::Relaxed);
-    let last = match seen.record(node).source(&context.host(space, name, &seen)) {
+    let last = match seen.deployment_record(node).source(&context.host(space, name, &seen)) {
         Source::File => return Ok(None),
         Source::Deployed(version) => {
             handle.side_engines.is_deployed.store(true, Ordering::Relaxed);

@@ -1,5 +1,5 @@
-//! Refuses a declaration under which stored facts would mean something else, although they have its types: a record with its
-//! fields in another order, or a text that would be a list.
+//! Refuses a declaration under which stored facts would mean something else, although they have its types: a record type
+//! with its fields in another order, or a text that would be a list.
 
 use super::stored::each_fact;
 use std::collections::HashSet;

@@ -18,7 +18,7 @@ use synod_core::command::{Declaration, Mode};
 use synod_core::kb::{Indicator, Position};
 use synod_core::migration::is_same_agent;
 use synod_programs::alias::prefix;
-use synod_programs::marks::{is_mark, reading_of};
+use synod_programs::annotations::{is_annotation, reading_of};
 use synod_programs::{LoadError, Loaded, shapes};
 use synod_prolog::reading::Reading;
 
@@ -120,7 +120,7 @@ async fn check_rebuild(
     let before = look.await.ok_or_else(stopping)?.filter(|it| changes.now.may_differ_from(it));
     let Some(before) = before else { return Ok(()) };
     let prefix = prefix(name);
-    for stored in declared.iter().map(|it| &it.predicate).filter(|it| !is_mark(it)) {
+    for stored in declared.iter().map(|it| &it.predicate).filter(|it| !is_annotation(it)) {
         let known = stored.name.strip_prefix(&*prefix).unwrap_or(&stored.name);
         changes =
             stored::facts(space, changes, &before, Indicator::new(known, stored.arity)).await?;

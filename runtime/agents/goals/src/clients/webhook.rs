@@ -17,7 +17,7 @@ use synod_context::agent::webhooks::{Sender, senders};
 use synod_http::read_secret;
 use synod_http::webhook::{Delivery, HEADERS, HeaderMap, Rejection, Scheme};
 
-/// A request that claims to be a webhook.
+/// A request that purports to be a webhook.
 #[derive(Debug)]
 pub struct Webhook {
     /// The agent.
@@ -149,13 +149,13 @@ fn senders_of(agent: &AgentHandle, hook: &Webhook) -> Vec<Sender> {
 
 fn call_of(hook: Webhook, sender: &Sender, delivery: Delivery) -> Rpc {
     let Delivery { key, id, event, timestamp, payload } = delivery;
-    let claims = [
+    let caller_claims = [
         ("id", json!(id)),
         ("event", json!(event)),
         ("timestamp", json!(timestamp)),
         ("secret", json!(sender.secret)),
     ];
-    let claims: Map<_, _> = claims
+    let caller_claims: Map<_, _> = caller_claims
         .into_iter()
         .filter(|it| !it.1.is_null())
         .map(|(name, value)| (name.to_owned(), value))
@@ -165,7 +165,7 @@ fn call_of(hook: Webhook, sender: &Sender, delivery: Delivery) -> Rpc {
     let key = Some(json!([hook.name, service, key]).to_string().into_bytes());
     let visitor = Visitor {
         name: sender.scheme.name().to_owned(),
-        credential: Credential::Webhook(json!(claims).to_string()),
+        credential: Credential::Webhook(json!(caller_claims).to_string()),
         may_write: true,
         scope: hook.passed_by.and_then(|it| it.scope),
     };

@@ -5,10 +5,10 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use synod_agent_core::echoes::{Said, mark};
+use synod_agent_core::echoes::{Said, fingerprint};
 use synod_context::agent::conversations::{Event, Way};
 use synod_context::agent::echoes::TOPIC;
-use synod_context::agent::udp_group::Group;
+use synod_context::agent::multicast_group::MulticastGroup;
 use synod_context::{AgentHandle, Context};
 use synod_core::apply::Effect;
 use synod_core::datagrams::Datagram;
@@ -33,7 +33,7 @@ const ECHO_INTERVAL: Duration = Duration::from_secs(60);
 pub fn note_heard(agent: &AgentHandle, triggers: &[Trigger]) {
     for (trigger, heard) in triggers.iter().filter_map(|it| Some((it, it.heard()?))) {
         let in_log = trigger.position().map(|at| Way::InLog((at.index, at.n)));
-        let way = in_log.or_else(|| heard.group.parse().ok().map(Way::InGroup));
+        let way = in_log.or_else(|| heard.group.parse().ok().map(Way::InMulticastGroup));
         if let Some((from, way)) = heard.from.parse().ok().zip(way) {
             agent.conversations.lock().heard.insert(from, way);
         }
@@ -50,12 +50,14 @@ pub(super) struct Outgoing<'a> {
 }
 
 impl Outgoing<'_> {
-    /// Sends an encoded term. As SWI-Prolog does, the agent hears what it sends to its own groups.
+    /// Sends an encoded term. As SWI-Prolog does, the agent hears what it sends to its own multicast groups.
     pub(super) async fn send_term(&self, term: &[u8]) -> Result<(), String> {
         let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
         let bytes = swi::write(&Swi::Send(term)).map_err(|e| e.to_string())?;
-        let Some(group) = self.agent.group(self.to) else { return self.send(&bytes).await };
-        let sent = self.by_socket(&group, group.address.into(), &bytes, false);
+        let Some(multicast) = self.agent.multicast_group(self.to) else {
+            return self.send(&bytes).await;
+        };
+        let sent = self.by_socket(&multicast, multicast.address.into(), &bytes, false);
         sent.await.map_err(|e| e.to_string())
     }
 
@@ -65,7 +67,7 @@ impl Outgoing<'_> {
         let to: SocketAddr = self.to.parse().map_err(|_| UNHEARD)?;
         let ordered = self.cause.as_ref().and_then(|it| Some((it, it.position.as_ref()?)));
         if let Some((cause, _)) = ordered {
-            if agent.conversations.lock().is_own(cause.mark) {
+            if agent.conversations.lock().is_own(cause.fingerprint) {
                 return Ok(());
             }
             // All agents that send through tunnels have this port, so their circles could not be told from a timer's.
@@ -76,48 +78,50 @@ impl Outgoing<'_> {
         }
         let in_log = |event| ordered_at(&agent.space, event).ok_or(TOO_OLD);
         let cause = ordered.map(|(_, at)| in_log((at.index, at.n))).transpose()?;
-        let by_socket = async |group: Option<Arc<Group>>| {
-            let group = group.ok_or(UNHEARD)?;
-            self.by_socket(&group, to, bytes, true).await.map_err(|e| e.to_string())
+        let by_socket = async |multicast: Option<Arc<MulticastGroup>>| {
+            let multicast = multicast.ok_or(UNHEARD)?;
+            self.by_socket(&multicast, to, bytes, true).await.map_err(|e| e.to_string())
         };
-        if let own @ Some(_) = agent.group(&to.to_string()) {
+        if let own @ Some(_) = agent.multicast_group(&to.to_string()) {
             return by_socket(own).await;
         }
         let heard = agent.conversations.lock().heard.get(&to);
         let answered = match (cause.filter(|it| [it.from, it.to].contains(&to)), heard) {
             (Some(cause), _) => Some(cause),
-            (None, Some(Way::InGroup(of))) => return by_socket(agent.group(&of.to_string())).await,
+            (None, Some(Way::InMulticastGroup(of))) => {
+                return by_socket(agent.multicast_group(&of.to_string())).await;
+            }
             (None, _) if to.ip().is_multicast() || to.ip() == Ipv4Addr::BROADCAST => None,
             (None, Some(Way::InLog(event))) => Some(in_log(event)?),
             (None, None) => return Err(UNHEARD.to_owned()),
         };
-        let (node, group) = answered.map_or((String::new(), to), |it| (it.by.node, it.to));
-        let port = if needs_its_port(group, bytes) { group.port() } else { AGENTS_PORT };
-        if !self.may_send((port, group), bytes, None, true) {
+        let (node, multicast) = answered.map_or((String::new(), to), |it| (it.by.node, it.to));
+        let port = if needs_its_port(multicast, bytes) { multicast.port() } else { AGENTS_PORT };
+        if !self.may_send((port, multicast), bytes, None, true) {
             return Ok(());
         }
         let payload = bytes.iter().copied().map(char::from).collect();
-        let arguments = [node, group.to_string(), to.to_string(), payload].map(Term::string);
+        let arguments = [node, multicast.to_string(), to.to_string(), payload].map(Term::string);
         let goal = Term::structure("tunnel_send", arguments).encode().map_err(|e| e.to_string())?;
         ask_capability(context, &agent.definition.name, &agent.space, &goal, None).await.map(drop)
     }
 
     async fn by_socket(
         &self,
-        group: &Group,
+        multicast: &MulticastGroup,
         to: SocketAddr,
         bytes: &[u8],
         is_unheard: bool,
     ) -> io::Result<()> {
-        let address = SocketAddr::from(group.address);
-        let has_groups_port = needs_its_port(address, bytes);
-        let port = if has_groups_port { address } else { group.socket.local_addr()? }.port();
-        if !self.may_send((port, address), bytes, Some(group), is_unheard) {
+        let address = SocketAddr::from(multicast.address);
+        let has_multicast_port = needs_its_port(address, bytes);
+        let port = if has_multicast_port { address } else { multicast.socket.local_addr()? }.port();
+        if !self.may_send((port, address), bytes, Some(multicast), is_unheard) {
             return Ok(());
         }
-        match has_groups_port {
-            true => group.spec.voice_at(port).map_err(io::Error::other)?.send_to(bytes, to),
-            false => group.socket.send_to(bytes, to).await,
+        match has_multicast_port {
+            true => multicast.spec.voice_at(port).map_err(io::Error::other)?.send_to(bytes, to),
+            false => multicast.socket.send_to(bytes, to).await,
         }
         .map(drop)
     }
@@ -126,19 +130,20 @@ impl Outgoing<'_> {
     /// hearing the datagram itself.
     fn may_send(
         &self,
-        (port, group): (u16, SocketAddr),
+        (port, multicast): (u16, SocketAddr),
         bytes: &[u8],
-        socket: Option<&Group>,
+        socket: Option<&MulticastGroup>,
         is_unheard: bool,
     ) -> bool {
-        let said = Said { port, mark: mark(port, bytes) };
-        // Devices send from the group's port, too.
-        let port_of = |it: &Cause| if it.port == group.port() { 0 } else { it.port };
-        let cause = self.cause.as_ref().map(|it| Said { port: port_of(it), mark: it.mark });
+        let said = Said { port, fingerprint: fingerprint(port, bytes) };
+        // Devices send from the multicast group's port, too.
+        let port_of = |it: &Cause| if it.port == multicast.port() { 0 } else { it.port };
+        let cause =
+            self.cause.as_ref().map(|it| Said { port: port_of(it), fingerprint: it.fingerprint });
         let verdict = {
             let mut own = self.agent.conversations.lock();
             if is_unheard {
-                own.sent.insert(said.mark, ());
+                own.sent.insert(said.fingerprint, ());
             }
             let stores_nothing = own.stores_nothing;
             let sender = own.senders.entry(port).or_default();
@@ -146,10 +151,13 @@ impl Outgoing<'_> {
         };
         // Notes may be lost, as datagrams are.
         for note in &verdict.notes {
-            if let Some(Group { socket, .. }) = socket {
-                drop(socket.try_send_to(&note.encode(), SocketAddr::new(group.ip(), ECHOES_PORT)));
+            if let Some(MulticastGroup { socket, .. }) = socket {
+                drop(
+                    socket
+                        .try_send_to(&note.encode(), SocketAddr::new(multicast.ip(), ECHOES_PORT)),
+                );
             }
-            let net = self.context.net().filter(|_| !note.has_marks());
+            let net = self.context.net().filter(|_| !note.has_fingerprints());
             if let Some(bridge) = net.as_deref().and_then(Net::bridge) {
                 drop(bridge.publish(TOPIC, &note.encode()));
             }

@@ -7,15 +7,15 @@ use synod_bulk::staging::{Pair, Stage};
 use synod_core::apply::State;
 use synod_core::kb::Indicator;
 use synod_core::migration;
+use synod_programs::annotations::is_annotation;
 use synod_programs::definition::Definition;
-use synod_programs::marks::is_mark;
 use synod_programs::outside_answers;
 use synod_space::Space;
 
 /// Returns the predicates that an agent has declared, by their names in the space.
 pub(super) fn declared<'a>(state: &'a State, agent: &str) -> BTreeSet<&'a Indicator> {
     let all = state.agents().get(agent).into_iter().flat_map(|known| &known.declared);
-    all.map(|declared| &declared.predicate).filter(|it| !is_mark(it)).collect()
+    all.map(|declared| &declared.predicate).filter(|it| !is_annotation(it)).collect()
 }
 
 /// Returns the predicates that other agents of a space declare, and that of the answers which all of them keep, as `name/arity`.

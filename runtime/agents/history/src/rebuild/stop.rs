@@ -5,7 +5,7 @@ use synod_agent_core::{LoadReason, Request};
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, error};
 use synod_context::AgentHandle;
-use synod_context::agent::partitions::Grouping;
+use synod_context::agent::partitions::PartitionMode;
 use synod_context::agent::request::request;
 use synod_supervisor::Agents;
 use tokio::time::timeout;
@@ -30,7 +30,7 @@ pub(super) async fn together(
 ) -> Result<u64, ErrorBody> {
     let stopped = async {
         if is_partitioned(agent).await? {
-            regroup(agents, agent, Grouping::Joined).await?;
+            repartition(agents, agent, PartitionMode::Joined).await?;
         }
         // The agent begins no other event while the last one is chosen. The rebuild only follows its commits.
         stop_after(agent, 0).await?;
@@ -72,9 +72,9 @@ pub(super) async fn catch_up(rebuild: &AgentHandle) -> Result<u64, ErrorBody> {
 
 /// Undoes [`together`], however far that has come.
 pub(super) async fn resume(agents: &Agents, agent: &AgentHandle, rebuild: &AgentHandle) {
-    let was_joined = agent.partitions.known().grouping.is_some();
+    let was_joined = agent.partitions.known().partition_mode.is_some();
     let divided = async {
-        if was_joined && let Err(why) = regroup(agents, agent, Grouping::Divided).await {
+        if was_joined && let Err(why) = repartition(agents, agent, PartitionMode::Divided).await {
             let text = format!("the agent runs without partitions until it is reloaded: {why}");
             agent.log.line("error", &text);
         }
@@ -83,11 +83,15 @@ pub(super) async fn resume(agents: &Agents, agent: &AgentHandle, rebuild: &Agent
     let resumed =
         async { tokio::join!(stop_after(agent, u64::MAX), stop_after(rebuild, u64::MAX), divided) };
     drop(timeout(TIMEOUT, resumed).await);
-    agent.partitions.known().grouping = None;
+    agent.partitions.known().partition_mode = None;
 }
 
-async fn regroup(agents: &Agents, agent: &AgentHandle, to: Grouping) -> Result<(), ErrorBody> {
-    agent.partitions.known().grouping = Some(to);
+async fn repartition(
+    agents: &Agents,
+    agent: &AgentHandle,
+    to: PartitionMode,
+) -> Result<(), ErrorBody> {
+    agent.partitions.known().partition_mode = Some(to);
     agents.load(agent, LoadReason::Reload).await.ok_or_else(|| not_running(agent))?.map(drop)
 }
 

@@ -10,7 +10,7 @@ use synod_core::agenda::{result_in, time_in};
 use synod_core::apply::{DeadLetter, Effect, Outcome, State};
 use synod_core::command::{Command, Op, Origin, Transaction, split_name, whole_name};
 use synod_core::kb::Position;
-use synod_core::spellings::MARK;
+use synod_core::spellings::MARK as SPELLINGS_ANNOTATION;
 use synod_core::subject::Subjects;
 use synod_prolog::frame::{PastWrite, Trigger};
 use synod_store::past::{At, Past, PastError};
@@ -161,7 +161,10 @@ pub(super) fn batch(
 }
 
 fn is_swi(state: &State, agent: &str) -> bool {
-    state.agents().get(agent).is_some_and(|it| it.declared.iter().any(|of| of.predicate == *MARK))
+    state
+        .agents()
+        .get(agent)
+        .is_some_and(|it| it.declared.iter().any(|of| of.predicate == *SPELLINGS_ANNOTATION))
 }
 
 /// What is at a position of the log.

@@ -20,10 +20,10 @@ use synod_core::transaction::Draft;
 use synod_engine_client::blocking::{EngineFailure, Process};
 use synod_engine_client::exchange::{Loading, Stop};
 use synod_engine_client::goal::frames::reply;
+use synod_programs::annotations::indicator_list;
 use synod_programs::choice::{engine_of, identity, installation};
 use synod_programs::definition::COPY_AFTER;
 use synod_programs::errors::{existence_error, no_outside};
-use synod_programs::marks::indicator_list;
 use synod_programs::modules::write_files;
 use synod_programs::program_text;
 use synod_prolog::frame::{

@@ -23,8 +23,8 @@ use synod_core::command::{Command, Exchange, Origin, Transaction};
 use synod_core::invariant;
 use synod_core::kb::{Fact, Indicator, Kb};
 pub use synod_engine_client::blocking::EngineFailure;
+use synod_programs::annotations::importable;
 use synod_programs::choice::engine_in;
-use synod_programs::marks::importable;
 use synod_programs::outside_answers::known_in;
 use synod_prolog::frame::Trigger;
 

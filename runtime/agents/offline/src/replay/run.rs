@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use synod_agenda::workflows::compared;
-use synod_api::LineMark as Mark;
+use synod_api::LineMark;
 use synod_api::json::text_of;
 use synod_core::agenda::{Entry, is_bookkeeping, time_in, workflow_in};
 use synod_core::apply::Effect;
@@ -123,40 +123,43 @@ impl Line {
     }
 }
 
-/// Returns the lines of both runs, each with its mark.
-pub(super) fn marked(was: &[Line], would: &[Line]) -> Vec<(Mark, String)> {
+/// Returns the lines of both runs, each with its [`LineMark`].
+pub(super) fn marked(was: &[Line], would: &[Line]) -> Vec<(LineMark, String)> {
     // The order in which a step writes the facts of its workflow means nothing, and differs between versions.
     let in_order = |lines: &[Line]| {
         let mut lines = lines.to_vec();
         lines.sort_by_cached_key(|it| it.0.starts_with("workflow ").then(|| it.0.clone()));
         lines
     };
-    diff(&in_order(was), &in_order(would)).into_iter().map(|(mark, line)| (mark, line.0)).collect()
+    diff(&in_order(was), &in_order(would))
+        .into_iter()
+        .map(|(line_mark, line)| (line_mark, line.0))
+        .collect()
 }
 
-/// Size of the table from which the longest common subsequence is read, at most. It is the product of both lengths.
-const MAX_TABLE: usize = 1 << 22;
+/// Size of the matrix from which the longest common subsequence is read, at most. It is the product of both lengths.
+const MAX_MATRIX: usize = 1 << 22;
 
 /// Merges two lists of lines by their longest common subsequence, between a common head and tail.
-fn diff(was: &[Line], would: &[Line]) -> Vec<(Mark, Line)> {
+fn diff(was: &[Line], would: &[Line]) -> Vec<(LineMark, Line)> {
     let head = was.iter().zip(would).take_while(|(a, b)| a == b).count();
     let rest = was.len().min(would.len()) - head;
     let tail = was.iter().rev().zip(would.iter().rev()).take(rest).take_while(|(a, b)| a == b);
     let tail = tail.count();
     let (a, b) = (&was[head..was.len() - tail], &would[head..would.len() - tail]);
-    let same = |line: &Line| (Mark::Same, line.clone());
-    let mut lines: Vec<(Mark, Line)> = was[..head].iter().map(same).collect();
-    if a.len() * b.len() > MAX_TABLE {
-        lines.extend(a.iter().map(|line| (Mark::Was, line.clone())));
-        lines.extend(b.iter().map(|line| (Mark::Would, line.clone())));
+    let same = |line: &Line| (LineMark::Same, line.clone());
+    let mut lines: Vec<(LineMark, Line)> = was[..head].iter().map(same).collect();
+    if a.len() * b.len() > MAX_MATRIX {
+        lines.extend(a.iter().map(|line| (LineMark::Was, line.clone())));
+        lines.extend(b.iter().map(|line| (LineMark::Would, line.clone())));
     } else {
-        lines.extend(by_table(a, b));
+        lines.extend(by_matrix(a, b));
     }
     lines.extend(was[was.len() - tail..].iter().map(same));
     lines
 }
 
-fn by_table(a: &[Line], b: &[Line]) -> Vec<(Mark, Line)> {
+fn by_matrix(a: &[Line], b: &[Line]) -> Vec<(LineMark, Line)> {
     let width = b.len() + 1;
     // Lengths of the longest common subsequences of `a[i..]` and `b[j..]`.
     let mut common = vec![0u32; (a.len() + 1) * width];
@@ -171,15 +174,15 @@ fn by_table(a: &[Line], b: &[Line]) -> Vec<(Mark, Line)> {
     let (mut i, mut j, mut lines) = (0, 0, Vec::new());
     while i < a.len() || j < b.len() {
         if i < a.len() && j < b.len() && a[i] == b[j] {
-            lines.push((Mark::Same, a[i].clone()));
+            lines.push((LineMark::Same, a[i].clone()));
             (i, j) = (i + 1, j + 1);
         } else if j == b.len()
             || (i < a.len() && common[(i + 1) * width + j] >= common[i * width + j + 1])
         {
-            lines.push((Mark::Was, a[i].clone()));
+            lines.push((LineMark::Was, a[i].clone()));
             i += 1;
         } else {
-            lines.push((Mark::Would, b[j].clone()));
+            lines.push((LineMark::Would, b[j].clone()));
             j += 1;
         }
     }
@@ -219,12 +222,12 @@ mod tests {
 
     fn shown(was: &[&str], would: &[&str]) -> String {
         let marked = diff(&lines(was), &lines(would));
-        let mark = |mark| match mark {
-            Mark::Same => ' ',
-            Mark::Was => '-',
-            Mark::Would => '+',
+        let sign = |line_mark| match line_mark {
+            LineMark::Same => ' ',
+            LineMark::Was => '-',
+            LineMark::Would => '+',
         };
-        marked.iter().map(|(m, Line(text))| format!("{}{text}", mark(*m))).collect()
+        marked.iter().map(|(m, Line(text))| format!("{}{text}", sign(*m))).collect()
     }
 
     #[test]

@@ -32,15 +32,15 @@ fn column(name: String, kind: Type) -> Column {
     Column { name, kind, default: None }
 }
 
-fn records(
+fn record_types(
     name: &'static str,
     parts: impl Strategy<Value = (Type, String)>,
-) -> impl Strategy<Value = (Record, String)> {
+) -> impl Strategy<Value = (RecordType, String)> {
     proptest::collection::vec(parts, 1..4).prop_map(move |parts| {
         let members = parts.iter().enumerate().map(|(n, it)| format!("\"c{n}\":{}", it.1));
         let json = format!("{{{}}}", members.collect::<Vec<_>>().join(","));
         let columns = parts.into_iter().enumerate().map(|(n, it)| column(format!("c{n}"), it.0));
-        (Record { name: name.to_owned(), columns: columns.collect() }, json)
+        (RecordType { name: name.to_owned(), columns: columns.collect() }, json)
     })
 }
 
@@ -48,16 +48,18 @@ fn typed_json() -> impl Strategy<Value = (Type, String)> {
     let plain = (select(&PLAIN[..]), any::<Index>())
         .prop_map(|((name, values), n)| (kind(name), (*n.get(values)).to_owned()));
     plain.prop_recursive(3, 12, 3, |part| {
-        let record = || records("r", part.clone()).prop_map(|it| (Type::Record(it.0), it.1));
+        let record_type =
+            || record_types("r", part.clone()).prop_map(|it| (Type::Record(it.0), it.1));
         prop_oneof![
-            record(),
-            record().prop_map(|(of, json)| (Type::List(of.into()), format!("[{json},{json}]"))),
-            record().prop_map(|(of, json)| (Type::Optional(of.into()), json)),
+            record_type(),
+            record_type()
+                .prop_map(|(of, json)| (Type::List(of.into()), format!("[{json},{json}]"))),
+            record_type().prop_map(|(of, json)| (Type::Optional(of.into()), json)),
         ]
     })
 }
 
-/// One change of a column. `way` leads to it through the records.
+/// One change of a column. `way` leads to it through the record types.
 #[derive(Clone, Debug)]
 struct Edit {
     way: Vec<Index>,
@@ -70,18 +72,19 @@ fn edits() -> impl Strategy<Value = Vec<Edit>> {
     proptest::collection::vec(edit.prop_map(|(way, what, other)| Edit { way, what, other }), 1..3)
 }
 
-fn record_in(kind: &mut Type) -> Option<&mut Record> {
+fn record_type_in(kind: &mut Type) -> Option<&mut RecordType> {
     match kind {
-        Type::Record(record) => Some(record),
-        Type::List(of) | Type::Optional(of) => record_in(of),
+        Type::Record(record_type) => Some(record_type),
+        Type::List(of) | Type::Optional(of) => record_type_in(of),
         _ => None,
     }
 }
 
-fn apply(record: &mut Record, edit: &Edit, depth: usize, name: String) {
-    let (len, columns) = (record.columns.len(), &mut record.columns);
+fn apply(record_type: &mut RecordType, edit: &Edit, depth: usize, name: String) {
+    let (len, columns) = (record_type.columns.len(), &mut record_type.columns);
     let n = edit.way[depth].index(len);
-    if let Some(inner) = record_in(&mut columns[n].kind).filter(|_| depth + 1 < edit.way.len()) {
+    if let Some(inner) = record_type_in(&mut columns[n].kind).filter(|_| depth + 1 < edit.way.len())
+    {
         return apply(inner, edit, depth + 1, name);
     }
     match edit.what {
@@ -98,7 +101,7 @@ fn apply(record: &mut Record, edit: &Edit, depth: usize, name: String) {
 }
 
 /// Deploys a declaration over another one. Returns the fact afterwards and the plan's renames, or the refusal.
-fn deploy(old: &Record, fact: &Term, new: &Record) -> Result<(Term, String), String> {
+fn deploy(old: &RecordType, fact: &Term, new: &RecordType) -> Result<(Term, String), String> {
     let ([old, new], mut kb) = ([old, new].map(|it| Relation::of(&it.term()).unwrap()), Kb::new());
     for bytes in [definition(&old).fact("a").unwrap(), fact.encode().unwrap().into()] {
         let of = Indicator::of(&bytes).unwrap();
@@ -118,8 +121,8 @@ fn deploy(old: &Record, fact: &Term, new: &Record) -> Result<(Term, String), Str
     Ok((after, all.iter().flat_map(Succession::renames).collect()))
 }
 
-fn json(record: &Record, fact: &Term) -> Value {
-    serde_json::from_str(&to_text(&record.write(fact, false).unwrap()).unwrap()).unwrap()
+fn json(record_type: &RecordType, fact: &Term) -> Value {
+    serde_json::from_str(&to_text(&record_type.write(fact, false).unwrap()).unwrap()).unwrap()
 }
 
 /// Whether each value is there under its name. One that has another name has to be named by the plan.
@@ -151,7 +154,7 @@ proptest! {
 
     #[test]
     fn a_change_is_refused_with_a_fact_or_keeps_each_value_under_its_name(
-        (old, text) in records("p", typed_json()),
+        (old, text) in record_types("p", typed_json()),
         edits in edits(),
     ) {
         let fact = old.read(&from_text(&text).unwrap()).unwrap().normalized();

@@ -260,7 +260,7 @@ impl Call<'_> {
             synod_term::spelling::normalize(term);
         }
         let request = CallRequest {
-            tokens: self.net.tokens_for(place.peer, |space| rights.cover(space)),
+            membership_proofs: self.net.tokens_for(place.peer, |space| rights.cover(space)),
             agent: self.remote.agent.clone(),
             space,
             kind: kind.clone(),

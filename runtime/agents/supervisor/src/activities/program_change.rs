@@ -7,7 +7,7 @@ use synod_api::{Code, ErrorBody};
 use synod_context::AgentHandle;
 use synod_core::level::Level;
 use synod_engines::in_flight;
-use synod_programs::marks::handlers_of;
+use synod_programs::annotations::handlers_of;
 use synod_programs::{LoadError, Loaded};
 use synod_space::newest::second_level;
 
@@ -21,7 +21,7 @@ pub(crate) struct ProgramChange {
 }
 
 impl ProgramChange {
-    /// To be called before the claim, which replaces the only other record of the previous program's clauses.
+    /// To be called before the claim, which replaces the only other list of the previous program's clauses.
     pub(crate) async fn prepare(
         handle: &AgentHandle,
         agent: &str,
@@ -39,7 +39,7 @@ impl ProgramChange {
             space.read_state(move |state| state.agents().get(&name).map(handlers_of)).await;
         let lost = lost_heads(&before.flatten().unwrap_or_default(), &loaded.handlers);
         if !lost.is_empty() {
-            in_flight::record(space, agent, &lost, None).await.map_err(not_claimed)?;
+            in_flight::note_dropped(space, agent, &lost, None).await.map_err(not_claimed)?;
         }
         Ok(Self { agent: agent.to_owned(), heads: Arc::clone(&loaded.handlers), lost })
     }
@@ -58,7 +58,8 @@ impl ProgramChange {
                 &format!("the declared schedules are not in force yet: {}", why.message),
             );
         }
-        if let Err(why) = in_flight::record(space, &self.agent, &self.lost, Some(&self.heads)).await
+        if let Err(why) =
+            in_flight::note_dropped(space, &self.agent, &self.lost, Some(&self.heads)).await
         {
             let text = "the work that was pending for dropped clauses could not be recorded, so \
                  newer work without a clause becomes dead letters too until the agent is \

@@ -20,8 +20,8 @@ use synod_udp_shim::tunnel::{ECHOES_PORT, Origin};
 use synod_udp_shim::{Join, JoinSpec, MAX_DATAGRAM_BYTES};
 use tokio::net::UdpSocket;
 
-/// Joins the groups that these specs name, such as `239.0.0.2:20005%lo`, or listens to broadcast. A monitor can also open low ports, and set
-/// large buffers.
+/// Joins the multicast groups that these specs name, such as `239.0.0.2:20005%lo`, or listens to broadcast. A monitor can
+/// also open low ports, and set large buffers.
 pub(crate) fn open(specs: &[String], monitor: Option<&Monitor>) -> Result<Vec<Join>, ErrorBody> {
     let open = |text: &String| {
         let spec: JoinSpec =
@@ -43,9 +43,9 @@ pub(crate) fn socket_of(join: &Join) -> io::Result<UdpSocket> {
 }
 
 /// Receives what other nodes of the segment say of their agents' answers.
-pub(crate) async fn follow_echoes(group: JoinSpec, context: Weak<Context>) {
-    let at = SocketAddrV4::new(*group.group().ip(), ECHOES_PORT);
-    let join = Join::open(&JoinSpec::new(at, group.interface().clone())).map_err(io::Error::other);
+pub(crate) async fn follow_echoes(spec: JoinSpec, context: Weak<Context>) {
+    let at = SocketAddrV4::new(*spec.group().ip(), ECHOES_PORT);
+    let join = Join::open(&JoinSpec::new(at, spec.interface().clone())).map_err(io::Error::other);
     let socket = match join.and_then(|it| socket_of(&it)) {
         Ok(socket) => socket,
         Err(e) => return tracing::warn!("echoes with agents of other nodes go unnoticed: {e}"),
@@ -58,9 +58,9 @@ pub(crate) async fn follow_echoes(group: JoinSpec, context: Weak<Context>) {
     }
 }
 
-/// The way from a socket for one group to an agent's mailbox.
+/// The way from a socket for one multicast group to an agent's mailbox.
 pub(crate) struct Ear {
-    group: SocketAddrV4,
+    multicast: SocketAddrV4,
     context: Weak<Context>,
     space: Space,
     mailbox: Weak<Mailbox>,
@@ -70,9 +70,13 @@ pub(crate) struct Ear {
 }
 
 impl Ear {
-    pub(crate) fn new(group: SocketAddrV4, agent: &AgentHandle, context: &Arc<Context>) -> Self {
+    pub(crate) fn new(
+        multicast: SocketAddrV4,
+        agent: &AgentHandle,
+        context: &Arc<Context>,
+    ) -> Self {
         Self {
-            group,
+            multicast,
             context: Arc::downgrade(context),
             space: agent.space.clone(),
             mailbox: Arc::downgrade(&agent.mailbox),
@@ -96,15 +100,15 @@ impl Ear {
         loop {
             // An error is about an earlier datagram, whose receiver is gone.
             let Ok((len, from)) = socket.recv_from(buffer).await else { continue };
-            let mark = synod_agent_core::echoes::mark(from.port(), &buffer[..len]);
-            if !self.conversations.lock().is_own(mark) {
+            let fingerprint = synod_agent_core::echoes::fingerprint(from.port(), &buffer[..len]);
+            if !self.conversations.lock().is_own(fingerprint) {
                 return (from, buffer[..len].to_vec());
             }
         }
     }
 
-    /// Delivers a datagram that was sent to the group, or else to the agent alone.
-    pub(crate) fn deliver(&self, from: SocketAddr, bytes: Vec<u8>, is_for_group: bool) {
+    /// Delivers a datagram that was sent to the multicast group, or else to the agent alone.
+    pub(crate) fn deliver(&self, from: SocketAddr, bytes: Vec<u8>, is_multicast: bool) {
         let Some((context, mailbox)) = self.context.upgrade().zip(self.mailbox.upgrade()) else {
             return;
         };
@@ -112,18 +116,18 @@ impl Ear {
         let has_details = wants_details(&self.conversations.lock().forms);
         let origin = match (from, context.capabilities.get()) {
             (SocketAddr::V4(from), Some(all)) if has_details => {
-                all.origin(&self.space, self.group, *from.ip())
+                all.origin(&self.space, self.multicast, *from.ip())
             }
             _ => None,
         };
         let own = || Origin { node: context.node.clone(), site: None, is_ordered: false };
         let Origin { node, site, is_ordered } = origin.unwrap_or_else(own);
         // The same handler gets it from the log.
-        if is_for_group && is_ordered {
+        if is_multicast && is_ordered {
             return;
         }
         let names = [site.unwrap_or_else(|| node.clone()), node];
-        let (heard, why) = heard([self.group.into(), from], names, bytes, self.is_swi());
+        let (heard, why) = heard([self.multicast.into(), from], names, bytes, self.is_swi());
         why.iter().for_each(|why| self.log.line("warning", why));
         mailbox.put(Trigger::Datagram { heard });
     }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_agent_core::goals::Share;
 use synod_agent_core::swi_message;
-use synod_context::agent::udp_group::{Group, Groups, MAX_ANSWERING};
+use synod_context::agent::multicast_group::{MAX_ANSWERING, MulticastGroup, MulticastGroups};
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::goal::frames::argument;
 use synod_engine_client::goal::{Goal, GoalContext, SideEvent};
@@ -26,7 +26,7 @@ const MAX_REPLIES: usize = 1000;
 
 /// Opens an agent's sockets, and delivers what they receive for as long as the agent is there.
 pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Context>) {
-    let mut groups = Groups::default();
+    let mut multicast_groups = MulticastGroups::default();
     for capture in captures {
         let spec = capture.spec().clone();
         let log = |level, text: &dyn Display| agent.log.line(level, &format!("{spec}: {text}"));
@@ -34,41 +34,46 @@ pub(crate) fn start(captures: Vec<Join>, agent: &AgentHandle, context: &Arc<Cont
         let voice = spec.voice().map_err(io::Error::other).and_then(UdpSocket::from_std);
         let voice =
             voice.inspect_err(|e| log("error", &format!("cannot open a socket for sending: {e}")));
-        let group = voice.ok().map(|socket| Arc::new(Group::new(spec.clone(), socket)));
+        let multicast =
+            voice.ok().map(|socket| Arc::new(MulticastGroup::new(spec.clone(), socket)));
         let receiver = || Receiver {
             ear: Ear::new(spec.group(), agent, context),
-            group: group.clone(),
+            multicast: multicast.clone(),
             agent: agent.definition.name.clone(),
             context: Arc::downgrade(context),
         };
         let mut tasks = Vec::new();
         match socket_of(&capture) {
-            Ok(socket) => tasks.push(tokio::spawn(receiver().of_group(socket))),
+            Ok(socket) => tasks.push(tokio::spawn(receiver().of_multicast(socket))),
             Err(e) => log("error", &e),
         }
-        if let Some(group) = &group {
-            group.socket.local_addr().iter().for_each(|at| context.echoes.add_own_port(at.port()));
-            tasks.push(tokio::spawn(receiver().of_agent(Arc::clone(group))));
+        if let Some(multicast) = &multicast {
+            multicast
+                .socket
+                .local_addr()
+                .iter()
+                .for_each(|at| context.echoes.add_own_port(at.port()));
+            tasks.push(tokio::spawn(receiver().of_agent(Arc::clone(multicast))));
             tasks.push(tokio::spawn(follow_echoes(spec.clone(), Arc::downgrade(context))));
         }
-        groups.tasks.extend(tasks.iter().map(|it| it.abort_handle()));
-        groups.all.extend(group);
+        multicast_groups.tasks.extend(tasks.iter().map(|it| it.abort_handle()));
+        multicast_groups.all.extend(multicast);
     }
-    agent.set_groups(groups);
+    agent.set_multicast_groups(multicast_groups);
 }
 
 /// The task of one of an agent's sockets.
 struct Receiver {
     ear: Ear,
     /// `None` if the agent cannot send there.
-    group: Option<Arc<Group>>,
+    multicast: Option<Arc<MulticastGroup>>,
     agent: String,
     context: Weak<Context>,
 }
 
 impl Receiver {
-    /// Receives what is sent to a group.
-    async fn of_group(self, socket: UdpSocket) {
+    /// Receives what is sent to a multicast group.
+    async fn of_multicast(self, socket: UdpSocket) {
         let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
         loop {
             let (from, bytes) = self.ear.receive(&socket, &mut buffer).await;
@@ -80,12 +85,12 @@ impl Receiver {
     }
 
     /// Receives what is sent to the agent's own socket.
-    async fn of_agent(self, group: Arc<Group>) {
+    async fn of_agent(self, multicast: Arc<MulticastGroup>) {
         let mut buffer = Box::new([0; MAX_DATAGRAM_BYTES]);
         loop {
-            let (from, bytes) = self.ear.receive(&group.socket, &mut buffer).await;
+            let (from, bytes) = self.ear.receive(&multicast.socket, &mut buffer).await;
             match swi_message(&bytes, self.ear.is_swi()) {
-                Ok(Swi::Reply { id: Term::Integer(id), term }) => group.receive_reply(id, term),
+                Ok(Swi::Reply { id: Term::Integer(id), term }) => multicast.receive_reply(id, term),
                 Ok(Swi::Reply { .. }) => {}
                 Ok(Swi::Request { term, .. }) => self.answer(from, &bytes, term),
                 _ => self.ear.deliver(from, bytes, false),
@@ -94,15 +99,15 @@ impl Receiver {
     }
 
     fn answer(&self, from: SocketAddr, bytes: &[u8], term: Term) {
-        if let Some((group, request)) = self.group.as_ref().zip(Asked::read(bytes).ok()) {
-            answer(group, &self.context, &self.agent, from, request, term);
+        if let Some((multicast, request)) = self.multicast.as_ref().zip(Asked::read(bytes).ok()) {
+            answer(multicast, &self.context, &self.agent, from, request, term);
         }
     }
 }
 
 /// Answers a request with each solution of `on(udp_request(Scope, From, Term), Reply)`.
 fn answer(
-    group: &Arc<Group>,
+    multicast: &Arc<MulticastGroup>,
     context: &Weak<Context>,
     agent: &str,
     from: SocketAddr,
@@ -111,13 +116,13 @@ fn answer(
 ) {
     let Some(context) = context.upgrade() else { return };
     // A program without such a clause is not called for each request.
-    if group.no_clause_since().is_some_and(|since| since.elapsed() < NO_CLAUSE_TIMEOUT) {
+    if multicast.no_clause_since().is_some_and(|since| since.elapsed() < NO_CLAUSE_TIMEOUT) {
         return;
     }
     let Some(agent) = context.running_agent(agent) else { return };
-    let (group, goal) = (Arc::clone(group), goal(&group.scope(), from, term.clone()));
+    let (multicast, goal) = (Arc::clone(multicast), goal(&multicast.scope(), from, term.clone()));
     tokio::spawn(async move {
-        let Ok(_permit) = group.answering.try_acquire() else {
+        let Ok(_permit) = multicast.answering.try_acquire() else {
             let text = format!(
                 "the UDP request from {from} is dropped: {MAX_ANSWERING} others are being \
                      answered"
@@ -147,7 +152,7 @@ fn answer(
             let (answers, mut failed) = match event {
                 SideEvent::Answers(answers) | SideEvent::End { answers, .. } => (answers, None),
                 SideEvent::Threw { term: Some(ball), .. } if is_without_clause(&ball) => {
-                    *group.no_clause_since() = Some(Instant::now());
+                    *multicast.no_clause_since() = Some(Instant::now());
                     return;
                 }
                 SideEvent::Threw { text, .. } => (Vec::new(), Some(text)),
@@ -157,7 +162,7 @@ fn answer(
             for answer in answers {
                 received += 1;
                 if let Some(term) = reply_of(answer.term.as_deref())
-                    && let Err(why) = group.send_datagram(reply(term), from).await
+                    && let Err(why) = multicast.send_datagram(reply(term), from).await
                 {
                     failed = Some(why);
                 }

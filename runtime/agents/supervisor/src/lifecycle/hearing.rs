@@ -11,18 +11,18 @@ const ECHO_TIME: Duration = Duration::from_secs(3600);
 /// Returns the warnings about the datagrams of a node's agents.
 pub fn datagram_warnings(agents: &Agents) -> Vec<String> {
     let (context, mut all) = (&agents.context, Vec::new());
-    // A rebuild has the groups of its agent once it takes that one's place.
+    // A rebuild has the multicast groups of its agent once it takes that one's place.
     let is_live = |it: &synod_context::AgentHandle| {
         it.status.is_running() && it.definition.options.rebuild.is_none() && it.hears_datagrams()
     };
     for agent in context.agents().into_iter().filter(is_live) {
         let (name, space) = (&agent.definition.name, &agent.space);
-        let has_groups = !agent.definition.options.multicast.is_empty();
+        let has_multicast = !agent.definition.options.multicast.is_empty();
         let has_order =
             context.capabilities.get().and_then(|it| it.may_order(space)).unwrap_or(true);
         let own = agent.conversations.lock();
         let unreached = own.forms.iter().filter_map(|form| {
-            let why = why_unreached(form, &own.forms, has_groups, has_order)?;
+            let why = why_unreached(form, &own.forms, has_multicast, has_order)?;
             Some(format!("{name}: nothing can reach its handler of {form}: {why}"))
         });
         all.extend(unreached);
@@ -37,7 +37,7 @@ pub fn datagram_warnings(agents: &Agents) -> Vec<String> {
 fn why_unreached(
     form: &str,
     all: &[String],
-    has_groups: bool,
+    has_multicast: bool,
     has_order: bool,
 ) -> Option<&'static str> {
     let (name, arity) = form.split_once('/')?;
@@ -46,10 +46,10 @@ fn why_unreached(
         "3" | "4" if wants_details(all) => {
             "the program gets all datagrams as datagram/2, so write this clause in that form"
         }
-        _ if !has_groups && !has_order => {
+        _ if !has_multicast && !has_order => {
             "the agent has no --multicast, and no tunnel has --order for its space: add one of them"
         }
-        "3" if !has_groups && !has(4) => {
+        "3" if !has_multicast && !has(4) => {
             "that form needs --multicast: write on(datagram(Message, Details)), which also hears what a tunnel orders"
         }
         "4" if !has_order && !has(3) => {

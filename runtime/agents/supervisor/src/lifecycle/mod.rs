@@ -103,7 +103,7 @@ impl Agents {
             None => None,
         };
         let folder = self.context.folders.make(&name)?;
-        let captures = self.groups_of(&definition.options.multicast).await?;
+        let captures = self.join_multicast(&definition.options.multicast).await?;
         let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
         let log = AgentLog::open_in(&folder, &space);
         let mut handle =
@@ -185,7 +185,7 @@ impl Agents {
     }
 
     /// Joins an agent's multicast groups.
-    async fn groups_of(&self, specs: &[String]) -> Result<Vec<Join>, ErrorBody> {
+    async fn join_multicast(&self, specs: &[String]) -> Result<Vec<Join>, ErrorBody> {
         if specs.is_empty() {
             return Ok(Vec::new());
         }
@@ -215,7 +215,7 @@ impl Agents {
         // A start with the node may be under way. It registers the agent and then looks for this, so either it gives up or
         // its agent is the one that ends here. That may save its definition once more, and an error is told below.
         drop(self.context.folders.disable_autostart(name));
-        self.context.replica_agents.lock().remove(name);
+        self.context.transient_agents.lock().remove(name);
         let agent = self.context.find(name)?;
         self.end(&agent, release).await;
         if agent.status.is_starting() {
@@ -450,10 +450,10 @@ impl Agents {
     /// Returns the other nodes that say that they run an agent of a space, or stand by for it.
     pub fn others_with(&self, name: &str, space: &Space) -> Vec<Place> {
         let Some(net) = self.context.net() else { return Vec::new() };
-        net.nodes().nodes_where(|record| {
-            let is_here = |n: usize| record.spaces.get(n).is_some_and(|of| of.id == space.id());
-            let mut agents = record.agents.iter();
-            record.node != self.context.node
+        net.nodes().nodes_where(|other| {
+            let is_here = |n: usize| other.spaces.get(n).is_some_and(|of| of.id == space.id());
+            let mut agents = other.agents.iter();
+            other.node != self.context.node
                 && agents.any(|known| known.name == name && known.space.is_some_and(is_here))
         })
     }

@@ -11,7 +11,7 @@ use synod_core::command::whole_name;
 use synod_core::kb::Position;
 use synod_core::retention::Retention;
 use synod_programs::alias::prefix;
-use synod_programs::marks::is_mark;
+use synod_programs::annotations::is_annotation;
 use synod_space::Space;
 
 /// Has a space keep the commands that the agents of this node have yet to handle: those that run or stand by here, or
@@ -78,7 +78,7 @@ pub async fn overtaken_warnings(space: &Space) -> Vec<String> {
     let look = space.read_state(|state| {
         let idle = state.agents().iter().filter(|(name, agent)| {
             agent.holder.is_none()
-                && agent.declared.iter().any(|it| !is_mark(&it.predicate))
+                && agent.declared.iter().any(|it| !is_annotation(&it.predicate))
                 && !name.ends_with(REBUILD_SUFFIX)
         });
         idle.filter_map(|(name, _)| Some((name.clone(), state.cursor_of(name)?.index)))

@@ -1,5 +1,5 @@
-//! Agents that the owner of this node wants to run: those whose definitions are in the data folder, and that of a replica's
-//! `synod run`.
+//! Agents that the owner of this node wants to run: those whose definitions are in the data folder, and the transient one
+//! of a `synod run` that is a node of a cluster.
 
 use super::watch;
 use crate::Agents;
@@ -89,7 +89,7 @@ pub async fn keep_running(
         );
         return Ok(name);
     }
-    context.replica_agents.lock().insert(name.clone(), (begun, run.from));
+    context.transient_agents.lock().insert(name.clone(), (begun, run.from));
     start_in_background(agents, &space, definition);
     Ok(name)
 }

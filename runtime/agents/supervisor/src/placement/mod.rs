@@ -1,4 +1,4 @@
-//! Keeps the agents of this node as their records and its owner want them. [`synod_agent_core::placement`] decides.
+//! Keeps the agents of this node as their deployment records and its owner want them. [`synod_agent_core::placement`] decides.
 
 mod kept;
 pub(crate) mod placed;
@@ -38,8 +38,8 @@ pub(crate) struct Watchers {
 
 /// Begins to watch the agents that are new in a space.
 pub async fn look(agents: &Agents, space: &Space) {
-    let mut names = recorded_in(space).await;
-    // A deployment may have been removed while the node was down, and a placed agent may not be recorded yet.
+    let mut names = registered_in(space).await;
+    // A deployment may have been removed while the node was down, and a placed agent may not be registered yet.
     let context = &agents.context;
     let own = context.agents().into_iter().filter(|it| {
         it.space.is(space)
@@ -57,13 +57,14 @@ pub async fn look(agents: &Agents, space: &Space) {
 /// that it keeps.
 pub async fn queue_deployed(agents: &Agents, space: &Space) {
     let context = &agents.context;
-    for name in recorded_in(space).await.iter().filter(|it| context.agent(it).is_none()) {
+    for name in registered_in(space).await.iter().filter(|it| context.agent(it).is_none()) {
         let Ok(seen) = Seen::read(space, name).await else { return };
-        let (record, host) = (seen.record(&context.node), context.host(space, name, &seen));
+        let (deployment_record, host) =
+            (seen.deployment_record(&context.node), context.host(space, name, &seen));
         let local = local(agents, space, name, None);
         // If its files cannot be written, its start reports that.
         if let Some(Step::Start(Some(version))) =
-            decide(&record, &host, &local, &Retry::default(), Time::ZERO).step
+            decide(&deployment_record, &host, &local, &Retry::default(), Time::ZERO).step
             && local.owner == Owner::Space
             && let Ok(definition) = steps::definition_for(context, space, name, version).await
         {
@@ -89,7 +90,7 @@ fn watch(agents: &Agents, space: &Space, name: String) {
 }
 
 /// Returns the agents that are deployed or placed in a space.
-async fn recorded_in(space: &Space) -> BTreeSet<String> {
+async fn registered_in(space: &Space) -> BTreeSet<String> {
     if space.is_observed() || space.is_left_behind() {
         return BTreeSet::new();
     }
@@ -105,24 +106,25 @@ async fn follow(agents: Agents, space: Space, name: String) {
     while let Ok(seen) = Seen::read(&space, &name).await {
         let known = context.agent(&name);
         let local = local(&agents, &space, &name, known.as_ref());
-        // The record is stale there. An agent that the node keeps is started, and says why it does not run.
+        // The deployment record is stale there. An agent that the node keeps is started, and says why it does not run.
         let is_starting = matches!(local.phase, Phase::Queued | Phase::Failed);
         if space.is_left_behind() && !(is_starting && local.owner == Owner::Node) {
             return;
         }
-        let (record, host) = (seen.record(&context.node), context.host(&space, &name, &seen));
-        let decision = decide(&record, &host, &local, &retry, now());
+        let (deployment_record, host) =
+            (seen.deployment_record(&context.node), context.host(&space, &name, &seen));
+        let decision = decide(&deployment_record, &host, &local, &retry, now());
         if let Some(AgentHandle { side_engines: engines, .. }) =
             known.filter(|it| it.space.is(&space))
         {
-            engines.is_deployed.store(record.is_deployed(), Relaxed);
+            engines.is_deployed.store(deployment_record.is_deployed(), Relaxed);
             engines.is_left_out.store(decision.is_left_out, Relaxed);
-            engines.wants_file.fetch_and(record.deployment.current().is_none(), Relaxed);
+            engines.wants_file.fetch_and(deployment_record.deployment.current().is_none(), Relaxed);
         }
-        if let Some(newest) = record.deployment.target(true)
+        if let Some(newest) = deployment_record.deployment.target(true)
             && swept.replace(newest.version) != Some(newest.version)
         {
-            steps::sweep(context, &name, record.deployment.clone()).await;
+            steps::sweep(context, &name, deployment_record.deployment.clone()).await;
         }
         if let Some(step) = decision.step {
             let has_succeeded = steps::take(&agents, &space, &name, &seen, step).await;

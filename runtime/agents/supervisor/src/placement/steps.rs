@@ -141,7 +141,7 @@ async fn start(
         }
         (None, None) => return Ok(()),
     };
-    let first = context.replica_agents.lock().get(name).cloned();
+    let first = context.transient_agents.lock().get(name).cloned();
     let (begun, from) = first.unwrap_or_else(|| (Begun::of(space, &run), None));
     let agent = name.to_owned();
     let is_new = space.read_state(move |state| !state.agents().contains_key(&agent)).await;

@@ -1,6 +1,6 @@
 //! Which agents this node should have and does not run, and which members could not run one.
 
-use super::recorded_in;
+use super::registered_in;
 use crate::Agents;
 use std::collections::BTreeMap;
 use synod_agent_core::placement::Trust;
@@ -24,7 +24,7 @@ pub async fn troubles(agents: &Agents, spaces: &BTreeMap<String, Space>) -> Vec<
 pub async fn missing(agents: &Agents, spaces: &BTreeMap<String, Space>) -> Vec<String> {
     let (context, mut all) = (&agents.context, Vec::new());
     for space in spaces.values() {
-        for name in recorded_in(space).await {
+        for name in registered_in(space).await {
             let seen = Seen::read(space, &name).await.unwrap_or_default();
             let host = context.host(space, &name, &seen);
             // An agent of a closed copy of the space, from before a rejoin, is about to be started again.
@@ -47,7 +47,7 @@ pub async fn declined(agents: &Agents, space: &Space) -> BTreeMap<String, u64> {
     if context.deployed.trust(space) == Trust::Deploys {
         return all;
     }
-    for name in recorded_in(space).await {
+    for name in registered_in(space).await {
         let seen = Seen::read(space, &name).await.unwrap_or_default();
         let current = seen.deployment.current();
         if let Some(version) = current.filter(|it| !context.host(space, &name, &seen).takes(it)) {

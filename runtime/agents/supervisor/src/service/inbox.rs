@@ -21,8 +21,8 @@ pub(crate) async fn receive_messages(
 ) -> io::Result<()> {
     let hello = timeout(OPEN_TIMEOUT, read_message(&mut stream, MAX_MESSAGE_BYTES)).await;
     let hello = hello.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
-    let tokens = read_hello(&hello).map_err(io::Error::other)?;
-    let rights = net.rights_of(peer, &tokens);
+    let membership_proofs = read_hello(&hello).map_err(io::Error::other)?;
+    let rights = net.rights_of(peer, &membership_proofs);
     let rights = rights.ok_or_else(|| io::Error::other("it shares no space with this node"))?;
     loop {
         let bytes = read_message(&mut stream, MAX_MESSAGE_BYTES).await?;

@@ -13,7 +13,7 @@ use synod_context::agent::echoes;
 use synod_context::{AgentHandle, Context};
 use synod_goals::effects::topics;
 use synod_goals::peer_calls as calls;
-use synod_net::{Agent, Net, Record, Service, Serving};
+use synod_net::{Agent, Net, Record as NodeRecord, Service, Serving};
 use synod_remote::messages;
 use synod_remote::messages::Message;
 use synod_remote::outbox::SEND;
@@ -67,15 +67,15 @@ impl Service for Agents {
         })
     }
 
-    fn describe(&self, record: &mut Record) {
+    fn describe(&self, node: &mut NodeRecord) {
         let agent = |agent: &AgentHandle| {
             let id = agent.space.id();
-            let space = record.spaces.iter().position(|known| known.id == id);
+            let space = node.spaces.iter().position(|known| known.id == id);
             Agent { name: agent.definition.name.clone(), space, runs: agent.status.is_running() }
         };
         let agents = self.context.agents();
         let can_run = |it: &&AgentHandle| it.status.is_alive() && it.status.lacks().is_none();
-        record.agents = agents.iter().filter(can_run).map(agent).collect();
+        node.agents = agents.iter().filter(can_run).map(agent).collect();
     }
 }
 

@@ -156,7 +156,7 @@ pub async fn hand_over(
             start_at(agents, &publish_program(&space, &theirs, author).await?, place).await?
         }
     };
-    let of_replica = agents.context.replica_agents.lock().get(name).cloned();
+    let transient = agents.context.transient_agents.lock().get(name).cloned();
     agents.stop_for(name, Release::To(node.to_owned())).await?;
     let is_there = async {
         loop {
@@ -172,9 +172,9 @@ pub async fn hand_over(
         }
     };
     let has_moved = matches!(timeout(MOVE_TIMEOUT, is_there).await, Ok(true));
-    if is_deployed || of_replica.is_some() {
+    if is_deployed || transient.is_some() {
         // The space or the node's own command keeps it here, so nothing is saved for it.
-        agents.context.replica_agents.lock().extend(of_replica.map(|it| (name.to_owned(), it)));
+        agents.context.transient_agents.lock().extend(transient.map(|it| (name.to_owned(), it)));
         agents.resume(space, run).await?;
     } else if stood_by && has_moved {
         run_here(agents, &space, &run).await?;
@@ -259,9 +259,9 @@ async fn start_for_peer(
     peer: PeerId,
     request: Request,
 ) -> Result<(AgentInfo, bool), ErrorBody> {
-    let Request { tokens, space, agent, index, options } = request;
+    let Request { membership_proofs, space, agent, index, options } = request;
     let here = &agents.context.node;
-    let rights = net.rights_of(peer, &tokens);
+    let rights = net.rights_of(peer, &membership_proofs);
     let spaces = net.spaces();
     let space = rights.and_then(|rights| {
         spaces.into_iter().find(|known| known.id() == space && rights.cover(known))
@@ -329,9 +329,9 @@ async fn start_at(
         error(Code::Unreachable, format!("node {} cannot be reached: {why}", place.node))
     };
     let net = agents.context.net().ok_or_else(|| unreachable("the network is down".to_owned()))?;
-    let tokens = net.tokens_for(place.peer, |known| known.id() == space.id());
+    let membership_proofs = net.tokens_for(place.peer, |known| known.id() == space.id());
     let request = Request {
-        tokens,
+        membership_proofs,
         space: space.id(),
         agent: agent.clone(),
         index: *index,

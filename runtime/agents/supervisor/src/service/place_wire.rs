@@ -1,7 +1,7 @@
 //! Encoding of requests to start an agent.
 //!
 //! ```text
-//! request = [1, [* token: bstr .size 16], space: bstr .size 32, agent, index, options: tstr (JSON)]
+//! request = [1, [* membership_proof: bstr .size 16], space: bstr .size 32, agent, index, options: tstr (JSON)]
 //! reply   = [0, tstr (JSON of the agent), bool (whether it was there before)] / [1, code, message]
 //! ```
 
@@ -12,7 +12,7 @@ const VERSION: u64 = 1;
 
 /// A request to start an agent whose program is in the log.
 pub(super) struct Request {
-    pub(super) tokens: Vec<[u8; 16]>,
+    pub(super) membership_proofs: Vec<[u8; 16]>,
     pub(super) space: [u8; 32],
     pub(super) agent: String,
     /// The index at which the program was recorded.
@@ -23,9 +23,9 @@ pub(super) struct Request {
 pub(super) fn encode(request: &Request) -> Result<Vec<u8>, String> {
     let options = serde_json::to_string(&request.options).map_err(|e| e.to_string())?;
     let mut w = Writer::new();
-    w.array(6).uint(VERSION).array(request.tokens.len());
-    for token in &request.tokens {
-        w.bytes(token);
+    w.array(6).uint(VERSION).array(request.membership_proofs.len());
+    for proof in &request.membership_proofs {
+        w.bytes(proof);
     }
     w.bytes(&request.space).text(&request.agent).uint(request.index).text(&options);
     Ok(w.into_vec())
@@ -38,14 +38,14 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Request, Error> {
         return Err(r.invalid("an unsupported request version"));
     }
     let of = r.array()?;
-    if of > synod_remote::wire::MAX_TOKENS {
+    if of > synod_remote::wire::MAX_MEMBERSHIP_PROOFS {
         return Err(r.invalid("too many tokens"));
     }
-    let tokens = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;
+    let membership_proofs = (0..of).map(|_| r.fixed()).collect::<Result<_, _>>()?;
     let (space, agent, index) = (r.fixed()?, r.text()?.to_owned(), r.uint()?);
     let options = serde_json::from_str(r.text()?).map_err(|_| r.invalid("no options"))?;
     r.end()?;
-    Ok(Request { tokens, space, agent, index, options })
+    Ok(Request { membership_proofs, space, agent, index, options })
 }
 
 pub(super) fn read_reply(bytes: &[u8]) -> Result<Result<(AgentInfo, bool), ErrorBody>, Error> {
@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn a_request_comes_back_and_damaged_ones_are_refused() {
         let request = Request {
-            tokens: vec![[7; 16]],
+            membership_proofs: vec![[7; 16]],
             space: [1; 32],
             agent: "bank".to_owned(),
             index: 9,
@@ -81,7 +81,7 @@ mod tests {
         };
         let bytes = encode(&request).unwrap();
         let read = decode(&bytes).unwrap();
-        assert_eq!((read.tokens, read.space, read.index), (vec![[7; 16]], [1; 32], 9));
+        assert_eq!((read.membership_proofs, read.space, read.index), (vec![[7; 16]], [1; 32], 9));
         assert_eq!((&*read.agent, read.options), ("bank", AgentOptions::default()));
         assert!((0..bytes.len()).all(|cut| decode(&bytes[..cut]).is_err()));
     }

@@ -268,7 +268,7 @@ async fn claim_deployed(
     let is_pending = seen.deployment.pending().is_some_and(|it| it.hash == hash);
     let (host, origin) =
         (context.host(&handle.space, name, &seen), context.origin(handle, it.program));
-    if !seen.record(&context.node).admits(&host, &hash, origin) {
+    if !seen.deployment_record(&context.node).admits(&host, &hash, origin) {
         let why = "this node's program is not the deployed version: deploy it with `synod deploy`, or \
              start the node with `--accept members`";
         return Err(LoadError::NotClaimed(why.to_owned()));

@@ -32,7 +32,7 @@ wire_struct! {
         /// Whether SWI-Prolog's `udp_broadcast` has sent it, so that the payload is a term.
         pub is_term: bool,
         /// What identifies it among the datagrams of agents that answer each other.
-        pub mark: u64,
+        pub fingerprint: u64,
         /// Whether the program gets it as `datagram(Message, Details)`.
         pub has_details: bool,
     }
@@ -46,7 +46,7 @@ wire_struct! {
         /// The port of its source.
         pub port: u16,
         /// As in [`Heard`].
-        pub mark: u64,
+        pub fingerprint: u64,
     }
 }
 
@@ -75,7 +75,7 @@ impl Heard {
     /// Returns it as the cause of what its handler sends.
     pub(super) fn as_cause(&self, position: Option<&Position>) -> Cause {
         let port = self.from.parse().map_or(0, |at: SocketAddr| at.port());
-        Cause { position: position.cloned(), port, mark: self.mark }
+        Cause { position: position.cloned(), port, fingerprint: self.fingerprint }
     }
 }
 
@@ -205,7 +205,7 @@ mod tests {
                     site: "s".into(),
                     payload: payload.cloned().unwrap_or(vec![0, b'a', 255]),
                     is_term: payload.is_some(),
-                    mark: 0,
+                    fingerprint: 0,
                     has_details,
                 };
                 heard.value(place.cloned()).decode().unwrap().encode().unwrap()

@@ -10,7 +10,7 @@ fn heard() -> Heard {
         site: "s".into(),
         payload: vec![0, 255],
         is_term: false,
-        mark: u64::MAX,
+        fingerprint: u64::MAX,
         has_details: true,
     }
 }

@@ -9,7 +9,7 @@ use synod_core::apply;
 use synod_core::apply::{Goal, ReadError, State};
 use synod_core::kb::catch_damage;
 use synod_programs::schema;
-use synod_programs::schema::Record;
+use synod_programs::schema::RecordType;
 use synod_space::{LocalRead, Reading, Space};
 use synod_term::Term;
 use tokio::sync::mpsc::{Receiver, Sender};
@@ -145,7 +145,7 @@ impl FactReaders {
 struct Context {
     stale_ms: Option<u64>,
     is_spelled: bool,
-    columns: Option<Record>,
+    columns: Option<RecordType>,
 }
 
 /// Some of the facts that a client reads, or why it gets no more.

@@ -10,12 +10,12 @@ use synod_store::past::IMPORTS;
 use synod_term::{Term, shape};
 
 /// The most imports that a space remembers. A further one replaces the oldest.
-const MAX_RECORDS: usize = 100_000;
+const MAX_IMPORTS: usize = 100_000;
 /// Stands before the hash of an unfinished import that adds its facts once more.
 const AGAIN: char = '+';
 
 #[derive(Clone, Debug)]
-pub(super) struct Record {
+pub(super) struct Progress {
     pub(super) id: String,
     /// The hash of the first few facts, by which a file is recognised after it has changed.
     pub(super) start: String,
@@ -33,8 +33,9 @@ fn predicate() -> Indicator {
     Indicator::new(IMPORTS, 5)
 }
 
-impl Record {
-    /// Returns the record with an id, or else the newest with the last of some starts that any has, and its clause order.
+impl Progress {
+    /// Returns the progress of the import with an id, or else the newest with the last of some starts that any has, and its
+    /// clause order.
     pub(super) fn find(kb: &Kb, id: &str, starts: &[String], from: i64) -> Option<(i64, Self)> {
         let (mut found, mut best) = (None, 0);
         for (order, fact) in kb.predicate(&predicate())?.facts_after(Some(from - 1)) {
@@ -87,13 +88,13 @@ pub(super) fn retraction(order: i64) -> Op {
     Op::Retract { predicate: predicate(), order }
 }
 
-/// The clause order of the record that has to make room for a new one.
+/// The clause order of the progress that has to make room for a new one.
 pub(super) fn surplus(kb: &Kb) -> Option<i64> {
-    let all = kb.predicate(&predicate()).filter(|all| all.len() >= MAX_RECORDS)?;
+    let all = kb.predicate(&predicate()).filter(|all| all.len() >= MAX_IMPORTS)?;
     all.facts_after(None).next().map(|(order, _)| order)
 }
 
-/// The keys that were read by finding no record with an id.
+/// The keys that were read by finding no import with an id.
 pub(super) fn keys(id: &str) -> Vec<u64> {
     let id = Term::atom(id).encode().unwrap_or_default();
     Keyer::new(&predicate(), 1).read(&id).iter().map(|key| key.0).collect()

@@ -16,23 +16,23 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
-/// Requests of others that are answered at a time in one group, at most. Each holds an engine.
+/// Requests of others that are answered at a time in one multicast group, at most. Each holds an engine.
 pub const MAX_ANSWERING: usize = 4;
-/// Requests of this agent that are open in one group, at most.
+/// Requests of this agent that are open in one multicast group, at most.
 const MAX_REQUESTS: usize = 64;
 /// Replies that wait for the agent, at most. Others are dropped.
 const MAX_QUEUED_REPLIES: usize = 256;
 
-/// An agent's groups, with the tasks that receive from their sockets. Dropping them ends the tasks.
+/// An agent's multicast groups, with the tasks that receive from their sockets. Dropping them ends the tasks.
 #[derive(Debug, Default)]
-pub struct Groups {
+pub struct MulticastGroups {
     /// One for each `--multicast`.
-    pub all: Vec<Arc<Group>>,
+    pub all: Vec<Arc<MulticastGroup>>,
     /// The tasks that receive from them.
     pub tasks: Vec<AbortHandle>,
 }
 
-impl Drop for Groups {
+impl Drop for MulticastGroups {
     fn drop(&mut self) {
         self.tasks.iter().for_each(AbortHandle::abort);
     }
@@ -40,8 +40,8 @@ impl Drop for Groups {
 
 /// A multicast group of an agent, with the agent's own socket.
 #[derive(Debug)]
-pub struct Group {
-    /// The group and its port.
+pub struct MulticastGroup {
+    /// Its address and port.
     pub address: SocketAddrV4,
     /// How it was joined.
     pub spec: JoinSpec,
@@ -55,15 +55,15 @@ pub struct Group {
     no_clause_since: Mutex<Option<Instant>>,
 }
 
-impl Groups {
-    /// Returns a group by its name in `on(udp(Scope, _, _))`.
-    pub(crate) fn of(&self, scope: &str) -> Option<&Arc<Group>> {
-        self.all.iter().find(|group| group.scope() == scope)
+impl MulticastGroups {
+    /// Returns one by its name in `on(udp(Scope, _, _))`.
+    pub(crate) fn of(&self, scope: &str) -> Option<&Arc<MulticastGroup>> {
+        self.all.iter().find(|multicast| multicast.scope() == scope)
     }
 }
 
-impl Group {
-    /// Wraps the socket of a group that was joined.
+impl MulticastGroup {
+    /// Wraps the socket of a multicast group that was joined.
     pub fn new(spec: JoinSpec, socket: UdpSocket) -> Self {
         let (requests, no_clause_since) = Default::default();
         Self {
@@ -91,7 +91,7 @@ impl Group {
         self.socket.send_to(&bytes, to).await.map(drop).map_err(|e| e.to_string())
     }
 
-    /// Sends a request to the group. Replies arrive until the time is up or the receiver is dropped.
+    /// Sends a request to the multicast group. Replies arrive until the time is up or the receiver is dropped.
     pub async fn request(
         self: &Arc<Self>,
         term: &[u8],
@@ -113,7 +113,7 @@ impl Group {
             }
             requests.insert(id, events.clone());
         }
-        let open = OpenRequest { group: Arc::clone(self), id };
+        let open = OpenRequest { multicast: Arc::clone(self), id };
         let request = swi::write(&Swi::Request { id: Term::Integer(id), term });
         self.send_datagram(request, self.address.into()).await?;
         tokio::spawn(async move {
@@ -151,12 +151,12 @@ impl Group {
 
 /// An open request. Dropping it closes it.
 struct OpenRequest {
-    group: Arc<Group>,
+    multicast: Arc<MulticastGroup>,
     id: i64,
 }
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.group.requests().remove(&self.id);
+        self.multicast.requests().remove(&self.id);
     }
 }
