@@ -86,6 +86,18 @@ fn a_program_may_have_clauses_for_others_in_any_space() {
 }
 
 #[test]
+fn a_module_that_halts_during_its_check_is_not_published() {
+    if !crate::support::has_swi("a_module_that_halts_during_its_check_is_not_published") {
+        return;
+    }
+    let world = World::on_loopback();
+    let _node = world.up(&[]);
+    let file = world.program("quits.pl", ":- module(quits, []).\nstop :- halt.\n:- once(stop).\n");
+    let ran = world.run(["module", "publish", "quits", &file, "--engine", "swi"]);
+    assert!(ran.code != 0 && ran.stderr.contains("nothing is published"), "{ran:?}");
+}
+
+#[test]
 fn a_module_defines_nothing_for_others() {
     let world = World::on_loopback();
     let _node = world.up(&[]);

@@ -70,7 +70,9 @@ pub fn module(
     });
     let mut found = match ended {
         Ok(Loading::Failed { problems: found, .. }) => problems(found),
-        Ok(Loading::Loaded(_) | Loading::Halted { .. }) | Err(Stop::Early(())) => Vec::new(),
+        Ok(Loading::Loaded(_)) | Err(Stop::Early(())) => Vec::new(),
+        // SWI-Prolog runs some directives while it reads, and the rest of the text is then unchecked.
+        Ok(Loading::Halted { .. }) => return Err(EngineFailure::Died("ended".to_owned()).into()),
         Err(Stop::Failed(why)) => return Err(why.into()),
     };
     for problem in &mut found {
