@@ -5,17 +5,21 @@
 
 use bytes::Bytes;
 use memmap2::Mmap;
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ffi::{c_int, c_void};
 use std::fs::File;
 use std::io;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The first address of each mapping, and the one after its last. The handler may lock this, since no thread reads a
 /// mapping while it has the lock.
 static MAPPINGS: Mutex<BTreeMap<usize, usize>> = Mutex::new(BTreeMap::new());
+
+/// The lock is that of `std`, which allocates nothing, since a signal handler takes it.
+fn mappings() -> MutexGuard<'static, BTreeMap<usize, usize>> {
+    MAPPINGS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 /// Set when the handler is installed.
 static PAGE_BYTES: OnceLock<usize> = OnceLock::new();
 
@@ -26,7 +30,7 @@ pub(crate) fn map(path: &Path) -> io::Result<Bytes> {
     // SAFETY: Synod never changes these files. If something else does, readers have bounds checks and checksums.
     let mapping = unsafe { Mmap::map(&file) }?;
     let addresses = mapping.as_ptr_range();
-    MAPPINGS.lock().insert(addresses.start.addr(), addresses.end.addr());
+    mappings().insert(addresses.start.addr(), addresses.end.addr());
     Ok(Bytes::from_owner(Mapping(mapping)))
 }
 
@@ -40,7 +44,7 @@ impl AsRef<[u8]> for Mapping {
 
 impl Drop for Mapping {
     fn drop(&mut self) {
-        MAPPINGS.lock().remove(&self.0.as_ptr().addr());
+        mappings().remove(&self.0.as_ptr().addr());
     }
 }
 
@@ -70,7 +74,7 @@ extern "C" fn on_bus_error(signal: c_int, info: *mut libc::siginfo_t, _: *mut c_
 
 /// Maps zeros over the page of an address. Returns false if the address is in none of the mappings.
 fn replace_page(fault: *mut c_void) -> bool {
-    let end = MAPPINGS.lock().range(..=fault.addr()).next_back().map(|(_, end)| *end);
+    let end = mappings().range(..=fault.addr()).next_back().map(|(_, end)| *end);
     let is_mapped = end.is_some_and(|end| fault.addr() < end);
     let Some(&bytes) = PAGE_BYTES.get().filter(|_| is_mapped) else { return false };
     let page = fault.map_addr(|address| address / bytes * bytes);
