@@ -15,7 +15,7 @@ use synod_capability::Host;
 use synod_core::apply::Outcome;
 use synod_core::command::Command;
 use synod_core::datagrams::{
-    Batch, Captured, Capturer, Counts, End, Publisher, SITES_AND_IPV6, label,
+    Batch, BatchSize, Captured, Capturer, Counts, End, Publisher, SITES_AND_IPV6, label,
 };
 use synod_core::time::Time;
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space};
@@ -227,7 +227,14 @@ impl Ordering {
     async fn run(self: Arc<Self>, host: Arc<dyn Host>) {
         self.after_kill.iter().for_each(|text| tracing::warn!("tunnel {}: {text}", self.by.tunnel));
         let (reply, mut ends) = mpsc::unbounded_channel();
-        let mut proposer = Proposer { host, reply, under_way: None, session_of: None, nonce: None };
+        let mut proposer = Proposer {
+            host,
+            reply,
+            under_way: None,
+            size: BatchSize::default(),
+            session_of: None,
+            nonce: None,
+        };
         let mut checked = Instant::now();
         loop {
             self.publisher().expire(self.now());
@@ -292,11 +299,11 @@ impl Ordering {
         }
         proposer.session_of = Some((space.id(), Instant::now()));
         // The lock is not held while encoding, since the capturing tasks need it.
-        let Some(batch) = self.publisher().give() else { return Ok(true) };
+        let Some(batch) = self.publisher().give(proposer.size.bytes()) else { return Ok(true) };
         let command = batch.command(&self.by);
         let reply = Reply::Stream(proposer.reply.clone(), batch.seq);
         let Err(why) = space.propose(command, reply) else {
-            proposer.under_way = Some(batch);
+            proposer.under_way = Some((batch, Instant::now()));
             return Ok(true);
         };
         self.publisher().take_back(batch);
@@ -305,7 +312,12 @@ impl Ordering {
 
     /// Notes what became of a proposal.
     async fn ended(&self, seq: u64, ended: Option<Ended>, proposer: &mut Proposer) {
-        let Some(batch) = proposer.under_way.take_if(|it| it.seq == seq) else { return };
+        let Some((batch, proposed)) = proposer.under_way.take_if(|it| it.0.seq == seq) else {
+            return;
+        };
+        if !matches!(ended, Some(Ended::NotProposed(_))) {
+            proposer.size.observe(batch.size(), proposed.elapsed());
+        }
         match ended {
             Some(Ended::Applied(outcome)) => {
                 if let Outcome::Committed(_) = outcome {
@@ -362,7 +374,8 @@ struct Proposer {
     host: Arc<dyn Host>,
     reply: mpsc::UnboundedSender<(u64, Option<Ended>)>,
     /// The datagrams of the command that has no outcome yet.
-    under_way: Option<Batch>,
+    under_way: Option<(Batch, Instant)>,
+    size: BatchSize,
     /// The id of the session's space, and when the session was last used.
     session_of: Option<([u8; 32], Instant)>,
     /// The space and nonce of a session whose opening was not confirmed. A repeated command with this nonce opens the

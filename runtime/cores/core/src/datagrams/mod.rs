@@ -5,11 +5,13 @@
 //! of tunnels, and as for clients' transactions, the session and a number make it happen once. The capturing node puts
 //! each datagram into one command, with others that have arrived meanwhile. Contents are never compared.
 
+mod batch_size;
 mod event;
 mod publisher;
 #[cfg(test)]
 mod tests;
 
+pub use batch_size::BatchSize;
 pub use event::{
     Capturer, Datagram, MAX_SITE_BYTES, SESSION_PREFIX, SITES_AND_IPV6, endpoint, label, octets,
     read_endpoint,

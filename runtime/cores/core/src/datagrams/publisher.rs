@@ -33,6 +33,8 @@ pub const MAX_WAIT: Duration = Duration::from_secs(10);
 pub const MAX_BATCH: usize = 4096;
 /// Their maximum size, in bytes, unless there is only one.
 pub const MAX_BATCH_BYTES: usize = 512 << 10;
+/// What a datagram counts for at least, since its event has more than the payload.
+const LEAST_BYTES: usize = MAX_BATCH_BYTES / MAX_BATCH;
 
 /// A captured datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -176,14 +178,14 @@ impl Publisher {
         self.session = None;
     }
 
-    /// Returns the next command's datagrams; `None` without a session, or if nothing can be proposed.
-    pub fn give(&mut self) -> Option<Batch> {
+    /// Returns the next command's datagrams; `None` without a session, or if nothing can be proposed. `size` is at most
+    /// [`MAX_BATCH_BYTES`].
+    pub fn give(&mut self, size: usize) -> Option<Batch> {
         let session = self.session.filter(|_| self.is_due())?;
         let (mut datagrams, mut bytes) = (Vec::new(), 0);
-        while datagrams.len() < MAX_BATCH {
+        while datagrams.len() < size / LEAST_BYTES {
             let is_first = datagrams.is_empty();
-            let fits =
-                |next: &mut Captured| is_first || bytes + next.bytes.len() <= MAX_BATCH_BYTES;
+            let fits = |next: &mut Captured| is_first || bytes + next.bytes.len() <= size;
             let Some(next) = self.waiting.pop_front_if(fits) else { break };
             bytes += next.bytes.len();
             datagrams.push(next);
@@ -232,6 +234,12 @@ impl Publisher {
 }
 
 impl Batch {
+    /// Returns the least size for which [`Publisher::give`] would give it.
+    pub fn size(&self) -> usize {
+        let bytes: usize = self.datagrams.iter().map(|one| one.bytes.len()).sum();
+        bytes.max(self.datagrams.len() * LEAST_BYTES)
+    }
+
     /// Returns the encoded command. Events that cannot be encoded because a name is too long are left out.
     pub fn command(&self, by: &Capturer) -> Bytes {
         let Self { session: id, seq, datagrams } = self;

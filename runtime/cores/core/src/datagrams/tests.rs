@@ -32,7 +32,7 @@ fn a_queue_that_moves_loses_nothing_however_old_it_is() {
     (0..3 * MAX_BATCH).for_each(|_| assert!(publisher.offer(captured(1, b"x"))));
     let mut now = Time::ZERO;
     for _ in 0..2 {
-        let batch = publisher.give().unwrap();
+        let batch = publisher.give(MAX_BATCH_BYTES).unwrap();
         publisher.ended(batch.seq, End::Ordered);
         now = now + MAX_WAIT;
         publisher.expire(now);
@@ -113,7 +113,7 @@ fn what_does_not_fit_is_counted_and_room_comes_back() {
     assert!(!publisher.offer(captured(1, &[1])));
     assert!(publisher.offer(captured(1, &[])), "that one takes no bytes");
     publisher.opened(9);
-    let first = publisher.give().unwrap();
+    let first = publisher.give(MAX_BATCH_BYTES).unwrap();
     assert!(!publisher.offer(captured(1, &[1])), "what is under way is held, too");
     publisher.ended(first.seq, End::Ordered);
     assert!(publisher.offer(captured(1, &[1])));
@@ -130,9 +130,9 @@ fn a_command_is_bounded_and_the_next_follows_its_outcome() {
     let longest = SocketAddr::from(([0xffff; 8], 65_535));
     let one = Captured { to: longest, from: longest, ..captured(1, &each) };
     assert!((0..=MAX_BATCH).all(|_| publisher.offer(one.clone())));
-    assert!(publisher.give().is_none(), "without a session");
+    assert!(publisher.give(MAX_BATCH_BYTES).is_none(), "without a session");
     publisher.opened(3);
-    let (first, name) = (publisher.give().unwrap(), "n".repeat(MAX_NAME_BYTES));
+    let (first, name) = (publisher.give(MAX_BATCH_BYTES).unwrap(), "n".repeat(MAX_NAME_BYTES));
     assert!(
         first
             .command(&Capturer {
@@ -145,7 +145,7 @@ fn a_command_is_bounded_and_the_next_follows_its_outcome() {
     publisher.ended(first.seq + 1, End::Ordered);
     assert!(!publisher.is_due());
     publisher.ended(first.seq, End::Ordered);
-    let second = publisher.give().unwrap();
+    let second = publisher.give(MAX_BATCH_BYTES).unwrap();
     publisher.ended(first.seq, End::Ordered);
     assert_eq!((second.session, second.seq), (3, 2));
     assert_eq!((publisher.counts().ordered, publisher.held()), (MAX_BATCH as u64, 1));
@@ -156,11 +156,11 @@ fn a_command_that_is_lost_on_the_way_and_sent_again_loses_no_datagram() {
     let (mut state, mut publisher) = (State::new([0; 32]), Publisher::default());
     publisher.opened(open(&mut state, 1));
     publisher.offer(captured(1, b"a"));
-    let mut lost = publisher.give();
+    let mut lost = publisher.give(MAX_BATCH_BYTES);
     publisher.offer(captured(1, b"b"));
     let mut log = Vec::new();
     // Any later command arrives before the copy of the lost one.
-    while let Some(batch) = publisher.give().or_else(|| lost.take()) {
+    while let Some(batch) = publisher.give(MAX_BATCH_BYTES).or_else(|| lost.take()) {
         let (end, said) = applied(&mut state, &batch.command(&by("prices", "n0")));
         publisher.ended(batch.seq, end);
         log.extend(said);
@@ -176,7 +176,7 @@ fn a_command_of_large_datagrams_is_bounded_by_bytes() {
     publisher.opened(1);
     let (mut state, mut said) = (State::new([0; 32]), 0);
     open(&mut state, 1);
-    while let Some(batch) = publisher.give() {
+    while let Some(batch) = publisher.give(MAX_BATCH_BYTES) {
         let command = batch.command(&by("prices", "n0"));
         assert!(command.len() < 3 * MAX_BATCH_BYTES, "{}", command.len());
         Command::decode(&command).unwrap().check_terms().unwrap();
@@ -195,13 +195,13 @@ fn what_waits_too_long_is_dropped_and_what_was_not_taken_waits_again() {
     let at = |ms, bytes: &[u8]| Captured { at: Time::from_millis(ms), ..captured(1, bytes) };
     publisher.offer(at(0, b"a"));
     publisher.offer(at(5, b"b"));
-    let batch = publisher.give().unwrap();
+    let batch = publisher.give(MAX_BATCH_BYTES).unwrap();
     publisher.take_back(batch.clone());
     publisher.take_back(batch);
     assert!(publisher.is_due() && publisher.held() == 2);
     publisher.expire(Time::ZERO + MAX_WAIT);
     assert_eq!((publisher.counts().late, publisher.held()), (1, 1));
-    let batch = publisher.give().unwrap();
+    let batch = publisher.give(MAX_BATCH_BYTES).unwrap();
     assert_eq!(batch.seq, 1, "its number was not used");
     publisher.ended(1, End::Not);
     assert_eq!((publisher.counts().late, publisher.held()), (2, 0));
@@ -213,20 +213,20 @@ fn a_session_that_is_over_ends_what_it_had_and_another_goes_on() {
     let mut publisher = Publisher::default();
     publisher.opened(77);
     publisher.offer(captured(1, b"a"));
-    let lost = publisher.give().unwrap();
+    let lost = publisher.give(MAX_BATCH_BYTES).unwrap();
     publisher.offer(captured(1, b"b"));
     let (end, said) = applied(&mut state, &lost.command(&by("prices", "n0")));
     assert_eq!((end, said), (End::SessionOver, vec![]));
     publisher.ended(lost.seq, end);
     assert_eq!((publisher.session(), publisher.counts().unknown), (None, 1));
     publisher.opened(open(&mut state, 1));
-    let next = publisher.give().unwrap();
+    let next = publisher.give(MAX_BATCH_BYTES).unwrap();
     let (end, said) = applied(&mut state, &next.command(&by("prices", "n0")));
     assert_eq!((end, said), (End::Ordered, vec![b"b".to_vec()]));
     publisher.ended(next.seq, end);
     // An outcome in the old session does not affect the new one.
     publisher.offer(captured(1, b"c"));
-    let (old, session) = (publisher.give().unwrap(), publisher.session());
+    let (old, session) = (publisher.give(MAX_BATCH_BYTES).unwrap(), publisher.session());
     publisher.opened(session.unwrap() + 1);
     publisher.ended(old.seq, End::SessionOver);
     assert_eq!(publisher.session(), session.map(|n| n + 1));
@@ -298,11 +298,11 @@ proptest! {
                     numbered += 1;
                     publisher.offer(captured(1, &numbered.to_be_bytes()));
                 },
-                Step::Give => if let Some(batch) = publisher.give() {
+                Step::Give => if let Some(batch) = publisher.give(MAX_BATCH_BYTES) {
                     pending.push((given.len(), batch.seq, None));
                     given.push(batch.command(&by("prices", "n0")));
                 },
-                Step::Refuse => if let Some(batch) = publisher.give() {
+                Step::Refuse => if let Some(batch) = publisher.give(MAX_BATCH_BYTES) {
                     publisher.take_back(batch);
                 },
                 Step::Apply(which) => if !given.is_empty() {
@@ -356,7 +356,7 @@ proptest! {
                 numbered += 1;
                 publisher.offer(captured(1, &numbered.to_be_bytes()));
             }
-            let batch = publisher.give().unwrap();
+            let batch = publisher.give(MAX_BATCH_BYTES).unwrap();
             // The publisher gives the command up, but a copy may reach the log at any later time.
             publisher.ended(batch.seq, End::Unknown);
             given.push(batch.command(&by("prices", "n0")));
