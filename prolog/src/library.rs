@@ -178,6 +178,9 @@ pub(crate) const EVALUATED_WORKFLOW: &Evaluated = &Evaluated {
     own: text!("scryer/evaluator": "synod_workflow"),
 };
 
+/// What it has in another way of Scryer's `library(lambda)`.
+pub(crate) const EVALUATED_LAMBDA: &str = text!("scryer/evaluator": "lambda");
+
 /// Those that it has for a program with `library(swi)`.
 pub(crate) const EVALUATED_SWI: &[Evaluated] = &[
     Evaluated {

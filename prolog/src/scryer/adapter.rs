@@ -4,6 +4,7 @@ mod problems;
 mod requests;
 mod tables;
 
+use super::evaluator::PureLibraries;
 use super::files::Files;
 use super::notation::Notation;
 use super::text::{self, may_be_cyclic, unreadable};
@@ -14,8 +15,7 @@ use super::workarounds::reply::ReplyVariable;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
 use crate::terms::errors::{self, Ball};
-use std::collections::BTreeSet;
-use synod_core::kb::Indicator;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_term::Term;
 
 /// The host, and what only Scryer needs beside it.
@@ -33,10 +33,12 @@ pub(super) struct Adapter {
     names: Vec<(String, u32)>,
     /// The program's clauses, until they are compiled.
     clauses: Vec<Term>,
-    /// Those of the files that it uses, for its invariants.
-    used_clauses: Vec<Term>,
+    /// Those of the files that it uses, by their paths.
+    used_clauses: BTreeMap<String, Vec<Term>>,
+    /// Those of the libraries that they may call.
+    pure: PureLibraries,
     /// The tabled predicates that the evaluator may call.
-    evaluated_tables: BTreeSet<Indicator>,
+    evaluated_tables: BTreeSet<(String, u32)>,
     store: Store,
     atoms: Atoms,
 }
@@ -54,7 +56,8 @@ impl Adapter {
             typed: Typed::default(),
             names: Vec::new(),
             clauses: Vec::new(),
-            used_clauses: Vec::new(),
+            used_clauses: BTreeMap::new(),
+            pure: PureLibraries::default(),
             evaluated_tables: BTreeSet::new(),
             store: Store::default(),
             atoms: Atoms::default(),

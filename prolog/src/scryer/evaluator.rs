@@ -1,9 +1,13 @@
 //! The solver as Scryer's evaluator: it runs plain clauses many times as fast, and leaves all others to the machine.
 
+mod grammar;
 mod libraries;
+mod modules;
+mod pure;
 
 use crate::engine::evaluator::{Beyond, Evaluator, Handled, World};
 pub(super) use libraries::{Program, compile};
+pub(super) use pure::PureLibraries;
 use synod_solver::Solver;
 use synod_term::Term;
 

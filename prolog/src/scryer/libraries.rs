@@ -103,10 +103,9 @@ pub(super) fn exports_of(name: &str) -> Vec<(String, u32)> {
     listed.map_or_else(|| indicators(&exports(&Term::atom(name))), |it| it.exports.clone())
 }
 
-/// Returns the predicates that a program gets from Scryer's libraries without an import.
-pub(super) fn automatic() -> Vec<(String, u32)> {
-    let libraries = LIBRARIES.iter().filter(|it| it.is_automatic && it.name != "swi");
-    libraries.flat_map(|library| library.exports.clone()).collect()
+/// Returns the libraries of Scryer's whose predicates a program gets without an import.
+pub(super) fn automatic() -> impl Iterator<Item = &'static str> {
+    LIBRARIES.iter().filter(|it| it.is_automatic && it.name != "swi").map(|it| it.name)
 }
 
 /// Returns `import(Library, PIs)` for each library from which some of these predicates are to be imported. `used` are

@@ -6,7 +6,7 @@ mod generator;
 
 use super::node::{Node, Options, term};
 use super::oracle::{Random, seeds};
-use generator::{Generator, HELPERS, IMPORTS};
+use generator::{Generator, HELPERS, IMPORTS, LIBRARY_HELPERS};
 use std::fmt::Write;
 use synod_core::command::Command;
 use synod_core::level::Level;
@@ -16,12 +16,18 @@ use synod_term::Term;
 
 crate::tests! {
     generated_handlers_and_transactions_do_what_the_machine_does
+    generated_calls_of_libraries_and_grammar_rules_do_what_the_machine_does
+    generated_clauses_of_a_module_do_what_the_machine_does
     the_examples_need_no_machine
     each_use_of_the_machine_is_reported_with_its_reason
 }
 
 /// Generated clauses of one program.
 const CLAUSES: usize = 100;
+
+const SYNOD: &str = ":- use_module(library(synod)).\n";
+/// Those that a program does not get by itself, or that have operators.
+const LIBRARIES: &str = ":- use_module(library(dcgs)). :- use_module(library(lambda)). :- use_module(library(queues)).\n";
 
 const HEAD: &str = "
 :- replicated([f/1, g/2+ordered(1), out/1]).
@@ -67,40 +73,76 @@ fn outcome(node: &mut Node) -> String {
     without_addresses(&format!("{text} {effects:?}"))
 }
 
+/// Returns the bodies of generated clauses, and these as the clauses of r/4.
+fn generated(mut generator: Generator) -> (Vec<String>, String) {
+    let bodies: Vec<_> = (0..CLAUSES).map(|_| generator.body()).collect();
+    let clauses = bodies.iter().enumerate().map(|(n, it)| format!("r({n}, X, Y, Z) :- {it}.\n"));
+    let clauses = clauses.collect();
+    (bodies, clauses)
+}
+
 fn generated_handlers_and_transactions_do_what_the_machine_does() {
     for seed in seeds() {
         let imports = IMPORTS[seed as usize % IMPORTS.len()];
-        let mut generator = Generator::new(seed, !imports.is_empty(), true);
-        let bodies: Vec<_> = (0..CLAUSES).map(|_| generator.body()).collect();
-        let mut text = format!(":- use_module(library(synod)).\n{imports}{HEAD}{HELPERS}");
+        let (bodies, clauses) = generated(Generator::new(seed, !imports.is_empty()));
+        compare(seed, &format!("{SYNOD}{imports}{HEAD}{HELPERS}{clauses}"), &[], &bodies);
+    }
+}
+
+fn generated_calls_of_libraries_and_grammar_rules_do_what_the_machine_does() {
+    for seed in seeds() {
+        let imports = IMPORTS[seed as usize % 2];
+        let (bodies, clauses) = generated(Generator::of_libraries(seed));
+        let text = format!("{SYNOD}{LIBRARIES}{imports}{HEAD}{HELPERS}{LIBRARY_HELPERS}{clauses}");
+        compare(seed, &text, &[], &bodies);
+    }
+}
+
+/// The program's own file gives the names of the module's helpers other meanings.
+fn generated_clauses_of_a_module_do_what_the_machine_does() {
+    for seed in seeds() {
+        let generator =
+            if seed % 2 == 0 { Generator::new(seed, false) } else { Generator::of_libraries(seed) };
+        let (bodies, clauses) = generated(generator);
+        let module = format!(
+            ":- module(rules, [r/4]).\n{SYNOD}{LIBRARIES}:- replicated([f/1, g/2+ordered(1)]).\n\
+             {HELPERS}{LIBRARY_HELPERS}{clauses}"
+        );
+        let text = format!(
+            "{SYNOD}:- use_module(rules).\n{HEAD}\nadd(_, _, main). large(_). price(main, 0). \
+             counted(_, _, t). digits(main) --> []. peek(main) --> []."
+        );
+        compare(seed, &text, &[("rules.pl", module.into_bytes())], &bodies);
+    }
+}
+
+/// Runs each clause of r/4 in a handler and in a transaction, with the evaluator and without it.
+fn compare(seed: u64, text: &str, files: &[(&'static str, Vec<u8>)], bodies: &[String]) {
+    for options in [Options::agent, Options::side] {
+        let is_agent = options().role == Options::agent().role;
+        let mut nodes = [true, false].map(|evaluates| {
+            start(text, Options { evaluates, files: files.to_vec(), ..options() })
+        });
         for (n, body) in bodies.iter().enumerate() {
-            writeln!(text, "r({n}, X, Y, Z) :- {body}.").unwrap();
+            let fallbacks = nodes[0].fallbacks.len();
+            let [found, wanted] = nodes.each_mut().map(|node| {
+                let (before, mut end) = (node.state.index(), None);
+                if is_agent {
+                    node.events(&[&n.to_string()]);
+                } else {
+                    // The second request is for the time.
+                    node.replies.push_back(Ok(Term::integer(before)));
+                    end = Some(node.transact(&format!("first({n})")));
+                }
+                (outcome(node), end, node.changes_since(before).sequence)
+            });
+            assert_eq!((found.0, found.1), (wanted.0, wanted.1), "SEED={seed}: {body}");
+            // These also have the events and what was planned.
+            let is_evaluated = nodes[0].fallbacks.len() == fallbacks;
+            assert!(!is_evaluated || found.2 == wanted.2, "SEED={seed}: {body}");
         }
-        for options in [Options::agent, Options::side] {
-            let is_agent = options().role == Options::agent().role;
-            let mut nodes =
-                [true, false].map(|evaluates| start(&text, Options { evaluates, ..options() }));
-            for (n, body) in bodies.iter().enumerate() {
-                let fallbacks = nodes[0].fallbacks.len();
-                let [found, wanted] = nodes.each_mut().map(|node| {
-                    let (before, mut end) = (node.state.index(), None);
-                    if is_agent {
-                        node.events(&[&n.to_string()]);
-                    } else {
-                        // The second request is for the time.
-                        node.replies.push_back(Ok(Term::integer(before)));
-                        end = Some(node.transact(&format!("first({n})")));
-                    }
-                    (outcome(node), end, node.changes_since(before).sequence)
-                });
-                assert_eq!((found.0, found.1), (wanted.0, wanted.1), "SEED={seed}: {body}");
-                // These also have the events and what was planned.
-                let is_evaluated = nodes[0].fallbacks.len() == fallbacks;
-                assert!(!is_evaluated || found.2 == wanted.2, "SEED={seed}: {body}");
-            }
-            let left: Vec<_> = nodes[0].fallbacks.iter().filter(|it| *it != "an error").collect();
-            assert!(left.len() < CLAUSES / 2, "SEED={seed}: {left:?}");
-        }
+        let left: Vec<_> = nodes[0].fallbacks.iter().filter(|it| *it != "an error").collect();
+        assert!(left.len() < CLAUSES / 2, "SEED={seed}: {left:?}");
     }
 }
 

@@ -22,6 +22,7 @@ mod dialects;
 mod docs;
 mod dynamic;
 mod errors;
+mod evaluated_modules;
 mod evaluator;
 mod everyday;
 mod explanations;
@@ -108,6 +109,7 @@ fn main() -> ExitCode {
         docs::TESTS,
         dynamic::TESTS,
         errors::TESTS,
+        evaluated_modules::TESTS,
         evaluator::TESTS,
         everyday::TESTS,
         explanations::TESTS,

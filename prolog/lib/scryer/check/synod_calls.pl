@@ -322,7 +322,8 @@ closure(Extra, Goal, P) :-
         ;   functor(Goal, Name, Arity),
             Whole is Arity+Extra,
             (   noted(Name, Whole, P)
-            ;   \+ is_lambda(Name), arguments(Goal, Name, Arity, Extra, P)
+            ;   is_lambda(Name) -> parameters(Extra, Goal, P)
+            ;   arguments(Goal, Name, Arity, Extra, P)
             )
         )
     ).
@@ -330,6 +331,17 @@ closure(Extra, Goal, P) :-
 is_lambda('\\').
 is_lambda('+\\').
 is_lambda('^').
+
+% library(lambda) binds each parameter by calling (^)/N in the lambda's module.
+parameters(Extra, Lambda, P) :-
+    Extra > 0,
+    nonvar(Lambda),
+    (   Lambda = _^Rest ->
+        (   Whole is Extra+2, noted('^', Whole, P)
+        ;   Fewer is Extra-1, parameters(Fewer, Rest, P)
+        )
+    ;   ( Lambda = '\\'(Rest) ; Lambda = '+\\'(_, Rest) ) -> parameters(Extra, Rest, P)
+    ).
 
 existential(Goal, P) :-
     is_certain(Goal, P),

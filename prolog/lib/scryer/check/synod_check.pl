@@ -141,7 +141,7 @@ check_parts(Term, Names, File, Kind, From, To) :-
     ;   standard_term(Term, Standard),
         note_clause(Standard, Kind, File, From, To),
         note_changes(Term),
-        send_clause(Standard, Kind),
+        send_clause(Standard, Kind, File),
         note_directive(Term, File, From, To),
         note_gap(Term),
         synod_warnings:note_order(Term, File, From),

@@ -5,7 +5,7 @@ if each of them means in the machine what it says: no expansions, and no predica
 qualifies.
 */
 
-:- module(synod_clauses, [end_clauses/0, send_clause/2]).
+:- module(synod_clauses, [end_clauses/0, note_later/3, send_clause/3]).
 
 :- use_module(library(iso_ext), [bb_get/2]).
 :- use_module(library(lists), [member/2]).
@@ -14,16 +14,15 @@ qualifies.
 
 :- dynamic(lost/1).             % Kind: the host lacks clauses of such files
 
-%% send_clause(+Term, +Kind) is det.
+%% send_clause(+Term, +Kind, +File) is det.
 %
-% Kind is program for the program's own file. The clauses of others are only for invariants.
-% The host wants no more clauses than it can keep.
-send_clause(Term, Kind) :-
+% Kind is program for the program's own file, and used for others. The host wants no more clauses than it can keep.
+send_clause(Term, Kind, File) :-
     (   nonvar(Term),
         \+ Term = (:- _),
         \+ Term = (?- _),
         \+ lost(Kind) ->
-        catch(synod_host:host_do(clause(Kind, Term), Word), _, Word = lost),
+        catch(synod_host:host_do(clause(Kind, File, Term), Word), _, Word = lost),
         (   Word == k -> true
         ;   assertz(lost(Kind))
         )
@@ -39,8 +38,34 @@ end_clauses :-
     ;   send_stubs,
         findall(Trait, has_trait(Trait), Traits),
         findall(Name/Arity, is_opaque(Name, Arity), PIs),
-        findall(Import, library_import(Import), Imports),
-        host_do(clauses(Traits, PIs, Imports))
+        findall(Description, ( synod_program:checked(File), file_description(File, Description) ), Files),
+        send_libraries,
+        host_do(clauses(Traits, PIs, Files))
+    ).
+
+% The host asks for the texts of those of the machine's libraries that the evaluator runs.
+send_libraries :-
+    host(lacking_library, Library),
+    (   Library == [] -> true
+    ;   '$load_library_as_stream'(Library, Stream, _),
+        charsio:get_n_chars(Stream, 1000000, Chars),
+        close(Stream),
+        % An atom is written faster than a list.
+        atom_chars(Text, Chars),
+        host_do(library_text(Library, Text)),
+        send_libraries
+    ).
+
+%% note_later(+Module, +Name, +Arity) is det.
+%
+% To be called when a file that the check pass has not read gives a module a predicate. The evaluator would go on with what it
+% has under that name.
+note_later(Module, Name, Arity) :-
+    (   ( Module == user ; synod_calls:module_of(_, Module) ),
+        \+ synod_program:is_dynamic(Name, Arity),
+        ( synod_program:seen(_, Name/Arity) ; host(imports([Name/Arity], [swi]), [_|_]) ) ->
+        host_do(clauses_outdated('a predicate that was loaded anew'))
+    ;   true
     ).
 
 % The host finds out from the clauses which tables it can keep, and which of these the evaluator can fill.
@@ -75,7 +100,9 @@ declared_pi(PIs, PI) :-
     ).
 
 % Why the machine runs the whole program. The agent's status shows it.
-obstacle('the size of the program') :- lost(program).
+obstacle('the size of the program') :- lost(_).
+% It puts clauses of its own before those of the program under test.
+obstacle('library(synod_test)') :- uses_files, synod_imports:imported(_, library(synod_test), _).
 obstacle('term or goal expansion') :- synod_calls:expanded(_, _).
 obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi).
 obstacle('no import of all of library(synod)') :- \+ synod_imports:imported(_, library(synod), all).
@@ -89,42 +116,53 @@ obstacle(Why) :-
 % The clauses that the loader has made for the predicates of other agents.
 send_stubs :-
     (   once(synod_program:checked(Program)),
-        synod_program:stub(Name, Arity, Agent, Remote, Program-_),
+        synod_program:stub(Name, Arity, Agent, Remote, File-_),
         functor(Head, Name, Arity),
         Head =.. [_|Arguments],
         Goal =.. [Remote|Arguments],
-        send_clause((Head :- '::'(Agent, Goal)), program),
+        ( File == Program -> Kind = program ; Kind = used ),
+        send_clause((Head :- '::'(Agent, Goal)), Kind, File),
         fail
     ;   true
     ).
 
-program_import(What, PIs) :-
-    once(synod_program:checked(Program)),
-    synod_imports:imported(Program, What, PIs).
+% Uses and Libraries are the imports as From-PIs, where PIs may be `all`. Facts are the replicated predicates of its module.
+file_description(File, file(File, Module, Exports, Uses, Libraries, Facts, HasSynod)) :-
+    (   synod_calls:module_of(File, Module), synod_program:directive(File, _, _, module(_, Exports)) -> true
+    ;   Module = user, Exports = all
+    ),
+    findall(Other-PIs, ( synod_own:used(File, _, PIs, Used), nonvar(Used), synod_calls:module_of(Used, Other) ), Uses),
+    findall(Import, library_import(File, Import), Libraries),
+    findall(Name/Arity, synod_program:imported(Name, Arity, Module), Facts),
+    ( synod_program:prepared(Module) -> HasSynod = true ; HasSynod = false ).
 
 % The last import of a name counts. Those that the program does not state precede its text.
-library_import(swi-all) :-
+library_import(File, swi-all) :-
     has_trait(swi),
-    \+ program_import(library(swi), all).
-library_import(Library-PIs) :-
-    program_import(library(Library), PIs),
+    \+ synod_imports:imported(File, library(swi), all).
+library_import(File, Library-PIs) :-
+    synod_imports:imported(File, library(Library), PIs),
     atom(Library).
+
+uses_files :-
+    synod_imports:imported(_, What, _),
+    What \= library(_),
+    What \= remote(_),
+    !.
 
 % Its clauses change, or the host has none and would take it for the library's.
 is_opaque(Name, Arity) :-
     synod_program:is_dynamic(Name, Arity).
 is_opaque(Name, Arity) :-
-    synod_program:program_module(Module),
-    once(synod_program:checked(Program)),
-    synod_program:own(Name, Arity, Module),
-    \+ synod_program:seen(Program, Name/Arity),
-    \+ ( program_import(remote(_), PIs), member(Name/Arity, PIs) ).
+    ( synod_program:own(Name, Arity, _) ; synod_calls:known(Name, Arity) ),
+    \+ synod_program:seen(_, Name/Arity),
+    \+ synod_program:stub(Name, Arity, _, _, _).
 % The host knows which of these it can call.
 is_opaque(Name, Arity) :-
     synod_program:is_tabled(Name, Arity, _).
 % Goal expansion passes the program's own predicate by.
 is_opaque(Name, Arity) :-
-    member(Name/Arity, [assert/1, format/2, format/3]),
+    member(Name/Arity, [assert/1, format/2, format/3, phrase/2, phrase/3]),
     synod_program:seen(_, Name/Arity).
 
 changes_meaning(Directive) :-
@@ -136,15 +174,16 @@ changes_meaning(attribute(_)).
 changes_meaning(set_prolog_flag(Flag, Value)) :-
     Flag-Value \== double_quotes-chars.
 
-% The names of library predicates mean these. A file may export others.
+% The names of library predicates mean these. A file that the check pass has not found may export others.
 has_trait(libraries) :-
     \+ synod_imports:no_imports,
-    \+ ( synod_imports:imported(_, What, _), What \= library(_), What \= remote(_) ).
+    \+ ( synod_own:used(_, What, _, Used), var(Used), What \= library(_) ).
 % The expansions of library(swi) apply to all clauses, and to all goals that are built at run time.
 has_trait(swi) :-
     synod_terms:has_swi,
     synod_program:program_module(user),
     '$predicate_defined'(user, '$swi', 0),
+    \+ uses_files,
     has_trait(libraries).
 has_trait(char_lists) :-
     has_trait(swi),

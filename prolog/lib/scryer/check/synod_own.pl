@@ -113,7 +113,7 @@ take_back(Module, Head) :-
     (   is_lent(Module, Name, Arity) ->
         assertz(synod_program:own(Name, Arity, Module)),
         undefine(Module, Name, Arity),
-        host_do(clauses_outdated)
+        host_do(clauses_outdated('a redefined library predicate'))
     ;   true
     ).
 

@@ -17,6 +17,19 @@ bind(Parameters, Arguments, Rest, _) :-
     ;   '$beyond'
     ).
 
+% The machine loads these libraries at the first call.
+dif(X, Y) :- '$dif'(X, Y).
+assoc_to_keys(Assoc, Keys) :- 'library(assoc)':assoc_to_keys(Assoc, Keys).
+assoc_to_list(Assoc, Pairs) :- 'library(assoc)':assoc_to_list(Assoc, Pairs).
+assoc_to_values(Assoc, Values) :- 'library(assoc)':assoc_to_values(Assoc, Values).
+empty_assoc(Assoc) :- 'library(assoc)':empty_assoc(Assoc).
+get_assoc(Key, Assoc, Value) :- 'library(assoc)':get_assoc(Key, Assoc, Value).
+list_to_assoc(Pairs, Assoc) :- 'library(assoc)':list_to_assoc(Pairs, Assoc).
+put_assoc(Key, Assoc0, Value, Assoc) :- 'library(assoc)':put_assoc(Key, Assoc0, Value, Assoc).
+ord_memberchk(X, Set) :- 'library(ordsets)':ord_memberchk(X, Set).
+ord_subtract(As, Bs, Cs) :- 'library(ordsets)':ord_subtract(As, Bs, Cs).
+ord_union(As, Bs, Cs) :- 'library(ordsets)':ord_union(As, Bs, Cs).
+
 % The machine changes the clause that calls it.
 setarg(_, _, _) :- '$beyond'.
 

@@ -190,6 +190,49 @@ countall(Goal, Count) :-
     findall(x, Goal, All),
     length(All, Count).
 
+dif(A, B) :- '$dif'(A, B).
+
+%%%% Grammar bodies that are arguments. The machine looks at a whole body before it calls any part.
+
+phrase(Body, List) :- phrase(Body, List, []).
+
+% The machine takes a `[]` that it meets only at run time for a nonterminal.
+phrase(Body, List, Rest) :-
+    ( Body \== [], is_plain_body(Body) -> describes(Body, List, Rest) ; '$beyond' ).
+
+% The library's rule has an operator that the host does not read.
+'...'(List, Rest) :-
+    (   List == [] -> Rest = []
+    ;   Rest = List
+    ;   List = [_|Tail], '...'(Tail, Rest)
+    ).
+
+% What stands for `\+` in a rule.
+-(Body, List, Rest) :-
+    \+ phrase(Body, List, _),
+    List = Rest.
+
+is_plain_body(Body) :-
+    nonvar(Body),
+    (   is_list(Body) -> true
+    ;   body_parts(Body, _, First, Second) -> is_plain_body(First), is_plain_body(Second)
+    ;   callable(Body),
+        \+ member(Body, [[_|_], !, {_}, _:_, \+ _, (_ -> _)])
+    ).
+
+body_parts((First, Second), both, First, Second).
+body_parts((First ; Second), either, First, Second).
+body_parts('|'(First, Second), either, First, Second).
+
+describes(Body, List, Rest) :-
+    (   is_list(Body) -> append(Body, Tail, Items), '$no_terminal'(Items), Tail = Rest, List = Items
+    ;   body_parts(Body, How, First, Second) ->
+        (   How == both -> describes(First, List, Between), describes(Second, Between, Rest)
+        ;   ( describes(First, List, Rest) ; describes(Second, List, Rest) )
+        )
+    ;   call(Body, List, Rest)
+    ).
+
 %%%% Numbers, lists and terms.
 
 succ(X, Y) :-

@@ -13,6 +13,7 @@ group. The check of a program finds scattered clauses in its text, but not those
 prepare(Term, Load) :-
     synod_own:make_room(Term),
     note_later_clause(Term),
+    note_later_file(Term),
     (   Term = (:- Directive) -> keep_order(Directive, Load)
     ;   synod_calls:expanded(term, _) -> keep_groups(Term, Load)
     ;   true
@@ -28,6 +29,23 @@ note_later_clause(Term) :-
         synod_host:host_do(table(defines(Name, Arity)))
     ;   true
     ).
+
+% It may also replace one that the evaluator has, by a clause or by an export.
+note_later_file(Term) :-
+    (   prolog_load_context(source, File),
+        ( synod_program:program_module(_) -> true ; synod_program:loading(_, _), \+ synod_program:checked(File) ),
+        (   Term = (:- module(Name, Exports)) -> is_program_module(File, Name), Module = user, synod_own:named(Exports, Defined/Arity)
+        ;   Term \= (:- _), predicate_of(Term, Module, Defined, Arity)
+        ),
+        synod_clauses:note_later(Module, Defined, Arity),
+        fail
+    ;   true
+    ).
+
+% Scryer says that its libraries are in /lib, and the host knows the exports of Synod's.
+is_program_module(File, Module) :-
+    \+ atom_concat('/lib/', _, File),
+    synod_host:host(exports(Module), []).
 
 % The clauses that another file adds to a predicate would come before those in the queue.
 keep_order(Directive, Load) :-

@@ -10,8 +10,11 @@ use crate::scryer::notation::Notation;
 use crate::scryer::source::char_lists::{char_lists, clause_lists};
 use crate::scryer::source::source_text::converted_file;
 use crate::scryer::{files, libraries};
-use crate::terms::arguments::{chars, index, indicators, items, number, parts, predicate, take};
+use crate::terms::arguments::{
+    arguments, chars, index, indicators, items, number, parts, predicate, take,
+};
 use crate::terms::errors::Ball;
+use std::mem;
 use std::sync::Arc;
 use synod_core::kb::Indicator;
 use synod_solver::Printing;
@@ -35,7 +38,10 @@ impl Adapter {
                 let goal = most_general(&predicate(name, arity)?);
                 return host.facts.find(goal, false).map(Reply::Facts);
             }
-            ("clause", [kind, clause]) => return Ok(self.add_clause(kind, take(clause))),
+            ("clause", [kind, file, clause]) => {
+                return Ok(self.add_clause(kind, file, take(clause)));
+            }
+            ("lacking_library", []) => self.lacking_library().map_or(Term::EMPTY, Term::atom),
             ("invariant", [name, goal, opaque, foreign, plain]) => {
                 self.invariant(name, goal, [opaque, foreign, plain])
             }
@@ -90,10 +96,10 @@ impl Adapter {
                 self.change(|it| it.operators = Arc::new(names.iter().map(chars).collect()));
             }
             ("operators", [_]) => {}
-            ("clauses_outdated", []) => {
+            ("clauses_outdated", [why]) => {
                 self.host.facts.keep_tables(Default::default());
                 self.host.start.evaluates = false;
-                self.host.drop_evaluator("a redefined library predicate");
+                self.host.drop_evaluator(&chars(why));
             }
             ("tabled", [module, tabled, own, opaque]) => {
                 self.declare_tables(module, [tabled, own, opaque])
@@ -102,7 +108,8 @@ impl Adapter {
                 self.clauses = Vec::new();
                 self.host.drop_evaluator(&chars(why));
             }
-            ("clauses", [traits, opaque, imports]) => self.compile_clauses(traits, opaque, imports),
+            ("library_text", [name, text]) => self.pure.receive(&chars(name), &chars(text)),
+            ("clauses", [traits, opaque, files]) => self.compile_clauses(traits, opaque, files),
             (_, args) => return self.host.request(name, args),
         }
         Ok(Reply::Done)
@@ -123,7 +130,7 @@ impl Adapter {
     }
 
     fn loaded(&mut self) -> bool {
-        self.used_clauses = Vec::new();
+        (self.used_clauses, self.pure) = Default::default();
         let mut copies = Copies::default();
         // Making copies takes inferences, which would count against the program's limit.
         if self.host.start.limits.inferences == 0 {
@@ -133,16 +140,35 @@ impl Adapter {
         self.host.loaded(&self.files.text(&self.host.start.program))
     }
 
-    /// Adds a clause of the program. Replies `lost` if there are too many.
-    fn add_clause(&mut self, kind: &Term, clause: Term) -> Reply {
-        let clauses =
-            if chars(kind) == "program" { &mut self.clauses } else { &mut self.used_clauses };
-        if clauses.len() >= MAX_CLAUSES {
-            *clauses = Vec::new();
-            return Reply::Term(Term::atom("lost"));
+    /// Adds a clause of the program's own file, or of one that it uses. Replies `lost` if there are too many.
+    fn add_clause(&mut self, kind: &Term, file: &Term, clause: Term) -> Reply {
+        if self.is_evaluated() {
+            self.pure.note(&clause);
         }
-        clauses.push(clause);
-        Reply::Done
+        if chars(kind) == "program" {
+            self.clauses.push(clause);
+            if self.clauses.len() <= MAX_CLAUSES {
+                return Reply::Done;
+            }
+            self.clauses = Vec::new();
+        } else {
+            self.used_clauses.entry(chars(file)).or_default().push(clause);
+            if self.used_clauses.values().map(Vec::len).sum::<usize>() <= MAX_CLAUSES {
+                return Reply::Done;
+            }
+            self.used_clauses.clear();
+        }
+        Reply::Term(Term::atom("lost"))
+    }
+
+    /// Whether this engine is to have an evaluator. What is typed at a toplevel changes the program.
+    fn is_evaluated(&self) -> bool {
+        let start = &self.host.start;
+        start.evaluates && !matches!(start.role, Role::Check | Role::Side { lasting: true, .. })
+    }
+
+    fn lacking_library(&self) -> Option<&'static str> {
+        self.pure.lacking().filter(|_| self.is_evaluated())
     }
 
     /// Declares an invariant. Returns why it cannot be checked, or `[]`.
@@ -159,7 +185,7 @@ impl Adapter {
         let has_swi = !matches!(unclear[2], Term::Atom(_));
         let dialect = if has_swi { Dialect::ScryerSwi } else { Dialect::Scryer };
         let meaning = Meaning { dialect, ..Meaning::default() };
-        let clauses = self.clauses.iter().chain(&self.used_clauses).collect();
+        let clauses = self.clauses.iter().chain(self.used_clauses.values().flatten()).collect();
         let source = Source {
             meaning,
             clauses,
@@ -172,33 +198,33 @@ impl Adapter {
     }
 
     /// Compiles the clauses, none of which means something else in the machine. `traits` are those of `has_trait/1`.
-    fn compile_clauses(&mut self, traits: &Term, opaque: &Term, imports: &Term) {
+    fn compile_clauses(&mut self, traits: &Term, opaque: &Term, files: &Term) {
         let has = |name: &str| items(traits).contains(&Term::atom(name));
         self.change(|it| it.has_standard_operators = has("standard_operators"));
-        let (clauses, start) = (std::mem::take(&mut self.clauses), &self.host.start);
-        // What is typed at a toplevel changes the program.
-        if !start.evaluates || matches!(start.role, Role::Check | Role::Side { lasting: true, .. })
-        {
+        let (own, mut clauses) = (mem::take(&mut self.clauses), mem::take(&mut self.used_clauses));
+        if !self.is_evaluated() {
             return;
         }
         // An inference is counted in the machine only.
-        if start.limits.inferences > 0 {
+        if self.host.start.limits.inferences > 0 {
             return self.host.drop_evaluator("--max-inferences");
         }
-        let mut opaque = indicators(opaque);
-        opaque.retain(|(name, n)| !self.evaluated_tables.contains(&Indicator::new(name, *n)));
+        let path = items(files).first().and_then(|file| arguments(file).first());
+        clauses.insert(path.map(chars).unwrap_or_default(), own);
         let program = Program {
+            files,
+            clauses,
             facts: self.host.facts.replica.predicates().map(|it| (&*it.name, it.arity)).collect(),
-            opaque: &opaque,
+            opaque: &indicators(opaque),
+            tabled: &self.evaluated_tables,
             has_library: has("libraries"),
             has_swi: has("swi"),
-            imports,
             printing: Printing {
                 operators: has("fixed_operators").then(|| self.notation.operators.clone()),
                 prints: has("fixed_output"),
                 has_char_lists: has("char_lists"),
             },
         };
-        self.host.evaluator = Some(Box::new(evaluator::compile(&clauses, program)));
+        self.host.evaluator = Some(Box::new(evaluator::compile(program, &self.pure)));
     }
 }

@@ -15,7 +15,8 @@ impl Adapter {
     /// Has the host keep the tables of the pure ones among `tabled`. The evaluator may fill those among `own`, which
     /// are in `module`, the program's.
     pub(super) fn declare_tables(&mut self, module: &Term, [tabled, own, opaque]: [&Term; 3]) {
-        let clauses: Vec<_> = self.clauses.iter().chain(&self.used_clauses).collect();
+        let clauses: Vec<_> =
+            self.clauses.iter().chain(self.used_clauses.values().flatten()).collect();
         let mut opaque = predicates(opaque);
         if !self.used_clauses.is_empty() {
             // One module may call a library's predicate whose name another module has for its own.
@@ -29,7 +30,7 @@ impl Adapter {
         for of in predicates(own).into_iter().filter(|of| purity.tables.contains_key(of)) {
             if let Some(caller) = rename_clauses(&mut self.clauses, module, &of) {
                 self.clauses.push(caller);
-                self.evaluated_tables.insert(of);
+                self.evaluated_tables.insert((of.name.to_string(), of.arity));
             }
         }
         self.host.facts.keep_tables(purity);

@@ -1,12 +1,17 @@
 //! The libraries of the evaluator, and which of them a name in a program means. They have the clauses that the machine runs,
 //! except for the predicates in `lib/scryer/evaluator`.
 
+use super::modules::{self, Name};
+use super::pure::{PureLibraries, PureLibrary};
 use crate::library::{EVALUATED, EVALUATED_SWI, EVALUATED_WORKFLOW, Evaluated};
 use crate::scryer::libraries::{automatic, exports_of};
-use crate::terms::arguments::{arguments, chars, indicators, items};
-use std::collections::BTreeSet;
+use crate::terms::arguments::arguments;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 use synod_core::agenda::{WORKFLOW, WORKFLOW_FACTS};
-use synod_solver::{Dialect, Library, Printing, Setting, Solver, read_clauses};
+use synod_solver::{
+    Dialect, Import, Library, Module, Printing, Setting, Solver, list_predicates, read_clauses,
+};
 use synod_term::Term;
 
 /// The built-in predicates that `system.pl` defines.
@@ -28,58 +33,144 @@ const BUILT_IN: [(&str, u32); 15] = [
     ("writeq", 1),
 ];
 
+/// The clauses of the libraries that every program has. The first is `system`.
+static COMMON: LazyLock<Vec<Vec<Term>>> =
+    LazyLock::new(|| EVALUATED.iter().map(clauses_of).collect());
+
+/// What the evaluator has in the place of predicates of Scryer's libraries.
+static PROVIDED: LazyLock<BTreeSet<(&'static str, u32)>> = LazyLock::new(|| {
+    let system = COMMON[0].iter().filter_map(predicate).map(|(name, arity)| (name, arity as u32));
+    system.chain(list_predicates()).collect()
+});
+
+pub(super) fn is_provided(name: &str, arity: u32) -> bool {
+    PROVIDED.contains(&(name, arity))
+}
+
+pub(super) fn is_provided_name(name: &str) -> bool {
+    PROVIDED.range((name, 0)..=(name, u32::MAX)).next().is_some()
+}
+
 /// What the machine has found out about a program.
 pub(in crate::scryer) struct Program<'a> {
+    /// The descriptions of its files, and the clauses of each.
+    pub(in crate::scryer) files: &'a Term,
+    pub(in crate::scryer) clauses: BTreeMap<String, Vec<Term>>,
     pub(in crate::scryer) facts: Vec<(&'a str, u32)>,
     /// The predicates that only the machine has.
-    pub(in crate::scryer) opaque: &'a [(String, u32)],
+    pub(in crate::scryer) opaque: &'a [Name],
+    /// Those among them that the clauses of the program's own module have all the same.
+    pub(in crate::scryer) tabled: &'a BTreeSet<Name>,
     /// Whether the names of Scryer's library predicates mean these.
     pub(in crate::scryer) has_library: bool,
     pub(in crate::scryer) has_swi: bool,
-    /// A list of `Library-PIs` or `Library-all`, in the order in which they are imported.
-    pub(in crate::scryer) imports: &'a Term,
     pub(in crate::scryer) printing: Printing,
 }
 
 /// Compiles the clauses of a program, none of which means something else in the machine.
-pub(in crate::scryer) fn compile(clauses: &[Term], program: Program<'_>) -> Solver {
-    let Program { facts, opaque, has_library, has_swi, imports, mut printing } = program;
-    let texts = EVALUATED.iter().chain(if has_swi { EVALUATED_SWI } else { &[] });
+pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> Solver {
+    let Program { files, clauses, facts, opaque, tabled, has_library, has_swi, mut printing } =
+        program;
+    let modules = modules::modules(files, clauses);
     let has_workflows = facts.iter().any(|(name, _)| name.starts_with(WORKFLOW_FACTS));
-    let texts = texts.chain(has_workflows.then_some(EVALUATED_WORKFLOW));
-    let libraries: Vec<_> = texts.map(|it| (it.name, clauses_of(it))).collect();
-    let built_in = BUILT_IN.map(|(name, arity)| (name.to_owned(), arity));
-    let mut imported =
-        vec![(built_in.to_vec(), "system"), (vec![(WORKFLOW.to_owned(), 1)], "synod")];
-    imported.extend(has_library.then(|| (automatic(), "system")));
-    for import in items(imports) {
-        let [library, predicates] = arguments(import) else { continue };
-        let (library, is_whole) = (chars(library), *predicates == Term::atom("all"));
-        let predicates = if is_whole { exports_of(&library) } else { indicators(predicates) };
-        match &*library {
-            "synod" => imported.push((predicates, "synod")),
-            "swi" => imported.push((predicates, "swi")),
-            _ => imported.extend(has_library.then_some((predicates, "system"))),
+    let further = if has_swi { EVALUATED_SWI } else { &[] };
+    let further = further.iter().chain(has_workflows.then_some(EVALUATED_WORKFLOW));
+    let further: Vec<_> = further.map(|it| (it.name, clauses_of(it))).collect();
+    let swi_goals = further.iter().filter(|(name, _)| *name == "swi_goals");
+    let swi_goals = swi_goals.flat_map(|(name, goals)| {
+        goals.iter().filter_map(predicate).map(|(goal, arity)| (goal, arity as u32, *name))
+    });
+
+    let sources = Sources { pure, has_library };
+    let of_libraries: Vec<_> = pure.all().iter().map(|it| sources.of_library(it)).collect();
+    let of_modules: Vec<_> = modules.iter().map(|it| sources.of_module(it)).collect();
+    let own = EVALUATED.iter().map(|it| it.name).zip(&*COMMON);
+    let own = own.chain(further.iter().map(|(name, clauses)| (*name, clauses)));
+    let own = own.map(|(name, clauses)| Library { name, clauses, imports: None });
+    let loaded = pure.all().iter().zip(&of_libraries).map(|(library, imports)| Library {
+        name: &library.path,
+        clauses: &library.clauses,
+        imports: Some(borrowed(imports).collect()),
+    });
+
+    let declared: BTreeSet<_> = modules.iter().flat_map(|it| &it.facts).map(as_str).collect();
+    let linked = modules.iter().zip(&of_modules).enumerate().map(|(n, (module, imports))| {
+        let own_facts: BTreeSet<_> = module.facts.iter().map(as_str).collect();
+        let sees = |fact: &&(&str, u32)| own_facts.contains(*fact) || !declared.contains(*fact);
+        let opaque = opaque.iter().filter(|it| n > 0 || !tabled.contains(*it));
+        Module {
+            name: &module.name,
+            clauses: &module.clauses,
+            facts: facts.iter().filter(sees).copied().collect(),
+            is_read_only: !module.has_synod,
+            opaque: opaque.chain(&module.opaque).map(as_str).collect(),
+            imports: borrowed(imports).chain(swi_goals.clone()).collect(),
+            borrowed: module.borrowed.iter().map(|(it, from)| (&*it.0, it.1, *from)).collect(),
         }
-    }
-    if let Some((name, goals)) = libraries.iter().find(|(name, _)| *name == "swi_goals") {
-        let goals = goals.iter().filter_map(predicate);
-        imported.push((goals.map(|(name, arity)| (name.to_owned(), arity as u32)).collect(), name));
-    }
-    printing.prints &= !(has_swi && clauses.iter().any(has_column_stop));
+    });
+    printing.prints &= !(has_swi && modules.iter().flat_map(|it| &it.clauses).any(has_column_stop));
     let setting = Setting {
         dialect: if has_swi { Dialect::ScryerSwi } else { Dialect::Scryer },
-        facts,
-        opaque: opaque.iter().map(|(name, arity)| (&**name, *arity)).collect(),
-        libraries: libraries.iter().map(|(name, clauses)| Library { name, clauses }).collect(),
-        imports: imported
-            .iter()
-            .flat_map(|(all, library)| all.iter().map(|(name, arity)| (&**name, *arity, *library)))
-            .collect(),
+        libraries: own.chain(loaded).collect(),
         has_library,
         printing,
     };
-    Solver::with(clauses, &setting)
+    Solver::new(&linked.collect::<Vec<_>>(), &setting)
+}
+
+/// Says from which of the evaluator's libraries the imports of Scryer's come.
+struct Sources<'a> {
+    pure: &'a PureLibraries,
+    has_library: bool,
+}
+
+impl<'a> Sources<'a> {
+    fn of_module(&self, module: &modules::Module) -> Vec<(Name, &'a str)> {
+        let mut imports = built_in();
+        imports.push(((WORKFLOW.to_owned(), 1), "synod"));
+        if self.has_library {
+            imports
+                .extend(automatic().flat_map(|library| self.import(library, exports_of(library))));
+        }
+        for (library, named) in &module.libraries {
+            let names = named.clone().unwrap_or_else(|| exports_of(library));
+            match ["synod", "swi"].into_iter().find(|own| own == library) {
+                Some(own) => imports.extend(names.into_iter().map(|name| (name, own))),
+                None if self.has_library => imports.extend(self.import(library, names)),
+                None => {}
+            }
+        }
+        imports
+    }
+
+    /// A library also imports those of its own exports that the evaluator has in another way.
+    fn of_library(&self, library: &PureLibrary) -> Vec<(Name, &'a str)> {
+        let used = library.uses.iter().map(String::as_str).chain([library.name]);
+        let mut imports = built_in();
+        imports.extend(used.flat_map(|library| self.import(library, exports_of(library))));
+        imports
+    }
+
+    fn import(&self, library: &str, names: Vec<Name>) -> Vec<(Name, &'a str)> {
+        let loaded = self.pure.get(library).map(|it| it.path.as_str());
+        let with_source = |name: Name| {
+            let source = loaded.filter(|_| !is_provided(&name.0, name.1));
+            (name, source.unwrap_or("system"))
+        };
+        names.into_iter().map(with_source).collect()
+    }
+}
+
+fn built_in() -> Vec<(Name, &'static str)> {
+    BUILT_IN.iter().map(|(name, arity)| (((*name).to_owned(), *arity), "system")).collect()
+}
+
+fn borrowed<'a>(imports: &'a [(Name, &'a str)]) -> impl Iterator<Item = Import<'a>> {
+    imports.iter().map(|((name, arity), library)| (name.as_str(), *arity, *library))
+}
+
+fn as_str((name, arity): &Name) -> (&str, u32) {
+    (name, *arity)
 }
 
 fn clauses_of(library: &Evaluated) -> Vec<Term> {
@@ -93,7 +184,7 @@ fn clauses_of(library: &Evaluated) -> Vec<Term> {
     clauses
 }
 
-fn predicate(clause: &Term) -> Option<(&str, usize)> {
+pub(super) fn predicate(clause: &Term) -> Option<(&str, usize)> {
     match (clause.predicate()?, arguments(clause)) {
         ((":-", _), [head, _]) => head.predicate(),
         (fact, _) => Some(fact),

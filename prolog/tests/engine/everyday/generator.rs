@@ -94,19 +94,76 @@ const HOST_GOALS: &str = r#"
     date_format($n, iso, utc, $v) ;; date_parse($s, iso, utc, $v) ;; date_add($i, days($i), utc, $v) ;; date_parts($i, utc, [year($v)])
 "#;
 
+/// Those of Scryer's pure libraries, grammar rules and `dif/2`.
+const LIBRARY_GOALS: &str = r#"
+    ( $g -> $g ; $g ) ;; ( $g ; $g ) ;; \+ $g ;; $g, $g ;; $g, $g, $g ;; catch($g, $k, $g) ;; findall($v, $g, $v) ;; once($g) ;; G = $g, G ;;
+    list_to_assoc($p, G), assoc_to_list(G, $v) ;; list_to_assoc([k-$t, 2-$t], G), get_assoc($t, G, $v) ;; get_assoc(k, $t, $v) ;;
+    foldl(counted, $m, t, G), assoc_to_keys(G, $v), assoc_to_values(G, $v) ;; foldl(counted, $l, t, G), gen_assoc($v, G, $v) ;;
+    foldl(counted, $m, t, G), del_assoc($t, G, $v, $v) ;; foldl(counted, $l, t, G), map_assoc(add(1), G, $v) ;; ord_list_to_assoc($p, $v) ;;
+    foldl(counted, $s, t, G), max_assoc(G, $v, $v), is_assoc(G) ;; list_to_ord_set($m, $v) ;; ord_union($l, $l, $v) ;; ord_subtract($s, $s, $v) ;;
+    ord_memberchk($t, $m) ;; ord_add_element($m, $t, $v) ;; ord_intersection([$l, $l], $v) ;; ord_subset($s, $s) ;; group_pairs_by_key($p, $v) ;;
+    map_list_to_pairs(atom_length, $m, $v) ;; vertices_edges_to_ugraph($l, $p, G), reachable(2, G, $v) ;; connect_ugraph([$v-[]], $v, $v) ;;
+    vertices_edges_to_ugraph([], $p, G), transitive_closure(G, $v), top_sort(G, $v) ;; list_queue($l, G), queue_last($t, G, $v) ;;
+    permutation([1,2,$i], $v) ;; nth0($i, $m, $v, $v) ;; nth1($v, $l, $v, $v) ;; transpose([$l, $l], $v) ;; maplist(\E^(E > 1), $l) ;;
+    maplist(\E^D^(D is E * 2), $l, $v) ;; foldl(Z+\E^S0^S^add(E, S0, S), $l, 0, $v) ;; maplist(\E^D^large(E-D), $l) ;; call(\large, $i) ;;
+    dif($v, $t) ;; dif($v, $v) ;; dif(X, $i), member(X, $l) ;; dif(X, Y), owns(X, I, _), owns(Y, I, _) ;; dif(f(X, Y), f(Y, $i)), $g, X = 1 ;;
+    dif([X|Y], $l), $g, [X|Y] = $l ;; dif(X, 1), memberchk(X, $l) ;; dif(X, 1), ( X = 1 -> Y = then ; Y = else ), X = 2 ;; dif(X, 1), X \= 1, X = 3 ;;
+    dif(X, Y), X = Z, $g, Y = Z ;; dif(X, 2), between(1, 3, X) ;; dif(X, 2), X is $i + 1 ;; dif(X, tea), price(X, Y), ! ;; dif(X, 1), f(X) ;;
+    dif(X, 1), retract(f(X)) ;; dif(X, 1), retractall(f(X)), X = 2 ;; dif(X, 1), copy_term(X, Y), X = 2, member(Y, $l) ;; dif(X, "ab"), X = $s ;;
+    dif(X, 1), findall(X, true, [Y]), X = 2, member(Y, $l) ;; dif(X, 1), catch(throw(X-1), Y-_, member(Y, $l)), X = 2 ;; maplist(dif(X), $l), X = $i ;;
+    dif(X, 2), length($l, X) ;; dif(X, []), length(X, $i), maplist(=(1), X) ;; dif(X-Y, 1-2), Y = 3 ;; dif(X, 1), first_of(X, Y) ;; $v = $t ;;
+    tfilter(=($i), $l, $v) ;; if_(X = $i, Y = yes, large(2)), member(X, $l) ;; memberd_t($t, $m, $v) ;; tpartition(dif($i), $l, $v, $v) ;;
+    phrase(digits($v), $s) ;; phrase(digits($v), $c, $v) ;; phrase(words($v), $s, $v) ;; phrase(sum(0, $v), $l) ;; phrase(peek($v), $m, $v) ;;
+    phrase((seq($v), ",", seq($v)), $s) ;; phrase((..., "b", ...), $s) ;; phrase(("a" | "1" ; digits(_)), $s, $v) ;; G = $t, phrase(G, $s, $v) ;;
+    phrase(twice(digits(_)), $s) ;; G = "a", phrase(twice(G), $v) ;; phrase(no_digit, $s, $v) ;; phrase(called(peek, $v), $l, _) ;; phrase("1", $c, $v)
+"#;
+
+/// What these call beside the [`HELPERS`].
+pub(super) const LIBRARY_HELPERS: &str = r#"
+counted(Key, Counts0, Counts) :- ( get_assoc(Key, Counts0, N0) -> N is N0+1 ; N = 1 ), put_assoc(Key, Counts0, N, Counts).
+first_of(1, one) :- !.
+first_of(2, two) :- !.
+first_of(_, other).
+digits([D|Ds]) --> digit(D), !, digits(Ds).
+digits([]) --> [].
+digit(1) --> "1".
+digit(2) --> ['2'].
+words([W|Ws]) --> seq(W), ( ", " -> words(Ws) ; { Ws = [] } ).
+sum(S0, S) --> [N], { S1 is S0+N }, sum(S1, S) | { S = S0 }.
+peek(X), [X] --> [X].
+twice(Body) --> Body, Body.
+no_digit --> \+ digit(_), [_].
+called(Closure, X) --> call(Closure, X).
+"#;
+
 pub(super) struct Generator {
     random: Random,
     goals: Vec<&'static str>,
+    /// The kinds of values that are never open, since a goal may have no end with an open list or length.
+    closed: &'static str,
     /// Goals that bind odd values to variables. In a literal expression or format, the loader would refuse them.
     bindings: Vec<String>,
     count: u32,
 }
 
 impl Generator {
-    pub(super) fn new(seed: u64, has_swi: bool, has_host: bool) -> Self {
-        let kinds = [(GOALS, true), (SWI_GOALS, has_swi), (HOST_GOALS, has_host)];
+    pub(super) fn new(seed: u64, has_swi: bool) -> Self {
+        Self::of(seed, &[(GOALS, true), (SWI_GOALS, has_swi), (HOST_GOALS, true)], "ilmp")
+    }
+
+    pub(super) fn of_libraries(seed: u64) -> Self {
+        Self::of(seed, &[(LIBRARY_GOALS, true)], "cilmps")
+    }
+
+    fn of(seed: u64, kinds: &[(&'static str, bool)], closed: &'static str) -> Self {
         let goals = kinds.iter().filter(|it| it.1).flat_map(|it| it.0.split(";;")).map(str::trim);
-        Self { random: Random::new(seed), goals: goals.collect(), bindings: Vec::new(), count: 0 }
+        Self {
+            random: Random::new(seed),
+            goals: goals.collect(),
+            closed,
+            bindings: Vec::new(),
+            count: 0,
+        }
     }
 
     /// Returns the body of a clause with the variables X, Y and Z.
@@ -132,8 +189,7 @@ impl Generator {
             text += &match part.chars().next().unwrap() {
                 'g' => self.goal(depth - 1),
                 kind if kind != 'k' && self.random.below(12) == 0 => {
-                    // With an open list or length, a goal may have no end.
-                    let value = self.value(if "ilmp".contains(kind) { 'x' } else { 'o' });
+                    let value = self.value(if self.closed.contains(kind) { 'x' } else { 'o' });
                     let name = format!("Odd{}", self.bindings.len());
                     self.bindings.push(format!("{value} = {name}"));
                     name

@@ -6,6 +6,7 @@ mod names;
 use crate::program::{Builtin, Clause, Instruction, Program, Shape};
 use crate::stop::Beyond;
 use crate::store::{EMPTY, Store};
+pub(crate) use names::is_write;
 use synod_term::Term;
 
 /// Levels of a clause's terms. Shapes are read recursively.
@@ -16,9 +17,16 @@ const MAX_VARIABLES: usize = 1000;
 /// Whose predicates a clause calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
-    Program,
+    /// A module of the program, by its number.
+    Module(usize),
     /// A library, by its number.
     Library(usize),
+}
+
+impl Scope {
+    fn is_library(self) -> bool {
+        matches!(self, Self::Library(_))
+    }
 }
 
 /// Returns the name and the arity of the predicate that a clause is for; `None` for a directive.
@@ -157,9 +165,10 @@ impl<'a> Compiler<'a> {
     /// Whether a name is that of Scryer's library predicate.
     fn has_library(&mut self, name: &str, arity: u32) -> bool {
         let predicate = (self.store.symbol(name), arity);
-        let program = &self.program;
-        let is_own = program.own.contains_key(&predicate) || program.facts.contains(&predicate);
-        matches!(self.scope, Scope::Library(_)) || program.has_library && !is_own
+        let Scope::Module(module) = self.scope else { return true };
+        let names = &self.program.modules[module];
+        let is_own = names.own.contains_key(&predicate) || names.facts.contains(&predicate);
+        self.program.has_library && !is_own
     }
 
     /// Compiles a goal in which a cut is local.
@@ -241,12 +250,13 @@ impl<'a> Compiler<'a> {
                 ("catch", [goal, catcher, recovery]) => {
                     self.catch(goal, catcher, recovery, level)?
                 }
-                (":", [Term::Atom(library), goal]) if self.scope != Scope::Program => {
+                (":", [Term::Atom(library), goal]) if self.scope.is_library() => {
                     let inner = Scope::Library(self.program.library(library));
                     let outer = std::mem::replace(&mut self.scope, inner);
                     self.goal(goal, level)?;
                     self.scope = outer;
                 }
+                (":", [Term::Atom(module), goal]) => self.call_in(module, goal)?,
                 (name, args) => self.call(name, args, level)?,
             },
             _ => drop(self.add(Instruction::Beyond)),

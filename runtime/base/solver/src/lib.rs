@@ -13,6 +13,7 @@ mod arithmetic;
 mod builtins;
 mod compile;
 mod dialect;
+mod link;
 mod number;
 mod primitive;
 mod program;
@@ -29,8 +30,9 @@ mod write;
 
 pub use arithmetic::is_function;
 pub use dialect::Dialect;
+pub use link::{Import, Library, Module, Setting, list_predicates};
 pub use solver::check::{Check, IS_NEW, is_provided};
-pub use solver::{Handled, Library, Setting, Solver};
+pub use solver::{Handled, Solver};
 pub use source::read_clauses;
 pub use stop::{Beyond, Stop};
 pub use world::{Answers, End, Facts, World};

@@ -9,6 +9,8 @@ pub(crate) enum Primitive {
     CopyTerm,
     Ground,
     TermVariables,
+    /// `'$dif'(?A, ?B)`.
+    Differ,
     /// `host(+Request, -Answer)`.
     Host,
     /// `host_do(+Request)`.
@@ -48,6 +50,7 @@ impl Primitive {
     /// Returns one that only libraries call.
     pub(crate) fn internal(name: &str, arity: usize) -> Option<Self> {
         Some(match (name, arity) {
+            ("$dif", 2) => Self::Differ,
             ("host", 2) => Self::Host,
             ("host_do", 1) => Self::HostDo,
             ("is_replicated", 2) => Self::IsReplicated,

@@ -129,47 +129,78 @@ pub(crate) struct Program {
     /// The instructions and the predicates that stay. Those of a goal follow.
     pub(crate) len: (usize, usize),
     pub(crate) predicates: Vec<Predicate>,
-    /// The program's own predicates.
-    pub(crate) own: HashMap<Indicator, usize>,
-    /// Those of libraries that the program may call.
-    pub(crate) imported: HashMap<Indicator, usize>,
-    /// The names and the predicates of the libraries. The first is `library.pl`.
-    pub(crate) libraries: Vec<(Box<str>, HashMap<Indicator, usize>)>,
+    pub(crate) modules: Vec<ModuleNames>,
+    /// The first is `library.pl`.
+    pub(crate) libraries: Vec<LibraryNames>,
     /// Whether predicates of Scryer's libraries have their names.
     pub(crate) has_library: bool,
-    /// The replicated predicates.
+    /// The replicated predicates of all modules.
     pub(crate) facts: HashSet<Indicator>,
-    /// What each call in the program's clauses calls, in the order of their instructions.
-    pub(crate) calls: Vec<(usize, Indicator)>,
+    /// The calls in the clauses of modules, in the order of their instructions.
+    pub(crate) calls: Vec<Call>,
     /// The name [`COMPILED`], and the predicate that runs goals which are built at run time.
     pub(crate) compiled: Symbol,
     pub(crate) interpreter: Option<usize>,
     pub(crate) printing: Printing,
 }
 
+/// What names mean in a module of the program.
+#[derive(Debug)]
+pub(crate) struct ModuleNames {
+    pub(crate) name: Box<str>,
+    /// Its own predicates, and those that it has of other modules.
+    pub(crate) own: HashMap<Indicator, usize>,
+    /// Those of libraries.
+    pub(crate) imported: HashMap<Indicator, usize>,
+    pub(crate) facts: HashSet<Indicator>,
+    pub(crate) is_read_only: bool,
+}
+
+/// What names mean in a library.
+#[derive(Debug)]
+pub(crate) struct LibraryNames {
+    pub(crate) name: Box<str>,
+    pub(crate) own: HashMap<Indicator, usize>,
+    /// All that it has of other libraries, if it has a list of them.
+    pub(crate) imported: Option<HashMap<Indicator, usize>>,
+}
+
+/// A call in a clause of a module.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Call {
+    pub(crate) instruction: usize,
+    pub(crate) module: usize,
+    pub(crate) called: Indicator,
+}
+
 impl Program {
-    /// Returns the predicate that a library means by a name: its own, one of the embedder's first, or one of `library.pl`.
+    /// Returns the predicate that a library means by a name.
     pub(crate) fn in_library(&self, library: usize, name: Indicator) -> Option<usize> {
-        let seen = [library, library.min(1), 0];
-        seen.iter().find_map(|n| self.libraries.get(*n)?.1.get(&name).copied())
+        let of = |n: usize| self.libraries.get(n)?.own.get(&name).copied();
+        of(library).or_else(|| {
+            match self.libraries.get(library).and_then(|it| it.imported.as_ref()) {
+                Some(imported) => imported.get(&name).copied(),
+                None => of(library.min(1)).or_else(|| of(0)),
+            }
+        })
     }
 
     /// Returns the number of a library. Any other module stands for the embedder's first library.
     pub(crate) fn library(&self, name: &str) -> usize {
-        self.libraries.iter().position(|(known, _)| **known == *name).unwrap_or(1)
+        self.libraries.iter().position(|known| *known.name == *name).unwrap_or(1)
     }
 
     /// Drops the instructions of the last goal.
     pub(crate) fn forget_goal(&mut self) {
         self.code.truncate(self.len.0);
         self.predicates.truncate(self.len.1);
-        self.calls.truncate(self.calls.partition_point(|(at, _)| *at < self.len.0));
+        self.calls.truncate(self.calls.partition_point(|it| it.instruction < self.len.0));
     }
 
-    /// Returns what the program calls just before an instruction.
-    pub(crate) fn called_before(&self, instruction: usize) -> Option<Indicator> {
-        let at = self.calls.binary_search_by_key(&instruction, |(at, _)| at + 1).ok()?;
-        Some(self.calls[at].1)
+    /// Returns the call of a module that stands just before an instruction.
+    pub(crate) fn call_before(&self, instruction: usize) -> Option<Call> {
+        let at = self.calls.binary_search_by_key(&instruction, |it| it.instruction + 1).ok()?;
+        Some(self.calls[at])
     }
 }
 

@@ -9,9 +9,9 @@ mod outside;
 mod primitives;
 
 use crate::arithmetic;
-use crate::program::{Clause, Indicator, Instruction, Key, Program, Shape};
+use crate::program::{Call, Clause, Indicator, Instruction, Key, Program, Shape};
 use crate::stop::{Beyond, Stop};
-use crate::store::{Cell, EMPTY, Level, Reason, Saved, Store};
+use crate::store::{Cell, EMPTY, Level, Reason, Saved, Store, differences};
 use crate::world::{Answers, Facts, World};
 use exceptions::Ball;
 use lookups::Lookups;
@@ -217,10 +217,29 @@ impl Run {
 
     /// Returns the call in the program's clauses within which the goal has given up.
     pub(crate) fn culprit(&self, program: &Program) -> Option<Indicator> {
+        self.unknown.or_else(|| Some(self.innermost_call(program)?.called))
+    }
+
+    /// Returns the call of a module within which the goal is now.
+    fn innermost_call(&self, program: &Program) -> Option<Call> {
         let caller = |next: u32| self.frames.get(next as usize);
         let callers = std::iter::successors(caller(self.next), |frame| caller(frame.next));
         let mut places = [self.instruction].into_iter().chain(callers.map(|it| it.instruction));
-        self.unknown.or_else(|| places.find_map(|place| program.called_before(place)))
+        places.find_map(|place| program.call_before(place))
+    }
+
+    /// Gives up because `dif/2` has left a constraint where only the machine can keep it.
+    pub(crate) fn leave_differences(&mut self) -> Beyond {
+        self.unknown = Some((self.store.symbol("dif"), 2));
+        Beyond
+    }
+
+    /// Returns a term that is about to be copied or to leave the store, unless it would lose a constraint by that.
+    fn unconstrained(&mut self, term: Cell) -> Result<Cell, Beyond> {
+        match differences::constrain(&mut self.store, term)? {
+            true => Err(self.leave_differences()),
+            false => Ok(term),
+        }
     }
 
     /// Returns to the caller, whose frame is freed if no alternative needs it.
@@ -326,6 +345,7 @@ impl Run {
             }
             Instruction::Gather(template) => {
                 let solution = self.build(template)?;
+                self.unconstrained(solution)?;
                 self.store.save(solution, self.collections.last_mut().ok_or(Beyond)?)?;
                 return Ok(false);
             }

@@ -4,54 +4,19 @@ pub(crate) mod check;
 
 use crate::compile::{self, Scope};
 use crate::dialect::Dialect;
-use crate::program::{COMPILED, Indicator, Instruction, Predicate, Program};
+use crate::link::{LISTS, Module, Setting, link};
+use crate::program::{Indicator, Instruction, Program};
 use crate::run::Run;
-use crate::source::read_clauses;
 use crate::stop::Beyond;
-use crate::store::{Cell, Store};
+use crate::store::{Cell, Store, differences};
 use crate::world::World;
-use crate::write::Printing;
 use ahash::HashMap;
-use std::sync::LazyLock;
 use synod_term::Term;
 
 /// Instructions that are few enough to be run again by the machine. What needs the machine later is tried less often.
 const FEW_STEPS: u64 = 2000;
 /// The most goals of one kind that are left to the machine without a try.
 const MAX_UNTRIED: u32 = 1024;
-
-/// The clauses that mean the same in every dialect.
-static LIBRARY: LazyLock<Vec<Term>> = LazyLock::new(|| read_clauses(include_str!("library.pl")).0);
-
-/// Clauses that see each other first, then those of the first library of a [`Setting`], then the solver's own, which are the
-/// library `lists`. `Name:Goal` calls another library.
-#[derive(Clone, Copy, Debug)]
-pub struct Library<'a> {
-    /// Its name.
-    pub name: &'a str,
-    /// Its clauses.
-    pub clauses: &'a [Term],
-}
-
-/// What the names in a program's clauses mean.
-#[derive(Clone, Debug, Default)]
-pub struct Setting<'a> {
-    /// The Prolog to agree with.
-    pub dialect: Dialect,
-    /// The replicated predicates.
-    pub facts: Vec<(&'a str, u32)>,
-    /// The predicates that only the machine has.
-    pub opaque: Vec<(&'a str, u32)>,
-    /// Libraries beside the solver's own.
-    pub libraries: Vec<Library<'a>>,
-    /// The name, the arity and the library of what the program may call. They hide built-in predicates, and the later ones
-    /// hide the earlier.
-    pub imports: Vec<(&'a str, u32, &'a str)>,
-    /// Whether the program may also call the library `lists`, `between/3`, `forall/2` and `length/2`.
-    pub has_library: bool,
-    /// How terms are written.
-    pub printing: Printing,
-}
 
 /// How a handler ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,73 +63,19 @@ pub struct Solver {
 }
 
 impl Solver {
-    /// Compiles a program. `facts` are its replicated predicates, and `dynamic` those that only the machine has. If
-    /// `has_library`, the names of Scryer's library predicates mean these, where the program does not define them.
-    pub fn new<'a>(
-        dialect: Dialect,
-        clauses: &[Term],
-        facts: impl Iterator<Item = (&'a str, u32)>,
-        dynamic: &[(String, u32)],
-        has_library: bool,
-    ) -> Self {
-        let opaque = dynamic.iter().map(|(name, arity)| (&**name, *arity)).collect();
-        let facts = facts.collect();
-        Self::with(clauses, &Setting { dialect, facts, opaque, has_library, ..Setting::default() })
-    }
-
-    /// Compiles a program and its libraries.
-    pub fn with(clauses: &[Term], setting: &Setting<'_>) -> Self {
-        Self::with_lists(clauses, setting, &LIBRARY)
+    /// Compiles the modules of a program, and its libraries. Goals and handlers are those of the first module.
+    pub fn new(modules: &[Module<'_>], setting: &Setting<'_>) -> Self {
+        Self::with_lists(modules, setting, &LISTS)
     }
 
     /// The same with these clauses of the library `lists`.
-    fn with_lists(clauses: &[Term], setting: &Setting<'_>, lists: &[Term]) -> Self {
+    fn with_lists(modules: &[Module<'_>], setting: &Setting<'_>, lists: &[Term]) -> Self {
         let mut solver = Self::default();
-        let Self { program, run, first_new_name, .. } = &mut solver;
-        run.store = Store::new(setting.dialect);
-        let store = &mut run.store;
-        // A whole goal returns to this one.
-        program.code.push(Instruction::Proceed);
-        (program.dialect, program.has_library) = (setting.dialect, setting.has_library);
-        (program.compiled, program.printing) = (store.symbol(COMPILED), setting.printing.clone());
-        program.facts = setting.facts.iter().map(|(name, n)| (store.symbol(name), *n)).collect();
-        let own = Library { name: "lists", clauses: lists };
-        let libraries: Vec<_> =
-            [own].into_iter().chain(setting.libraries.iter().copied()).collect();
-        for library in &libraries {
-            let names = declare(program, store, library.clauses);
-            program.libraries.push((library.name.into(), names));
-        }
-        program.interpreter = program.in_library(0, (store.symbol("$called"), 1));
-        if setting.has_library {
-            let all = program.libraries[0].1.clone().into_iter();
-            program
-                .imported
-                .extend(all.filter(|((name, _), _)| !store.name(*name).starts_with('$')));
-        }
-        for (name, arity, library) in &setting.imports {
-            let name = (store.symbol(name), *arity);
-            match program.in_library(program.library(library), name) {
-                Some(predicate) => program.imported.insert(name, predicate),
-                None => program.imported.remove(&name),
-            };
-        }
-        program.own = declare(program, store, clauses);
-        for (name, arity) in &setting.opaque {
-            let name = (store.symbol(name), *arity);
-            if !program.facts.contains(&name) {
-                let number = number_of(&mut program.predicates, &mut program.own, name);
-                program.predicates[number].is_opaque = true;
-            }
-        }
-        for (n, library) in libraries.iter().enumerate() {
-            define(program, store, library.clauses, Scope::Library(n));
-        }
-        define(program, store, clauses, Scope::Program);
-        program.predicates.iter_mut().for_each(|predicate| predicate.index(store));
-        *first_new_name = store.symbol("\0end");
+        let store = &mut solver.run.store;
+        *store = Store::new(setting.dialect);
+        solver.program = link(store, modules, setting, lists);
+        solver.first_new_name = store.symbol("\0end");
         store.end_program();
-        program.len = (program.code.len(), program.predicates.len());
         solver
     }
 
@@ -219,7 +130,7 @@ impl Solver {
     fn handler(&mut self, trigger: &Term, world: &mut dyn World) -> Result<Handled, Beyond> {
         let Self { program, run, .. } = self;
         let on = run.store.symbol("on");
-        let handler = *program.own.get(&(on, 1)).ok_or(Beyond)?;
+        let handler = *program.modules[0].own.get(&(on, 1)).ok_or(Beyond)?;
         let trigger = run.store.import(trigger, &mut Vec::new())?;
         let goal = run.store.compound(on, &[trigger])?;
         let handled = match run.first(program, world, goal) {
@@ -265,22 +176,33 @@ impl Solver {
         }
         self.begin(first)?;
         let Self { program, run, .. } = self;
-        let clause = compile::clause(program, &mut run.store, Scope::Program, values, Some(goal))?;
+        let clause =
+            compile::clause(program, &mut run.store, Scope::Module(0), values, Some(goal))?;
         let is_beyond = |at: &usize| matches!(program.code[*at], Instruction::Beyond);
         if let Some(at) = (program.len.0..program.code.len()).find(is_beyond) {
-            self.culprit = program.called_before(at + 1);
+            self.culprit = program.call_before(at + 1).map(|call| call.called);
             return Err(Beyond);
         }
         run.mixes_text |=
             program.dialect == Dialect::ScryerSwi && world.is_goal_typed() && has_string(goal);
         let found = run.start(program, &clause, world);
         self.values = (0..clause.head.len() as u32).map(|n| run.variable(n)).collect();
-        self.note(found)
+        self.note_answer(found)
     }
 
     /// Looks for the next answer.
     pub fn again(&mut self, world: &mut dyn World) -> Result<bool, Beyond> {
         let found = self.run.again(&self.program, world);
+        self.note_answer(found)
+    }
+
+    /// Only the machine can tell the constraints that are left of an answer.
+    fn note_answer(&mut self, found: Result<bool, Beyond>) -> Result<bool, Beyond> {
+        let found =
+            found.and_then(|found| match found && differences::has_any(&mut self.run.store)? {
+                true => Err(self.run.leave_differences()),
+                false => Ok(found),
+            });
         self.note(found)
     }
 
@@ -319,50 +241,6 @@ impl Solver {
     /// Returns how many goals and handlers have ended here.
     pub fn count(&self) -> u64 {
         self.count
-    }
-}
-
-/// Gives the predicates of clauses their numbers.
-fn declare(
-    program: &mut Program,
-    store: &mut Store,
-    clauses: &[Term],
-) -> HashMap<Indicator, usize> {
-    let mut names = HashMap::default();
-    for (name, arity) in clauses.iter().filter_map(compile::predicate) {
-        number_of(&mut program.predicates, &mut names, (store.symbol(name), arity));
-    }
-    names
-}
-
-fn number_of(
-    predicates: &mut Vec<Predicate>,
-    names: &mut HashMap<Indicator, usize>,
-    name: Indicator,
-) -> usize {
-    *names.entry(name).or_insert_with(|| {
-        predicates.push(Predicate::default());
-        predicates.len() - 1
-    })
-}
-
-/// Compiles clauses whose predicates have numbers.
-fn define(program: &mut Program, store: &mut Store, clauses: &[Term], scope: Scope) {
-    for clause in clauses {
-        let Some((name, arity)) = compile::predicate(clause) else { continue };
-        let name = (store.symbol(name), arity);
-        let number = match scope {
-            Scope::Program => program.own[&name],
-            Scope::Library(n) => program.libraries[n].1[&name],
-        };
-        let compiled = compile::parts(clause)
-            .ok_or(Beyond)
-            .and_then(|(head, body)| compile::clause(program, store, scope, head, body));
-        let predicate = &mut program.predicates[number];
-        match compiled {
-            Ok(clause) => predicate.clauses.push(clause),
-            Err(Beyond) => predicate.is_opaque = true,
-        }
     }
 }
 

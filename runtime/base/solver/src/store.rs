@@ -1,5 +1,6 @@
 //! Terms while a goal runs: cells, which are freed on backtracking.
 
+pub(crate) mod differences;
 mod order;
 mod saved;
 mod terms;
@@ -8,6 +9,7 @@ use crate::dialect::Dialect;
 use crate::number::Number;
 use crate::stop::Beyond;
 use ahash::HashMap;
+use differences::Differences;
 pub(crate) use order::{Kind, Sorting};
 pub(crate) use saved::Saved;
 use std::sync::Arc;
@@ -69,6 +71,7 @@ pub(crate) struct Level {
     trail: usize,
     texts: usize,
     numbers: usize,
+    differences: differences::Count,
 }
 
 #[derive(Debug, Default)]
@@ -86,6 +89,7 @@ pub(crate) struct Store {
     trail: Vec<u32>,
     texts: Vec<Arc<str>>,
     numbers: Vec<Number>,
+    differences: Differences,
     names: Vec<Arc<str>>,
     symbols: HashMap<Arc<str>, Symbol>,
     /// What belongs to the program.
@@ -162,6 +166,7 @@ impl Store {
             trail: self.trail.len(),
             texts: self.texts.len(),
             numbers: self.numbers.len(),
+            differences: self.differences.count(),
         }
     }
 
@@ -180,6 +185,7 @@ impl Store {
         self.cells.truncate(level.cells);
         self.texts.truncate(level.texts);
         self.numbers.truncate(level.numbers);
+        self.differences.return_to(level.differences);
     }
 
     /// Returns what a cell stands for: an unbound variable, or no variable.
@@ -315,7 +321,18 @@ impl Store {
         self.trail.push(variable);
     }
 
+    /// Unifies two terms, unless that makes others equal which have to differ.
+    #[inline]
     pub(crate) fn unify(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
+        if self.differences.count().pending == 0 {
+            return self.unify_freely(a, b);
+        }
+        let bound = self.trail.len();
+        Ok(self.unify_freely(a, b)? && differences::wake(self, bound)?)
+    }
+
+    /// The same without regard to `dif/2`.
+    fn unify_freely(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
         let mut pending = Vec::new();
         let (mut a, mut b) = (a, b);
         for _ in 0..MAX_STEPS {

@@ -89,14 +89,10 @@ impl World for Listed {
 fn program(text: &str) -> Solver {
     let clauses = text.split_inclusive(".\n").filter(|text| !text.trim().is_empty());
     let clauses: Vec<_> = clauses.map(|text| read(text, Dialect::Scryer).unwrap()).collect();
-    let facts = [("f", 1), ("g", 2)];
-    Solver::new(
-        crate::Dialect::Scryer,
-        &clauses,
-        facts.into_iter(),
-        &[("changing".into(), 1)],
-        true,
-    )
+    let (facts, opaque) = (vec![("f", 1), ("g", 2)], vec![("changing", 1)]);
+    let module = Module { clauses: &clauses, facts, opaque, ..Module::default() };
+    let dialect = crate::Dialect::Scryer;
+    Solver::new(&[module], &Setting { dialect, has_library: true, ..Setting::default() })
 }
 
 /// Returns the values of `X` in the answers of a goal, and how it ended.

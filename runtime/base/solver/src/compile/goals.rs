@@ -1,7 +1,7 @@
 //! Goals that are arguments of a library's predicate. Each is compiled as a predicate without a name, so that it means what it
 //! means in its clause, and the argument is a closure of that predicate with the goal's variables.
 
-use super::{Compiler, MAX_LEVELS, Scope, collect, is_goal};
+use super::{Compiler, MAX_LEVELS, collect, is_goal};
 use crate::program::{COMPILED, Instruction, Predicate, Shape};
 use crate::stop::Beyond;
 use crate::store::Cell;
@@ -16,14 +16,16 @@ enum Called {
     Quantified,
 }
 
-/// Returns the position of the argument that a library's predicate calls.
-fn called(name: &str, arity: usize) -> Option<(usize, Called)> {
-    Some(match (name, arity) {
-        ("transaction", 1 | 2) | ("ignore" | "not", 1) | ("countall", 2) => (0, Called::With(0)),
-        ("findall", 4) | ("aggregate_all", 3) => (1, Called::With(0)),
-        ("bagof" | "setof" | "aggregate", 3) => (1, Called::Quantified),
-        ("include" | "exclude", 3) => (0, Called::With(1)),
-        ("call" | "maplist" | "foldl", 2..) => (0, Called::With(arity as u32 - 1)),
+/// Returns how a library's predicate calls the argument at a position, if it does.
+fn called(name: &str, arity: usize, position: usize) -> Option<Called> {
+    Some(match (name, arity, position) {
+        ("transaction", 1 | 2, 0) | ("ignore" | "not", 1, 0) | ("countall", 2, 0) => {
+            Called::With(0)
+        }
+        ("findall", 4, 1) | ("aggregate_all", 3, 1) | ("if_", 3, 1 | 2) => Called::With(0),
+        ("bagof" | "setof" | "aggregate", 3, 1) => Called::Quantified,
+        ("include" | "exclude" | "if_", 3, 0) => Called::With(1),
+        ("call" | "maplist" | "foldl", 2.., 0) => Called::With(arity as u32 - 1),
         _ => return None,
     })
 }
@@ -36,11 +38,10 @@ impl Compiler<'_> {
         args: &[Term],
         level: usize,
     ) -> Result<Box<[Shape]>, Beyond> {
-        let called = called(name, args.len());
-        let argument = |(n, arg): (usize, &Term)| match called.filter(|(at, _)| *at == n) {
-            Some((_, how)) => self.closure(arg, how, level),
+        let argument = |(n, arg): (usize, &Term)| match called(name, args.len(), n) {
+            Some(how) => self.closure(arg, how, level),
             // A library passes its own goal on as data.
-            None if self.scope != Scope::Program && is_qualified(arg) => {
+            None if self.scope.is_library() && is_qualified(arg) => {
                 self.closure(arg, Called::With(0), level)
             }
             None => self.shape(arg, 0),
@@ -61,7 +62,7 @@ impl Compiler<'_> {
             _ => return self.shape(goal, 0),
         };
         // The program's closures are looked up when they are called.
-        if !is_goal(goal, 0) || more > 0 && self.scope == Scope::Program {
+        if !is_goal(goal, 0) || more > 0 && !self.scope.is_library() {
             return self.shape(goal, 0);
         }
         let mut variables = Vec::new();

@@ -3,7 +3,7 @@
 use super::{Compiler, Scope};
 use crate::dialect::Dialect;
 use crate::primitive::Primitive;
-use crate::program::{Builtin, Comparison, Instruction, Shape};
+use crate::program::{Builtin, Call, Comparison, Instruction, Shape};
 use crate::stop::Beyond;
 use crate::store::Cell;
 use crate::world::End;
@@ -13,9 +13,24 @@ impl Compiler<'_> {
     /// Adds the instruction for a call, and notes what the program calls there.
     pub(super) fn add_call(&mut self, instruction: Instruction, name: &str, arity: usize) {
         let at = self.add(instruction);
-        if self.scope == Scope::Program {
-            self.program.calls.push((at, (self.store.symbol(name), arity as u32)));
+        if let Scope::Module(module) = self.scope {
+            let called = (self.store.symbol(name), arity as u32);
+            self.program.calls.push(Call { instruction: at, module, called });
         }
+    }
+
+    /// Compiles `Module:Goal` in a module. The goal has to be a call of one of the program's predicates.
+    pub(super) fn call_in(&mut self, module: &str, goal: &Term) -> Result<(), Beyond> {
+        let (name, arity) = goal.predicate().unwrap_or((":", 2));
+        let predicate = (self.store.symbol(name), arity as u32);
+        let module = self.program.modules.iter().find(|it| *it.name == *module);
+        let instruction = match (module.and_then(|it| it.own.get(&predicate).copied()), goal) {
+            (Some(own), Term::Compound(_, args)) => Instruction::Call(own, self.shapes(args)?),
+            (Some(own), Term::Atom(_)) => Instruction::Call(own, Box::default()),
+            _ => Instruction::Beyond,
+        };
+        self.add_call(instruction, name, arity);
+        Ok(())
     }
 
     pub(super) fn call(&mut self, name: &str, args: &[Term], level: usize) -> Result<(), Beyond> {
@@ -30,16 +45,19 @@ impl Compiler<'_> {
                     (None, None) => self.special(name, args),
                 }
             }
-            Scope::Program => {
-                if let Some(own) = self.program.own.get(&predicate).copied() {
+            Scope::Module(module) => {
+                let names = &self.program.modules[module];
+                if let Some(own) = names.own.get(&predicate).copied() {
                     Instruction::Call(own, self.shapes(args)?)
-                } else if self.program.facts.contains(&predicate) {
+                } else if names.facts.contains(&predicate) {
                     Instruction::Fact(match args.len() {
                         0 => Shape::Constant(Cell::Atom(predicate.0)),
                         _ => Shape::Compound(predicate.0, self.shapes(args)?),
                     })
-                } else if let Some(imported) = self.program.imported.get(&predicate).copied() {
+                } else if let Some(imported) = names.imported.get(&predicate).copied() {
                     Instruction::Library(imported, self.arguments(name, args, level)?)
+                } else if names.is_read_only && is_write(name) {
+                    Instruction::Beyond
                 } else if let Some(terminal) = self.terminal(name, args) {
                     Instruction::Library(
                         terminal,
@@ -66,7 +84,7 @@ impl Compiler<'_> {
 
     /// Returns the instruction for a predicate that is built in, or that a library of Scryer's has.
     fn special(&self, name: &str, args: Box<[Shape]>) -> Instruction {
-        let is_library = self.scope != Scope::Program;
+        let is_library = self.scope.is_library();
         let has_library = is_library || self.program.has_library;
         if let Some(builtin) = Builtin::named(name, args.len(), has_library) {
             return Instruction::Test(builtin, args);
@@ -95,6 +113,11 @@ impl Compiler<'_> {
             _ => Instruction::Beyond,
         }
     }
+}
+
+/// Whether a built-in predicate changes clauses or facts.
+pub(crate) fn is_write(name: &str) -> bool {
+    matches!(name, "assertz" | "asserta" | "retract" | "retractall")
 }
 
 fn comparison(name: &str) -> Option<Comparison> {

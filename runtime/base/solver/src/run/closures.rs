@@ -1,6 +1,7 @@
 //! `call/N`: goals that are terms when they are reached.
 
 use super::Run;
+use crate::compile::is_write;
 use crate::primitive::Primitive;
 use crate::program::{Builtin, Key, Program};
 use crate::stop::{Beyond, Stop};
@@ -11,7 +12,8 @@ use crate::world::World;
 const MAX_GOALS: usize = 10_000;
 
 impl Run {
-    /// Calls the closure at an address with the arguments behind it. Names mean what they mean in the program.
+    /// Calls the closure at an address with the arguments behind it. Names mean what they mean in the module that
+    /// calls it, or that has called the library which does.
     pub(super) fn call_closure(
         &mut self,
         program: &Program,
@@ -37,15 +39,17 @@ impl Run {
             return Ok(self.call(program, *number as usize, first + 1)?);
         }
         let predicate = (name, all.len() as u32);
-        if let Some(own) = program.own.get(&predicate) {
+        let caller = (program.modules.len() > 1).then(|| self.innermost_call(program)).flatten();
+        let names = &program.modules[caller.map_or(0, |call| call.module)];
+        if let Some(own) = names.own.get(&predicate) {
             if program.predicates[*own].is_opaque {
                 self.unknown = Some(predicate);
             }
             return Ok(self.call(program, *own, first)?);
         }
-        let is_fact = program.facts.contains(&predicate);
+        let is_fact = names.facts.contains(&predicate);
         if !is_fact {
-            if let Some(imported) = program.imported.get(&predicate) {
+            if let Some(imported) = names.imported.get(&predicate) {
                 self.push_frame()?;
                 return Ok(self.enter(program, *imported, first)?);
             }
@@ -67,7 +71,7 @@ impl Run {
         let is_unknown = match self.store.name(name) {
             "between" | "forall" => !program.has_library,
             // Whether the machine can write a fact by a closure depends on how that was made.
-            "assertz" | "asserta" | "retract" | "retractall" => count > 1,
+            name if is_write(name) => count > 1 || names.is_read_only,
             _ => false,
         };
         let interprets = |it: &usize| program.predicates[*it].next(key, 0, &self.store).is_some();

@@ -60,6 +60,7 @@ impl Run {
         world: &mut dyn World,
     ) -> Result<bool, Beyond> {
         let mut term = Saved::default();
+        self.unconstrained(thrown)?;
         self.store.save(thrown, &mut term)?;
         self.unwind(Ball { term, is_exact }, world)
     }

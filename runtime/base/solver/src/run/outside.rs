@@ -17,9 +17,14 @@ impl Run {
     /// Returns a fact that is about to be written.
     pub(super) fn fact_of(&mut self, program: &Program, fact: Cell) -> Result<Term, Beyond> {
         match program.facts.contains(&self.written(fact)?) {
-            true => self.store.export(fact),
+            true => self.exported(fact),
             false => Err(Beyond),
         }
+    }
+
+    /// Returns a term for the world, which knows no constraints.
+    fn exported(&mut self, term: Cell) -> Result<Term, Beyond> {
+        self.unconstrained(term).and_then(|term| self.store.export(term))
     }
 
     /// Returns the predicate of a fact that is written, and forgets what was found of it.
@@ -89,7 +94,7 @@ impl Run {
         let (Cell::Atom(agent), Cell::Atom(_) | Cell::Compound(_)) = (agent, goal) else {
             return Err(Beyond);
         };
-        let asked = self.store.export(goal)?;
+        let asked = self.exported(goal)?;
         let answers = world.call(self.store.name(agent), &asked)?;
         self.next_answer(world, goal, answers)
     }
@@ -146,7 +151,7 @@ impl Run {
         request: Cell,
         answer: Cell,
     ) -> Result<bool, Stop> {
-        match world.answer(self.store.export(request)?) {
+        match world.answer(self.exported(request)?) {
             Ok(found) => {
                 let found = self.store.import(&found, &mut Vec::new())?;
                 Ok(self.store.unify(answer, found)?)
@@ -159,6 +164,6 @@ impl Run {
     /// Makes a host call that changes something. That may be facts, as by a rollback.
     pub(super) fn perform(&mut self, world: &mut dyn World, request: Cell) -> Result<(), Beyond> {
         self.lookups.clear();
-        world.perform(self.store.export(request)?)
+        world.perform(self.exported(request)?)
     }
 }

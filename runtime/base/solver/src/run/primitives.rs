@@ -6,7 +6,7 @@ use crate::dialect::Dialect;
 use crate::primitive::Primitive;
 use crate::program::Program;
 use crate::stop::{Beyond, Stop};
-use crate::store::{Cell, EMPTY};
+use crate::store::{Cell, EMPTY, differences};
 use crate::text::MAX_TEXT_BYTES;
 use crate::world::World;
 use crate::write::Writer;
@@ -29,6 +29,7 @@ impl Run {
             }
             Primitive::Throw => self.throw(first, true, world)?,
             Primitive::CopyTerm => {
+                self.unconstrained(first)?;
                 let copy = self.store.copy(first)?;
                 self.store.unify(copy, argument(self, 1))?
             }
@@ -38,6 +39,10 @@ impl Run {
                 let variables = self.store.variables_of(first)?;
                 let variables = self.store.list_of(&variables, EMPTY)?;
                 self.store.unify(variables, argument(self, 1))?
+            }
+            Primitive::Differ => {
+                let pair = [first, argument(self, 1)];
+                differences::differ(&mut self.store, pair)?
             }
             Primitive::Host => self.ask(world, first, argument(self, 1))?,
             Primitive::HostDo => self.perform(world, first).map(|()| true)?,

@@ -1,8 +1,9 @@
 //! The solver for invariants and key rules. No machine can take over here, so it says why it has no result.
 
-use super::{LIBRARY, Library, Setting, Solver};
+use super::Solver;
 use crate::compile;
 use crate::dialect::Dialect;
+use crate::link::{LISTS, Library, Module, Setting};
 use crate::run::Run;
 use crate::source::read_clauses;
 use crate::stop::Beyond;
@@ -103,17 +104,17 @@ impl Check {
             Dialect::Legacy => "legacy",
         };
         let system = [Term::structure("dialect", [Term::atom(name)])];
-        let [lists, common, of_swi] = needed(clauses, [&LIBRARY, &COMMON, &OF_SWI]);
+        let [lists, common, of_swi] = needed(clauses, [&LISTS, &COMMON, &OF_SWI]);
         let libraries = [("system", &system[..]), ("checks", &common), ("swi_types", &of_swi)];
-        let libraries = libraries.map(|(name, clauses)| Library { name, clauses }).into();
+        let libraries =
+            libraries.map(|(name, clauses)| Library { name, clauses, imports: None }).into();
         let imports = own(dialect).chain([(IS_NEW, 1)]).map(|(name, n)| (name, n, "checks"));
         let types = ["atom", "callable"].map(|name| (name, 1, "swi_types"));
         let imports =
             imports.chain(types.into_iter().filter(|_| dialect == Dialect::Swi)).collect();
-        let facts = facts.collect();
-        let setting =
-            Setting { dialect, facts, libraries, imports, has_library: true, ..Setting::default() };
-        let mut solver = Solver::with_lists(clauses, &setting, &lists);
+        let module = Module { clauses, facts: facts.collect(), imports, ..Module::default() };
+        let setting = Setting { dialect, libraries, has_library: true, ..Setting::default() };
+        let mut solver = Solver::with_lists(&[module], &setting, &lists);
         solver.run.store.is_check = true;
         match solver.program.predicates.iter().any(|it| it.is_opaque) {
             true => {

@@ -71,7 +71,7 @@ impl Store {
             // Terms that can be unified without a binding are the same.
             (a, b) => {
                 let level = self.level();
-                let is_same = self.unify(a, b)? && self.is_unbound_since(level);
+                let is_same = self.unify_freely(a, b)? && self.is_unbound_since(level);
                 self.return_to(level);
                 Ok(is_same)
             }
