@@ -199,7 +199,7 @@ mine(Group) :- caller(user(User)), within(User, Group).    % caller/1 stays outs
   of a handler, goal or transaction starts with such tables empty. Its own writes do not update them: call
   `abolish_all_tables/0`, which also drops the kept tables.
 - Each engine has its own tables, in 64 MiB or an eighth of `--max-memory` if that is less. Those used longest ago go
-  first. A deployment or a `forget` starts new engines, and an idle engine for goals ends after a minute.
+  first. A deployment or a `forget` starts new engines. Of the idle engines for goals, all but one end after a minute.
 - Nothing is kept once a running program has replaced one of these rules or changed a flag that they may depend on. On
   Scryer, nothing is kept in a program with its own term or goal expansion.
 - The answers of a complete table are sorted, so their order does not depend on what the engine has done before. On

@@ -181,6 +181,19 @@ fn the_engines_that_a_write_and_its_readers_need_stay_for_the_next_write() {
 }
 
 #[test]
+fn one_engine_waits_for_a_goal_however_long_that_takes() {
+    let mut world = World::new(0, Settings::new(2, 0));
+    for at in [0, 500 * SECOND] {
+        (0..150).for_each(|user| world.plan(at, job(user, Work::Get(0), Habit::Plain)));
+    }
+    world.plan(250 * SECOND, job(BOB, Work::Add(0), Habit::Plain));
+    world.run();
+    longest(&world, |_| true);
+    // Two for the first reads, none for the write, and one more for the last reads.
+    assert_eq!(world.starts, 3);
+}
+
+#[test]
 fn on_a_slow_link_a_transaction_waits_for_no_commit_but_its_own() {
     // With modules, and to answer without a write, it also needs the leader's index.
     for (has_modules, rounds) in [(false, 1), (true, 2)] {

@@ -131,6 +131,11 @@ impl World {
     pub(crate) fn run(&mut self) {
         loop {
             let next = self.events.first_key_value().map(|((at, _), _)| *at);
+            // The last engine of each agent would wait for ever.
+            if next.is_none() {
+                let idle: Vec<_> = self.idle.iter().map(|(id, (agent, _))| (*agent, *id)).collect();
+                idle.into_iter().for_each(|(agent, id)| self.input(Input::Outdated(agent, id)));
+            }
             let Some(at) = next.into_iter().chain(self.machine.wake_at()).min() else { break };
             self.now = self.now.max(at);
             assert!(self.now < END, "it does not end: {:?}", self.machine.info());

@@ -414,6 +414,11 @@ impl Engine {
             && (self.has_own_copies() || self.newer_base().is_none())
     }
 
+    /// Whether the replica holds what the node has given up: the files of old facts, or the data of a forgotten subject.
+    pub fn is_outdated(&self) -> bool {
+        self.has_old_subjects() || self.space.feed().changes_after(self.version, 0).is_none()
+    }
+
     /// Whether the replica must be updated soon even if there are no triggers: see
     /// [`synod_space::Feed::is_ageing`].
     pub fn is_ageing(&self) -> bool {

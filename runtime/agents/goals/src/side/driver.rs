@@ -8,6 +8,7 @@ use std::time::Duration;
 use synod_agent_core::goals::{self, Action, GoalId, Input};
 use synod_context::Context;
 use synod_context::goals::{Client, GoalState};
+use synod_engine_client::engine::Engine;
 use synod_engine_client::goal::SideEvent;
 use synod_engine_client::goal::clock::{instant_of, now};
 use synod_net::Rights;
@@ -73,20 +74,22 @@ async fn drive(context: Weak<Context>, woken: Arc<Notify>) {
     }
 }
 
-/// Tells the state machine how large the engines are, and which of the idle ones are gone.
+/// Tells the state machine how large the engines are, and which of the idle ones are gone or outdated.
 fn measure(context: &Context) {
     let mut engines = Vec::new();
     {
         let state = &mut *context.goals.lock();
         for (id, process) in &state.engines {
-            let owner = process.owner.upgrade();
-            let is_idle =
-                owner.is_some_and(|it| it.warm().get(id).is_some_and(|it| !it.has_ended()));
-            if !is_idle {
+            let is_outdated = process.owner.upgrade().and_then(|owner| {
+                owner.warm().get(id).filter(|it| !it.has_ended()).map(Engine::is_outdated)
+            });
+            match is_outdated {
                 // This is ignored for an engine that works.
-                state.machine.handle(now(), Input::Gone(process.agent, *id));
+                None => state.machine.handle(now(), Input::Gone(process.agent, *id)),
+                Some(true) => state.machine.handle(now(), Input::Outdated(process.agent, *id)),
+                Some(false) => {}
             }
-            engines.push((process.agent, *id, process.pid, is_idle));
+            engines.push((process.agent, *id, process.pid, is_outdated.is_some()));
         }
     }
     let size = |(agent, id, pid, is_idle): (_, _, u32, bool)| {

@@ -12,6 +12,8 @@ use synod_core::time::Time;
 pub(super) const TICK: Duration = Duration::from_millis(10);
 const SLOW_TICK: Duration = Duration::from_millis(50);
 const IDLE_TICK: Duration = Duration::from_secs(1);
+/// The same while an agent has only the engine that it keeps.
+const REST_TICK: Duration = Duration::from_secs(10);
 /// How long a goal without a client may go on. An engine that is done by then is kept.
 const ABANDON_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long the next group waits for a commit, beyond [`STALL_COMMITS`] commits on a slow link.
@@ -34,6 +36,7 @@ impl<R: PartialEq> Goals<R> {
             let tick = match (agent.waiting() > 0 || is_watched, agent.runs.is_empty()) {
                 (true, _) => TICK,
                 (false, false) => SLOW_TICK,
+                (false, true) if agent.is_at_rest() => REST_TICK,
                 (false, true) => IDLE_TICK,
             };
             let gathered = agent.gathers_until.filter(|until| *until > self.decided);
@@ -128,8 +131,17 @@ impl<R> Agent<R> {
         }
     }
 
+    /// Whether it has only one engine, which waits for as long as it takes. A small service is idle most of the time, and to start
+    /// an engine takes a hundred times as long as a call.
+    fn is_at_rest(&self) -> bool {
+        self.runs.is_empty() && matches!(&self.idle[..], [only] if !only.is_outdated)
+    }
+
     fn end_old_engines(&mut self, now: Time, most: usize, actions: &mut VecDeque<Action<R>>) {
-        while let Some(oldest) = self.idle.first().filter(|_| !self.conditions.is_toplevel) {
+        while !self.conditions.is_toplevel
+            && !self.is_at_rest()
+            && let Some(oldest) = self.idle.first()
+        {
             let timeout = if self.idle.len() > most { SURPLUS_TIMEOUT } else { WARM_TIMEOUT };
             if now.since(oldest.since) < timeout {
                 return;

@@ -54,6 +54,8 @@ pub enum Input<R> {
     Measured(AgentId, EngineId, u64),
     /// An idle engine has ended, or was ended with its program.
     Gone(AgentId, EngineId),
+    /// An idle engine has facts that the node no longer needs: old files, or those of a forgotten subject.
+    Outdated(AgentId, EngineId),
 }
 
 /// What is to be done.
@@ -135,6 +137,10 @@ impl<R: PartialEq> Goals<R> {
                 if let Some(at) = agent.idle.iter().position(|it| it.engine == engine) {
                     self.actions.push_back(Action::EndEngine(agent.idle.remove(at).engine));
                 }
+            }
+            Input::Outdated(agent, engine) => {
+                let idle = self.agents.get_mut(&agent).into_iter().flat_map(|it| &mut it.idle);
+                idle.filter(|it| it.engine == engine).for_each(|it| it.is_outdated = true);
             }
         }
     }
@@ -346,7 +352,8 @@ impl<R: PartialEq> Goals<R> {
                 }
                 match is_kept {
                     true => {
-                        agent.idle.push(Idle { engine: run.engine, bytes: run.bytes, since: now })
+                        let Running { engine, bytes, .. } = run;
+                        agent.idle.push(Idle { engine, bytes, since: now, is_outdated: false });
                     }
                     false => self.actions.push_back(Action::EndEngine(run.engine)),
                 }

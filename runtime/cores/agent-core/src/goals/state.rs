@@ -98,6 +98,7 @@ pub(super) struct Idle {
     pub(super) engine: EngineId,
     pub(super) bytes: u64,
     pub(super) since: Time,
+    pub(super) is_outdated: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
