@@ -7,12 +7,14 @@ use super::oracle::{Random, seeds};
 use synod_core::command::Command;
 use synod_core::kb::ORDERED;
 use synod_core::level::Level;
+use synod_prolog::activity::attempt_goal;
 use synod_prolog::frame::*;
 
 crate::tests! {
     generated_transactions_end_as_they_do_one_by_one
     generated_reads_end_as_they_do_one_by_one
     what_would_act_outside_is_left_out_before_it_acts
+    attempts_of_activities_share_an_engine_unless_they_write
     each_member_has_its_own_caller_and_limits
     a_commit_conflicts_with_what_a_fork_or_a_failed_member_has_read
     after_a_conflict_a_transaction_finds_no_clause_of_its_earlier_run
@@ -238,6 +240,26 @@ fn what_would_act_outside_is_left_out_before_it_acts() {
     let members = transactions(&[&delete, "catch(add(1, 1, T), _, fail)"]);
     assert_eq!(all_told(&run(&mut start(options), &members)), [alone, "T = 1"]);
     assert!(file.exists());
+}
+
+fn attempts_of_activities_share_an_engine_unless_they_write() {
+    let mut node = start(Options::side());
+    for is_atomic in [true, false] {
+        let members = ["some(2)", "assertz(p(1, 1))", "some(4)"].map(|work| {
+            let term = attempt_goal(term(work), 1, is_atomic).encode().unwrap();
+            Member { goal: GoalText::Term { term }, ..member("", GoalKind::Call) }
+        });
+        let before = node.state.index();
+        let ends = run(&mut node, &members).into_iter().map(|result| match result {
+            MemberResult::Ended { answers, .. } => Some(answers.len()),
+            _ => None,
+        });
+        // Without the evaluator, it is not known whether a transaction will write.
+        let is_shared = either(true, !is_atomic);
+        let wanted = if is_shared { [Some(1), None, Some(0)] } else { [None; 3] };
+        assert_eq!(ends.collect::<Vec<_>>(), wanted, "{is_atomic}");
+        assert_eq!(node.state.index(), before);
+    }
 }
 
 fn each_member_has_its_own_caller_and_limits() {

@@ -90,7 +90,6 @@ impl Host {
         }
         let goal = match attempt_in(&goal).filter(|_| self.goals.asker.caller().is_none()) {
             Some((work, origin, is_atomic)) => {
-                self.group.check_alone()?;
                 self.goals.attempt = Attempt::new(origin, is_atomic);
                 work.clone()
             }
@@ -110,6 +109,7 @@ impl Host {
         }
         // The evaluator has given up at the latest where the goal writes.
         if self.goals.attempt.is_atomic() {
+            self.group.check_alone()?;
             self.goals.form.forget_variables();
             return Ok(Some(Term::structure("attempt", [goal])));
         }

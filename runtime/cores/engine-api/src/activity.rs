@@ -8,7 +8,7 @@ use synod_term::{Term, shape};
 
 /// The most HTTP requests of one agent's activities at a time.
 pub const MAX_REQUESTS: u64 = 4096;
-/// The most goals. Each takes a side engine, and queries need some, too.
+/// The most goals. Each may take a side engine, and queries need some, too.
 pub const MAX_GOALS: u64 = 32;
 const SECOND: u64 = 1_000_000;
 const FROM: &str = "$from";
@@ -176,6 +176,11 @@ pub fn attempt_in(goal: &Term) -> Option<(&Term, u64, bool)> {
         return None;
     };
     Some((work, number(origin).ok()?, *is_atomic == Term::Integer(1)))
+}
+
+/// Returns the work in an encoded [`attempt_goal`].
+pub fn work_in(goal: &[u8]) -> Option<&[u8]> {
+    shape::argument(goal, 1).filter(|_| shape::predicate(goal) == Some((ATTEMPT, 3)))
 }
 
 /// Whether such a goal has thrown an error that it would not throw outside of a transaction.

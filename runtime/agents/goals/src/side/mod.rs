@@ -140,9 +140,7 @@ fn described(
         label,
         key: goal.receipt.as_ref().map(|it| it.key.clone()),
         is_stepped: goal.step.is_some(),
-        needs_own_engine: commits_alone
-            || goal.activity.is_some()
-            || goal.reports.rebuild.is_some(),
+        needs_own_engine: commits_alone || goal.reports.rebuild.is_some(),
         context: goal.context.clone(),
     }
 }

@@ -4,6 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use synod_api::{ErrorBody, Once};
 use synod_core::time::Time;
+use synod_engine_api::activity::work_in;
 use synod_engine_api::frame::{Answer, Caller, GoalKind, GoalText};
 use synod_term::shape;
 
@@ -115,7 +116,7 @@ pub struct Goal<R> {
     pub key: Option<String>,
     /// Whether its client requests each chunk.
     pub is_stepped: bool,
-    /// Whether it cannot run beside others whatever it calls, as the attempt of an activity.
+    /// Whether it cannot run beside others whatever it calls, as the call of a rebuild.
     pub needs_own_engine: bool,
     /// Its context.
     pub context: GoalContext<R>,
@@ -156,7 +157,9 @@ impl<R> Goal<R> {
         let name = match &self.text {
             GoalText::Text { text } => text.split('(').next(),
             GoalText::Typed { name, .. } => Some(name.as_str()),
-            GoalText::Term { term } => shape::predicate(term).map(|(name, _)| name),
+            GoalText::Term { term } => {
+                shape::predicate(work_in(term).unwrap_or(term)).map(|(name, _)| name)
+            }
         };
         let mut hasher = DefaultHasher::new();
         (name, self.is_transaction()).hash(&mut hasher);
