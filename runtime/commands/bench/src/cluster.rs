@@ -2,9 +2,11 @@
 
 use super::etcd::Etcd;
 use super::floor::Appends;
-use super::latency::{Latencies, median};
+use super::latency::Latencies;
 use super::local_cluster::{LocalCluster, SPACE};
+use super::machine::allow_files;
 use super::node::{BenchNode, Folder};
+use super::puts;
 use super::report::Report;
 use super::stream::{Stream, event};
 use clap::Args;
@@ -13,7 +15,7 @@ use synod_cli::{Failure, units};
 use synod_term::Term;
 use tokio::time::sleep;
 
-/// Single writes to Synod and to etcd alternate, so that other load affects both.
+/// Single writes to the disk, the leader and another node alternate, so that other load affects all.
 const ROUNDS: u64 = 10;
 /// How long an idle cluster is measured.
 const IDLE_TIME: Duration = Duration::from_secs(15);
@@ -22,22 +24,22 @@ const SETTLE_TIME: Duration = Duration::from_secs(15);
 
 /// Measure writes and failover in a cluster on this machine
 ///
-/// Writes 256-byte events, one at a time and with many in flight, and compares with etcd if it is installed. Also
-/// measures failover after the leader is killed, and an idle cluster.
+/// Writes 256-byte events, one at a time and with many in flight. Then replaces facts by typed calls over TCP, and
+/// compares that with etcd if it is installed. Also measures failover after the leader is killed, and an idle cluster.
 #[derive(Debug, Args)]
 pub(crate) struct Cluster {
     /// Number of nodes
     #[arg(long, env = "SYNOD_NODES", value_name = "N", default_value_t = 3, hide_env = true)]
     nodes: usize,
-    /// Number of events to write one at a time
+    /// Number of events and of facts to write one at a time
     #[arg(long, env = "SYNOD_SINGLE", value_name = "N", default_value = "4k",
           value_parser = units::count, hide_env = true)]
     single: u64,
-    /// Number of events to write with many in flight
+    /// Number of events to write with many in flight; a tenth as many facts are
     #[arg(long, env = "SYNOD_COUNT", value_name = "N", default_value = "400k",
           value_parser = units::count, hide_env = true)]
     count: u64,
-    /// Number of events in flight at once
+    /// Number of writes in flight at once
     #[arg(long, env = "SYNOD_IN_FLIGHT", value_name = "N", default_value_t = 500, hide_env = true)]
     in_flight: usize,
     /// Number of times to kill the leader
@@ -47,10 +49,13 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        let mut cluster = LocalCluster::start(folder, self.nodes).await?;
-        let etcd = Etcd::start(folder, cluster.nodes.len()).await?;
-        self.one_at_a_time(folder, &cluster, etcd.as_ref(), report).await?;
-        self.in_flight(&cluster, etcd.as_ref(), report).await?;
+        allow_files()?;
+        let mut cluster = LocalCluster::start_serving(folder, self.nodes).await?;
+        self.one_at_a_time(folder, &cluster, report).await?;
+        self.in_flight(&cluster, report).await?;
+        let etcd = Etcd::start(folder, cluster.nodes.len(), report).await?;
+        let loads = [(1, self.single), (self.in_flight.max(1), self.count / 10)];
+        puts::measure(&cluster, etcd.as_ref(), loads, report).await?;
         drop(etcd);
         idle(&cluster, report).await?;
         self.kills(&mut cluster, folder, report).await
@@ -60,76 +65,34 @@ impl Cluster {
         &self,
         folder: &Folder,
         cluster: &LocalCluster,
-        etcd: Option<&Etcd>,
         report: &mut Report,
     ) -> Result<(), Failure> {
         let mut appends = Appends::create(folder.path())?;
         let mut stream = Stream::open(&cluster.leader().await?.client).await?;
         let mut follower = Stream::open(&cluster.follower().await?.client).await?;
-        let mut rival = match etcd {
-            Some(etcd) => Some(etcd.puts().await?),
-            None => None,
-        };
         let each = self.single.div_ceil(ROUNDS).max(1);
         // All warm up.
         stream.run(each, 1, blob, |_| {}).await?;
         follower.run(each, 1, blob, |_| {}).await?;
-        if let Some(rival) = &mut rival {
-            rival.run(each).await?;
-        }
-        let (mut floor, mut ours) = (Latencies::default(), Latencies::default());
-        let (mut elsewhere, mut theirs) = (Latencies::default(), Latencies::default());
-        let mut ratios = Vec::new();
+        let [mut floor, mut ours, mut elsewhere] = <[Latencies; 3]>::default();
         for round in 0..ROUNDS {
             floor.append(appends.run(each)?);
-            let written = stream.run(each, 1, blob, |_| {}).await?;
+            ours.append(stream.run(each, 1, blob, |_| {}).await?);
             elsewhere.append(follower.run(each, 1, blob, |_| {}).await?);
-            if let Some(rival) = &mut rival {
-                let put = rival.run(each).await?;
-                ratios.push(put.total() / written.total());
-                theirs.append(put);
-            }
-            ours.append(written);
             report.progress("one at a time", round + 1, ROUNDS);
         }
         report.latencies("floor: append 256 bytes, fdatasync", &mut floor)?;
         report.latencies("one 256-byte event at a time, at the leader", &mut ours)?;
         report.latencies("the same, at another node", &mut elsewhere)?;
         let rate = ours.count() as f64 / ours.total() * 1e6;
-        report.figure("one at a time, at the leader", rate, "events/s")?;
-        if !ratios.is_empty() {
-            report.latencies(
-                "etcd: one put of 256 bytes at a time, at its leader (gRPC)",
-                &mut theirs,
-            )?;
-            let rate = theirs.count() as f64 / theirs.total() * 1e6;
-            report.figure("etcd: one at a time", rate, "puts/s")?;
-            report.figure("rate / etcd's, median of the rounds", median(ratios), "times")?;
-        }
-        Ok(())
+        report.figure("one at a time, at the leader", rate, "events/s")
     }
 
-    async fn in_flight(
-        &self,
-        cluster: &LocalCluster,
-        etcd: Option<&Etcd>,
-        report: &mut Report,
-    ) -> Result<(), Failure> {
+    async fn in_flight(&self, cluster: &LocalCluster, report: &mut Report) -> Result<(), Failure> {
         let stream = Stream::open(&cluster.leader().await?.client).await?;
         let in_flight = self.in_flight.max(1);
         let load = stream.measure(self.count, in_flight, blob, report).await?;
-        let rate = load.rate;
-        report.load(&format!("{in_flight} in flight, 256-byte events"), load, "events/s")?;
-        if let Some(etcd) = etcd {
-            let puts = (self.count / 20).clamp(1_000, 50_000);
-            let rival = etcd.puts().await?;
-            rival.run_many(in_flight, puts / 10).await?;
-            let theirs = rival.run_many(in_flight, puts).await?;
-            let name = format!("etcd: {in_flight} in flight on one connection (gRPC)");
-            report.figure(&name, theirs, "puts/s")?;
-            report.figure("rate / etcd's", rate / theirs, "times")?;
-        }
-        Ok(())
+        report.load(&format!("{in_flight} in flight, 256-byte events"), load, "events/s")
     }
 
     /// Measures the time from the death of the leader until another node acknowledges a write.

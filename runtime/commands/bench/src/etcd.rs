@@ -3,9 +3,10 @@
 
 mod grpc;
 
-pub(crate) use grpc::Kv;
+pub(crate) use grpc::{KEYS, Kv, VALUE_BYTES};
 
 use super::node::Folder;
+use super::report::Report;
 use super::rivals::{Process, free_ports, without};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -32,13 +33,20 @@ pub(crate) struct Etcd {
 }
 
 impl Etcd {
-    /// Starts a cluster of `nodes` members. Says so and returns `None` if etcd is not installed.
-    pub(crate) async fn start(folder: &Folder, nodes: usize) -> Result<Option<Self>, Failure> {
-        let version = Command::new("etcd").arg("--version").output();
-        if version.is_err() {
+    /// Starts a cluster of `nodes` members, and reports its version. Says so and returns `None` if etcd is not installed.
+    pub(crate) async fn start(
+        folder: &Folder,
+        nodes: usize,
+        report: &mut Report,
+    ) -> Result<Option<Self>, Failure> {
+        let Ok(about) = Command::new("etcd").arg("--version").output() else {
             without("etcd", "install it (Debian's etcd-server) for the comparison");
             return Ok(None);
-        }
+        };
+        // Its first line is such as "etcd Version: 3.4.23".
+        let about = String::from_utf8_lossy(&about.stdout);
+        let version = about.lines().next().and_then(|line| line.split(' ').next_back());
+        report.setting("rival", &format!("etcd {}", version.unwrap_or("?")))?;
         let ports = free_ports(2 * nodes).map_err(failed)?;
         let name = |n: usize| format!("m{n}");
         let peer = |n: usize| format!("http://127.0.0.1:{}", ports[n]);

@@ -31,6 +31,7 @@ mod partitions;
 mod pengines;
 mod postgres;
 mod publish;
+mod puts;
 mod reach;
 mod read;
 mod replay;

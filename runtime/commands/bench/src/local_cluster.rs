@@ -1,6 +1,6 @@
 //! Several nodes on this machine that share a space.
 
-use super::node::{BenchNode, Folder};
+use super::node::{BenchNode, Folder, WEB};
 use std::time::{Duration, Instant};
 use synod_api::{ConnectionInfo, CreateSpace, JoinSpace, Members, TicketInfo};
 use synod_cli::Failure;
@@ -23,6 +23,11 @@ pub(crate) struct LocalCluster {
 impl LocalCluster {
     pub(crate) async fn start(folder: &Folder, count: usize) -> Result<Self, Failure> {
         Self::start_by(count, |n| BenchNode::listening(folder, n, &[])).await
+    }
+
+    /// As [`LocalCluster::start`], with nodes that also serve the API over TCP, as etcd does.
+    pub(crate) async fn start_serving(folder: &Folder, count: usize) -> Result<Self, Failure> {
+        Self::start_by(count, |n| BenchNode::listening(folder, n, &WEB)).await
     }
 
     /// As [`LocalCluster::start`], with a function that starts the node of a number.

@@ -2,7 +2,7 @@
 
 use super::machine::{processor_time, resident};
 use super::rivals::Process;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -17,6 +17,8 @@ use tokio::time::sleep;
 
 /// The name of the agent that is measured.
 pub(crate) const AGENT: &str = "bench";
+/// The arguments by which a node serves the API on loopback.
+pub(crate) const WEB: [&str; 2] = ["--web", "127.0.0.1:0"];
 /// How long a query or handler may take. Some go through all facts.
 const MAX_TIME: Duration = Duration::from_secs(3600);
 /// Maximum memory of the engine.
@@ -138,6 +140,22 @@ impl BenchNode {
         Ok(self.client.post("/v1/peers/connect", &json!({ "address": address })).await?)
     }
 
+    /// Returns the URL of a node that was started with [`WEB`], and a new token for it.
+    pub(crate) async fn web_access(&self) -> Result<(String, String), Failure> {
+        let web: Value = self.client.get("/v1/web").await?;
+        let made: Value = self.client.post("/v1/web/tokens", &json!({ "role": "admin" })).await?;
+        match (web["url"].as_str(), made["token"].as_str()) {
+            (Some(url), Some(token)) => Ok((url.to_owned(), token.to_owned())),
+            _ => Err(Failure::error("the node does not serve the API over the network")),
+        }
+    }
+
+    /// Returns a client that asks such a node over the network.
+    pub(crate) async fn remote_client(&self) -> Result<Client, Failure> {
+        let (url, token) = self.web_access().await?;
+        Client::remote(&url, Some(&token), None)
+    }
+
     /// Returns the process id of the node.
     pub fn pid(&self) -> u32 {
         self.process.0.id()
@@ -150,8 +168,7 @@ impl BenchNode {
 
     /// Shuts the node down.
     pub async fn stop(mut self) -> Result<(), Failure> {
-        let _: serde_json::Value =
-            self.client.post("/v1/shutdown", &serde_json::Value::Null).await?;
+        let _: Value = self.client.post("/v1/shutdown", &Value::Null).await?;
         let deadline = Instant::now() + STOP_TIMEOUT;
         while Instant::now() < deadline {
             if self.process.0.try_wait().map_err(failed)?.is_some() {
@@ -210,7 +227,7 @@ impl BenchNode {
     /// Stops the agent.
     pub(crate) async fn end(&self) -> Result<(), Failure> {
         let path = format!("/v1/agents/{AGENT}/stop");
-        let _: serde_json::Value = self.client.post(&path, &serde_json::Value::Null).await?;
+        let _: Value = self.client.post(&path, &Value::Null).await?;
         Ok(())
     }
 

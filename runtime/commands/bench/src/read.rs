@@ -2,7 +2,7 @@
 
 use super::clients::{Turns, at_once};
 use super::etcd::{Etcd, Kv};
-use super::latency::{Load, median};
+use super::latency::Load;
 use super::local_cluster::{LocalCluster, SPACE};
 use super::node::Folder;
 use super::report::Report;
@@ -43,38 +43,42 @@ pub(crate) struct Read {
 
 impl Read {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
-        let cluster = LocalCluster::start(folder, self.nodes).await?;
+        let cluster = LocalCluster::start_serving(folder, self.nodes).await?;
         self.fill(&cluster).await?;
-        let etcd = Etcd::start(folder, cluster.nodes.len()).await?;
+        let mut nodes = Vec::new();
+        for node in cluster.nodes.iter().flatten() {
+            nodes.push(node.remote_client().await?);
+        }
+        let etcd = Etcd::start(folder, cluster.nodes.len(), report).await?;
         if let Some(etcd) = &etcd {
             self.fill_etcd(etcd).await?;
         }
         let each = self.count.div_ceil(ROUNDS).max(1);
         // Both warm up.
-        self.ours(&cluster, each, false).await?;
+        self.ours(&nodes, each, false).await?;
         if let Some(etcd) = &etcd {
             self.theirs(etcd, each.div_ceil(4)).await?;
         }
         let (mut linearizable, mut local, mut rival) = (Vec::new(), Vec::new(), Vec::new());
         for round in 0..ROUNDS {
-            linearizable.push(self.ours(&cluster, each, false).await?);
-            local.push(self.ours(&cluster, each, true).await?);
+            linearizable.push(self.ours(&nodes, each, false).await?);
+            local.push(self.ours(&nodes, each, true).await?);
             if let Some(etcd) = &etcd {
                 rival.push(self.theirs(etcd, each.div_ceil(4)).await?);
             }
             report.progress("reads", (round + 1) * each, ROUNDS * each);
         }
-        let ratios = linearizable.iter().zip(&rival).map(|(ours, theirs)| ours.rate / theirs.rate);
-        let ratio = median(ratios.collect());
-        let mut tell = |kind: &str, rounds| {
+        let [linearizable, local, rival] = [linearizable, local, rival].map(Load::of_rounds);
+        let ratio = linearizable.rate / rival.rate;
+        let mut tell = |kind: &str, load| {
             let name = format!("{kind} reads, {} clients", self.clients);
-            report.load(&name, Load::of_rounds(rounds), "reads/s")
+            report.load(&name, load, "reads/s")
         };
         tell("linearizable", linearizable)?;
         tell("local", local)?;
         if etcd.is_some() {
             tell("etcd: linearizable", rival)?;
-            report.figure("rate / etcd's, median of the rounds", ratio, "times")?;
+            report.figure("rate / etcd's", ratio, "times")?;
         }
         Ok(())
     }
@@ -96,8 +100,7 @@ impl Read {
     }
 
     /// Makes `count` reads from all clients. Returns their latencies and the rate.
-    async fn ours(&self, cluster: &LocalCluster, count: u64, local: bool) -> Result<Load, Failure> {
-        let nodes: Vec<_> = cluster.nodes.iter().flatten().map(|node| &node.client).collect();
+    async fn ours(&self, nodes: &[Client], count: u64, local: bool) -> Result<Load, Failure> {
         let of = |n: usize| nodes[n % nodes.len()].clone();
         let client = |n, turns| read(of(n), turns, self.facts, n as u64, local);
         at_once(self.clients, count, client).await

@@ -5,20 +5,19 @@
 
 use super::failed;
 use crate::clients::{Turns, at_once};
-use crate::latency::Latencies;
+use crate::latency::Load;
 use bytes::{BufMut, Bytes, BytesMut};
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, TE};
 use hyper::{Method, Request, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use std::time::Instant;
 use synod_cli::Failure;
 use tokio::net::TcpStream;
 
 /// Number of keys that are written in turn.
-const KEYS: u64 = 1_000;
-const VALUE_BYTES: usize = 256;
+pub(crate) const KEYS: u64 = 1_000;
+pub(crate) const VALUE_BYTES: usize = 256;
 
 /// A connection to the service `KV`.
 #[derive(Clone)]
@@ -76,19 +75,8 @@ impl Kv {
         }
     }
 
-    /// Measures `count` writes, one at a time.
-    pub(crate) async fn run(&mut self, count: u64) -> Result<Latencies, Failure> {
-        let mut latencies = Latencies::default();
-        for n in 0..count {
-            let start = Instant::now();
-            self.put(n % KEYS).await?;
-            latencies.add(start.elapsed());
-        }
-        Ok(latencies)
-    }
-
-    /// Makes `count` writes, `in_flight` at a time. Returns the rate per second.
-    pub(crate) async fn run_many(&self, in_flight: usize, count: u64) -> Result<f64, Failure> {
+    /// Makes `count` writes, `in_flight` at a time.
+    pub(crate) async fn run(&self, in_flight: usize, count: u64) -> Result<Load, Failure> {
         let client = |_, mut turns: Turns| {
             let mut puts = self.clone();
             async move {
@@ -98,7 +86,7 @@ impl Kv {
                 Ok(turns)
             }
         };
-        Ok(at_once(in_flight, count, client).await?.rate)
+        at_once(in_flight, count, client).await
     }
 }
 

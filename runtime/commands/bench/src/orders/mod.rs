@@ -45,7 +45,7 @@ pub(crate) struct Orders {
     /// Kill and restart the leader and then the agent's node during the run; skips DBOS
     #[arg(long, env = "SYNOD_KILL", value_parser = units::switch(), hide_env = true)]
     kill: bool,
-    /// Number of orders for DBOS; 0 skips DBOS [default: same as --orders]
+    /// Number of orders for DBOS; 0 skips DBOS, and only equal numbers give a ratio [default: same as --orders]
     #[arg(long, env = "SYNOD_RIVAL_ORDERS", value_name = "N", value_parser = units::count,
           hide_env = true, conflicts_with = "kill")]
     rival_orders: Option<u64>,
@@ -87,6 +87,10 @@ impl Orders {
         let provider = Provider::start(folder)?;
         if let Some(books) = dbos::serve(&self.python, folder, &provider, load, report).await? {
             let theirs = judge("DBOS", load, &books, &provider.close()?, report)?;
+            // The provider's slowest answers weigh more in a short run.
+            if load.orders != orders {
+                return Ok(());
+            }
             report.figure(
                 "Synod / DBOS, until the last has ended",
                 ours[0] / theirs[0],

@@ -9,6 +9,7 @@ pub(crate) mod rpc;
 pub(crate) mod rules;
 mod socket;
 mod transfers;
+mod turns;
 pub(crate) mod workflows;
 
 use crate::node::Folder;

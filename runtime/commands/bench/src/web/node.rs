@@ -1,16 +1,12 @@
 //! A node that serves the API over the network, and its clients.
 
-use crate::node::{BenchNode, Folder};
+use crate::node::{BenchNode, Folder, WEB};
 use crate::rivals::engines;
 use clap::Args;
-use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::Command;
 use synod_api::EngineKind;
 use synod_cli::{Client, EngineArg, Failure};
-
-/// The arguments by which a node serves the API on loopback.
-const WEB: [&str; 2] = ["--web", "127.0.0.1:0"];
 
 /// What a bench measures: which build of Synod, on which engines.
 #[derive(Debug, Args)]
@@ -64,14 +60,8 @@ impl WebNode {
 
     async fn serve(node: BenchNode, program: &str) -> Result<Self, Failure> {
         node.run(program).await?;
-        let web: Value = node.client.get("/v1/web").await?;
-        let made: Value = node.client.post("/v1/web/tokens", &json!({ "role": "admin" })).await?;
-        match (web["url"].as_str(), made["token"].as_str()) {
-            (Some(url), Some(token)) => {
-                Ok(Self { node, url: url.to_owned(), token: token.to_owned() })
-            }
-            _ => Err(Failure::error("the node does not serve the API over the network")),
-        }
+        let (url, token) = node.web_access().await?;
+        Ok(Self { node, url, token })
     }
 
     /// Returns a client that asks over the network.

@@ -4,9 +4,9 @@ mod variant;
 
 use super::node::{Subject, WebNode};
 use super::restate::Restate;
+use super::turns::{TURNS, Turned, in_turns};
 use crate::clients::{Turns, at_once};
 use crate::latency::Load;
-use crate::machine::family_time;
 use crate::node::{AGENT, Folder};
 use crate::report::Report;
 use clap::Args;
@@ -24,8 +24,6 @@ const SCRIPT: &str = include_str!("wallet.mjs");
 const MAX_CENTS: u64 = 5000;
 /// The part of a payment that the programs keep.
 const FEE: f64 = 0.029;
-/// How long each kind of call is made before it is measured, as a part of `--time`.
-const WARM_UP: f64 = 0.5;
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +45,7 @@ const CALLS: [(Call, &str, &str); 5] = [
 /// Measure typed calls over HTTP on each engine
 ///
 /// The best case adds to a wallet. The ordinary call also catches errors, rounds and stores a text. Two more calls
-/// add a library and a constraint, which need Scryer's machine, and the last one reads a wallet. Compares with Restate
+/// add a library and a constraint, and the last one reads a wallet. Compares with Restate
 /// if NODE_PATH has npm's @restatedev/restate-server and @restatedev/restate-sdk.
 #[derive(Debug, Args)]
 pub(crate) struct Rpc {
@@ -75,7 +73,10 @@ pub(crate) struct Rpc {
 /// A service that keeps wallets.
 #[derive(Clone)]
 struct Service {
+    name: &'static str,
     client: Client,
+    /// For each wallet, the sum of all writes that were sent.
+    balances: Arc<[AtomicU64]>,
     /// Returns the path of an export for a wallet.
     path: fn(&str, usize) -> String,
     /// Where a reply has the outputs, as a JSON pointer.
@@ -84,84 +85,85 @@ struct Service {
     pids: Vec<u32>,
 }
 
-impl Service {
-    fn of(web: &WebNode) -> Result<Self, Failure> {
-        Ok(Self {
-            client: web.client()?,
-            path: |export, _| format!("/v1/rpc/{AGENT}/{export}"),
-            outputs: "/answers/0",
-            pids: vec![web.node.pid()],
-        })
-    }
-}
-
 impl Rpc {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         if let Some(variant) = self.variant() {
             return self.compare_with(variant, folder, report).await;
         }
-        let mut rival = Vec::new();
-        if let Some(restate) = Restate::start(folder, SCRIPT, "/wallet/0/balance", report).await? {
-            let service = Service {
-                client: restate.client.clone(),
-                path: |handler, id| format!("/wallet/{id}/{handler}"),
-                outputs: "",
-                pids: restate.pids(),
-            };
-            rival = self.measure("Restate", &service, &[], report).await?;
-        }
+        let restate = Restate::start(folder, SCRIPT, "/wallet/0/balance", report).await?;
+        let (mut nodes, mut services) = (Vec::new(), Vec::new());
+        services.extend(restate.as_ref().map(|restate| Service {
+            name: "Restate",
+            client: restate.client.clone(),
+            balances: self.empty_wallets(),
+            path: |handler, id| format!("/wallet/{id}/{handler}"),
+            outputs: "",
+            pids: restate.pids(),
+        }));
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
             let web = WebNode::start_of(&self.subject, engine, folder, n, PROGRAM, &[]).await?;
-            self.measure(engine.name(), &Service::of(&web)?, &rival, report).await?;
+            services.push(self.service(&web)?);
+            nodes.push(web);
+        }
+        let mut best = Vec::new();
+        for (call, export, what) in CALLS {
+            let mut measured = self.measure(&services, call, export).await?;
+            let rates: Vec<_> = measured.iter().map(Turned::rate).collect();
+            for (n, (service, turned)) in services.iter().zip(&mut measured).enumerate() {
+                let what = format!("{what}, {}", service.name);
+                turned.report(&what, ["calls/s", "µs a call"], report)?;
+                if let Some(best) = best.get(n).filter(|_| call != Call::Balance) {
+                    report.figure(&format!("  {what} / best case"), rates[n] / best, "times")?;
+                }
+                if restate.is_some() && n > 0 {
+                    report.figure(&format!("  {what} / Restate"), rates[n] / rates[0], "times")?;
+                }
+            }
+            if call == Call::Add {
+                best = rates;
+            }
+        }
+        for web in nodes {
             web.node.stop().await?;
         }
         Ok(())
     }
 
-    /// Reports the rate of each kind of call, and returns the rates. `rival` has those of Restate, or none.
-    async fn measure(
-        &self,
-        name: &str,
-        service: &Service,
-        rival: &[f64],
-        report: &mut Report,
-    ) -> Result<Vec<f64>, Failure> {
-        let balances: Arc<[_]> = (0..self.wallets.max(1)).map(|_| AtomicU64::new(0)).collect();
-        let (time, mut rates) = (Duration::from_millis(self.time), Vec::<f64>::new());
-        for (n, (call, export, what)) in CALLS.into_iter().enumerate() {
-            self.load(service, call, export, &balances, time.mul_f64(WARM_UP)).await?;
-            let before = family_time(&service.pids);
-            let Load { mut latencies, rate } =
-                self.load(service, call, export, &balances, time).await?;
-            let busy = family_time(&service.pids).saturating_sub(before).as_secs_f64();
-            let what = format!("{what}, {name}");
-            report.figure(&what, rate, "calls/s")?;
-            report.figure(&format!("  p99, {what}"), latencies.quantile(0.99) / 1e3, "ms")?;
-            let busy = busy / latencies.count() as f64 * 1e6;
-            report.figure(&format!("  processor time, {what}"), busy, "µs a call")?;
-            if let Some(best) = rates.first().filter(|_| call != Call::Balance) {
-                report.figure(&format!("  {what} / best case"), rate / best, "times")?;
-            }
-            if let Some(theirs) = rival.get(n) {
-                report.figure(&format!("  {what} / Restate"), rate / theirs, "times")?;
-            }
-            rates.push(rate);
-        }
-        Ok(rates)
+    fn empty_wallets(&self) -> Arc<[AtomicU64]> {
+        (0..self.wallets.max(1)).map(|_| AtomicU64::new(0)).collect()
     }
 
-    /// Has all clients make one kind of call for some time. `balances` has the sums of all writes that were sent.
+    fn service(&self, web: &WebNode) -> Result<Service, Failure> {
+        Ok(Service {
+            name: web.node.engine.name(),
+            client: web.client()?,
+            balances: self.empty_wallets(),
+            path: |export, _| format!("/v1/rpc/{AGENT}/{export}"),
+            outputs: "/answers/0",
+            pids: vec![web.node.pid()],
+        })
+    }
+
+    async fn measure(
+        &self,
+        services: &[Service],
+        call: Call,
+        export: &'static str,
+    ) -> Result<Vec<Turned>, Failure> {
+        let turn = async |service: &Service| self.load(service, call, export).await;
+        in_turns(services, |service| &service.pids, turn).await
+    }
+
+    /// Has all clients make one kind of call for one turn.
     async fn load(
         &self,
         service: &Service,
         call: Call,
         export: &'static str,
-        balances: &Arc<[AtomicU64]>,
-        time: Duration,
     ) -> Result<Load, Failure> {
-        let until = Instant::now() + time;
+        let until = Instant::now() + Duration::from_millis(self.time) / TURNS;
         let client = |_, mut turns: Turns| {
-            let (service, balances) = (service.clone(), Arc::clone(balances));
+            let (service, balances) = (service.clone(), Arc::clone(&service.balances));
             async move {
                 let (mut connection, mut random) = (service.client.connect().await?, Rng::new());
                 while Instant::now() < until {

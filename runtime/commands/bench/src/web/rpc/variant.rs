@@ -1,17 +1,11 @@
 //! `synod bench rpc --recording` and `--typed`: the same calls on a node whose program has a feature, and on one whose program
 //! lacks it.
 
-use super::{CALLS, Call, PROGRAM, Rpc, Service, WARM_UP};
+use super::{CALLS, Call, PROGRAM, Rpc};
 use crate::node::Folder;
 use crate::report::Report;
 use crate::web::node::WebNode;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::Duration;
 use synod_cli::Failure;
-
-/// How often the two nodes take turns, so that a change of the machine's speed reaches both.
-const TURNS: u32 = 6;
 
 impl Rpc {
     /// Returns the name and the program of the variant that is asked for.
@@ -31,33 +25,23 @@ impl Rpc {
         folder: &Folder,
         report: &mut Report,
     ) -> Result<(), Failure> {
-        let time = Duration::from_millis(self.time);
         for (n, engine) in self.subject.engines().into_iter().enumerate() {
-            let mut nodes = Vec::new();
+            let (mut nodes, mut services) = (Vec::new(), Vec::new());
             for (number, program) in (2 * n..).zip([PROGRAM, &variant]) {
                 let web =
                     WebNode::start_of(&self.subject, engine, folder, number, program, &[]).await?;
-                let balances: Arc<[_]> =
-                    (0..self.wallets.max(1)).map(|_| AtomicU64::new(0)).collect();
-                nodes.push((Service::of(&web)?, balances, web));
+                services.push(self.service(&web)?);
+                nodes.push(web);
             }
             for (call, export, what) in CALLS.into_iter().filter(|it| it.0 != Call::Balance) {
-                for (service, balances, _) in &nodes {
-                    self.load(service, call, export, balances, time.mul_f64(WARM_UP)).await?;
-                }
-                let mut rates = [0.0; 2];
-                for _ in 0..TURNS {
-                    for ((service, balances, _), rate) in nodes.iter().zip(&mut rates) {
-                        let load = self.load(service, call, export, balances, time / TURNS).await?;
-                        *rate += load.rate / f64::from(TURNS);
-                    }
-                }
-                let ([plain, varied], what) = (rates, format!("{what}, {}", engine.name()));
+                let measured = self.measure(&services, call, export).await?;
+                let [plain, varied] = [0, 1].map(|n| measured[n].rate());
+                let what = format!("{what}, {}", engine.name());
                 report.figure(&what, plain, "calls/s")?;
                 report.figure(&format!("  {name}, {what}"), varied, "calls/s")?;
                 report.figure(&format!("  {name} / plain, {what}"), varied / plain, "times")?;
             }
-            for (.., web) in nodes {
+            for web in nodes {
                 web.node.stop().await?;
             }
         }

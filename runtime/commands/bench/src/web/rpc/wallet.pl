@@ -31,7 +31,7 @@ pay(Id, Cents, Note) :-
     retractall(receipt(Id, _)),
     assertz(receipt(Id, Note)).
 
-% The same with a library that the evaluator lacks, so that Scryer's machine runs the call.
+% The same with one of Scryer's libraries.
 convert(Id, Amount, Note) :-
     list_to_assoc([cent-1, euro-100], Units),
     get_assoc(cent, Units, Factor),

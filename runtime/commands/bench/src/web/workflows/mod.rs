@@ -4,9 +4,9 @@ mod counter;
 
 use super::node::{Subject, WebNode};
 use super::restate::Restate;
+use super::turns::{TURNS, Turned, in_turns};
 use crate::clients::{Turns, at_once};
 use crate::latency::Load;
-use crate::machine::family_time;
 use crate::node::{AGENT, BenchNode, Folder};
 use crate::report::Report;
 use clap::Args;
@@ -37,7 +37,11 @@ pub(crate) struct Workflows {
     /// Number of clients, each of which waits for one workflow at a time
     #[arg(long, env = "SYNOD_CLIENTS", value_name = "N", default_value_t = 256, hide_env = true)]
     clients: usize,
-    /// How long each rate is measured, after half as long a warm-up, and how long the idle node
+    /// Least number of workflows for each client by which a rate is measured
+    #[arg(long, env = "SYNOD_EACH", value_name = "N", default_value = "100",
+          value_parser = units::count, hide_env = true)]
+    each: u64,
+    /// Least time for which each rate is measured, after half as long a warm-up, and how long the idle node is
     #[arg(long, env = "SYNOD_TIME", value_name = "TIME", default_value = "6s",
           value_parser = units::milliseconds, hide_env = true)]
     time: u64,
@@ -56,6 +60,7 @@ pub(crate) struct Workflows {
 /// A service that takes orders.
 #[derive(Clone)]
 struct Service {
+    name: &'static str,
     client: Client,
     path: fn(u64) -> String,
     /// Where a reply has the result, as a JSON pointer.
@@ -67,24 +72,34 @@ impl Workflows {
     pub(crate) async fn run(self, folder: &Folder, report: &mut Report) -> Result<(), Failure> {
         let url = counter::start()
             .map_err(|why| Failure::error(format!("cannot listen on loopback: {why}")))?;
-        let mut rival = Vec::new();
-        if let Some(restate) = Restate::start(folder, SCRIPT, "/order/0/ping", report).await? {
-            let (client, pids) = (restate.client.clone(), restate.pids());
-            let service =
-                Service { client, path: |id| format!("/order/{id}/run"), total: "/total", pids };
-            rival = self.rates("Restate", &service, &url, &[], report).await?;
-        }
-        for (n, engine) in self.subject.engines().into_iter().enumerate() {
+        let restate = Restate::start(folder, SCRIPT, "/order/0/ping", report).await?;
+        let (mut nodes, mut services) = (Vec::new(), Vec::new());
+        services.extend(restate.as_ref().map(|restate| Service {
+            name: "Restate",
+            client: restate.client.clone(),
+            path: |id| format!("/order/{id}/run"),
+            total: "/total",
+            pids: restate.pids(),
+        }));
+        let engines = self.subject.engines();
+        for (n, engine) in engines.iter().copied().enumerate() {
             let web = WebNode::start_of(&self.subject, engine, folder, 2 * n, PROGRAM, &[]).await?;
-            let service = Service {
+            services.push(Service {
+                name: engine.name(),
                 client: web.client()?,
                 path: |_| format!("/v1/rpc/{AGENT}/order_now"),
                 total: "/result/answers/0/total",
                 pids: vec![web.node.pid()],
-            };
+            });
             self.long_loop(engine.name(), &web.node, report).await?;
-            self.rates(engine.name(), &service, &url, &rival, report).await?;
+            nodes.push(web);
+        }
+        self.rates(&services, restate.is_some(), &url, report).await?;
+        drop(restate);
+        for web in nodes {
             web.node.stop().await?;
+        }
+        for (n, engine) in engines.into_iter().enumerate() {
             // Memory that the orders have left free would hide what the waiting workflows take.
             let web =
                 WebNode::start_of(&self.subject, engine, folder, 2 * n + 1, PROGRAM, &[]).await?;
@@ -94,41 +109,38 @@ impl Workflows {
         Ok(())
     }
 
-    /// Reports the rate with each kind of step, and returns the rates. `rival` has those of Restate, or none.
+    /// Reports the rate of each service with each kind of step. If there is a rival, it is the first service.
     async fn rates(
         &self,
-        name: &str,
-        service: &Service,
+        services: &[Service],
+        has_rival: bool,
         url: &str,
-        rival: &[f64],
         report: &mut Report,
-    ) -> Result<Vec<f64>, Failure> {
-        let (time, mut rates) = (Duration::from_millis(self.time), Vec::new());
+    ) -> Result<(), Failure> {
         for (what, url) in [("three requests", url), ("three computations", "")] {
-            self.load(service, url, time / 2).await?;
-            let (what, before) = (format!("{what}, {name}"), family_time(&service.pids));
-            let Load { mut latencies, rate } = self.load(service, url, time).await?;
-            let busy = family_time(&service.pids).saturating_sub(before).as_secs_f64();
-            report.figure(&what, rate, "workflows/s")?;
-            report.figure(&format!("  p99, {what}"), latencies.quantile(0.99) / 1e3, "ms")?;
-            let busy = busy / latencies.count() as f64 * 1e6;
-            report.figure(&format!("  processor time, {what}"), busy, "µs each")?;
-            if let Some(theirs) = rival.get(rates.len()) {
-                report.figure(&format!("  {what} / Restate"), rate / theirs, "times")?;
+            let turn = async |service: &Service| self.load(service, url).await;
+            let mut measured = in_turns(services, |service| &service.pids, turn).await?;
+            let rates: Vec<_> = measured.iter().map(Turned::rate).collect();
+            for (n, (service, turned)) in services.iter().zip(&mut measured).enumerate() {
+                let what = format!("{what}, {}", service.name);
+                turned.report(&what, ["workflows/s", "µs each"], report)?;
+                if has_rival && n > 0 {
+                    report.figure(&format!("  {what} / Restate"), rates[n] / rates[0], "times")?;
+                }
             }
-            rates.push(rate);
         }
-        Ok(rates)
+        Ok(())
     }
 
-    async fn load(&self, service: &Service, url: &str, time: Duration) -> Result<Load, Failure> {
-        let until = Instant::now() + time;
+    /// Has all clients run workflows for one turn.
+    async fn load(&self, service: &Service, url: &str) -> Result<Load, Failure> {
+        let until = Instant::now() + Duration::from_millis(self.time) / TURNS;
         let client = |_, mut turns: Turns| {
             let (service, url) = (service.clone(), url.to_owned());
             async move {
                 let mut connection = service.client.connect().await?;
                 connection.set_wait(PATIENCE);
-                while Instant::now() < until {
+                while turns.take().is_some() || Instant::now() < until {
                     let id = NEXT_ORDER.fetch_add(1, Relaxed);
                     let (path, body) = ((service.path)(id), json!({ "id": id, "url": url }));
                     let sent = connection.call(Method::POST, &path, body.to_string().into());
@@ -140,7 +152,8 @@ impl Workflows {
                 Ok(turns)
             }
         };
-        at_once(self.clients.max(1), u64::MAX, client).await
+        let clients = self.clients.max(1);
+        at_once(clients, (self.each * clients as u64).div_ceil(TURNS.into()), client).await
     }
 
     async fn long_loop(
