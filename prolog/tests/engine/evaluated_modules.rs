@@ -8,6 +8,9 @@ crate::tests! {
     each_module_has_its_own_names
     a_name_that_depends_on_the_order_of_loading_is_left_to_the_machine
     a_predicate_that_a_handler_loads_anew_has_its_new_clauses
+    a_replicated_predicate_hides_an_imported_one
+    a_file_of_which_nothing_is_imported_is_not_loaded
+    names_that_only_the_evaluator_finds_keep_their_meaning
 }
 
 /// Solves each goal with the evaluator and without it. Returns the answers, and why the machine was needed.
@@ -125,4 +128,29 @@ fn a_predicate_that_a_handler_loads_anew_has_its_new_clauses() {
     assert_eq!(node.fallbacks, [""; 0]);
     node.events(&["load", "note"]);
     assert_eq!(node.facts("f", 1), ["f(1)", "f(2)"]);
+}
+
+const LENDER: [(&str, &str); 1] = [("lender.pl", ":- module(lender, [p/1]). p(lent).")];
+
+fn a_replicated_predicate_hides_an_imported_one() {
+    let text = ":- use_module(lender).\n:- replicated(p/1).\nall(L) :- findall(X, p(X), L).";
+    assert_eq!(solved(text, &LENDER, &["all(L)"]), (vec!["L = []".to_owned()], Vec::new()));
+}
+
+fn a_file_of_which_nothing_is_imported_is_not_loaded() {
+    let text = ":- use_module(lender, []).\nq(X) :- catch(lender:p(X), error(_, _), X = none).";
+    assert_eq!(solved(text, &LENDER, &["q(X)"]).0, ["X = none"]);
+}
+
+/// Programs for 0.4.0 may rely on them.
+fn names_that_only_the_evaluator_finds_keep_their_meaning() {
+    let text = "
+        :- use_module(library(synod)).
+        :- use_module(keeper).
+        phrase(hello, bonjour).
+        both(X, L) :- phrase(hello, X), findall(Y, kept(Y), L).";
+    let keeper = ":- module(keeper, []).\n:- use_module(library(synod)).\n:- replicated(kept/1).";
+    let files = vec![("keeper.pl", keeper.into())];
+    let mut node = Node::start(text, Options { files, ..Options::side() });
+    assert_eq!(node.query("both(X, L)").0, ["X = bonjour, L = []"], "{:?}", node.fallbacks);
 }

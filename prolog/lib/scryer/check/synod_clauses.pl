@@ -103,6 +103,8 @@ declared_pi(PIs, PI) :-
 obstacle('the size of the program') :- lost(_).
 % It puts clauses of its own before those of the program under test.
 obstacle('library(synod_test)') :- uses_files, synod_imports:imported(_, library(synod_test), _).
+% The machine does not load such a file.
+obstacle('an empty import list') :- synod_own:used(_, What, PIs, _), PIs == [], What \= library(_).
 obstacle('term or goal expansion') :- synod_calls:expanded(_, _).
 obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi).
 obstacle('no import of all of library(synod)') :- \+ synod_imports:imported(_, library(synod), all).
@@ -156,13 +158,14 @@ is_opaque(Name, Arity) :-
 is_opaque(Name, Arity) :-
     ( synod_program:own(Name, Arity, _) ; synod_calls:known(Name, Arity) ),
     \+ synod_program:seen(_, Name/Arity),
-    \+ synod_program:stub(Name, Arity, _, _, _).
+    \+ synod_program:stub(Name, Arity, _, _, _),
+    \+ synod_program:replicated_pi(Name, Arity).
 % The host knows which of these it can call.
 is_opaque(Name, Arity) :-
     synod_program:is_tabled(Name, Arity, _).
 % Goal expansion passes the program's own predicate by.
 is_opaque(Name, Arity) :-
-    member(Name/Arity, [assert/1, format/2, format/3, phrase/2, phrase/3]),
+    member(Name/Arity, [assert/1, format/2, format/3]),
     synod_program:seen(_, Name/Arity).
 
 changes_meaning(Directive) :-

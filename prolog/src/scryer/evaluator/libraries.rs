@@ -96,7 +96,14 @@ pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> 
     let declared: BTreeSet<_> = modules.iter().flat_map(|it| &it.facts).map(as_str).collect();
     let linked = modules.iter().zip(&of_modules).enumerate().map(|(n, (module, imports))| {
         let own_facts: BTreeSet<_> = module.facts.iter().map(as_str).collect();
-        let sees = |fact: &&(&str, u32)| own_facts.contains(*fact) || !declared.contains(*fact);
+        // Released programs may read, in their own file, the facts of a module that does not export them.
+        let is_free = |fact: (&str, u32)| {
+            let others = opaque.iter().chain(&module.opaque).chain(module.borrowed.keys());
+            n == 0 && others.chain(imports.iter().map(|it| &it.0)).all(|it| as_str(it) != fact)
+        };
+        let sees = |fact: &&(&str, u32)| {
+            own_facts.contains(*fact) || !declared.contains(*fact) || is_free(**fact)
+        };
         let opaque = opaque.iter().filter(|it| n > 0 || !tabled.contains(*it));
         Module {
             name: &module.name,

@@ -95,6 +95,7 @@ fn borrow(modules: &mut [Module], n: usize) {
     for (name, lenders) in lenders {
         let only = lenders.first().filter(|_| lenders.len() == 1 && !modules[n].has_other(&name));
         match only.copied() {
+            _ if modules[n].facts.contains(&name) => {}
             Some(lender) if modules[lender].defined.contains(&name) => {
                 opaque.remove(&name);
                 modules[n].borrowed.insert(name, lender);
