@@ -3,6 +3,7 @@
 mod grammar;
 mod libraries;
 mod modules;
+mod provided;
 mod pure;
 
 use crate::engine::evaluator::{Beyond, Evaluator, Handled, World};

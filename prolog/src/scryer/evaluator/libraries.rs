@@ -2,16 +2,13 @@
 //! except for the predicates in `lib/scryer/evaluator`.
 
 use super::modules::{self, Name};
+use super::provided::{COMMON, clauses_of, is_provided, predicate};
 use super::pure::{PureLibraries, PureLibrary};
-use crate::library::{EVALUATED, EVALUATED_SWI, EVALUATED_WORKFLOW, Evaluated};
+use crate::library::{EVALUATED, EVALUATED_SWI, EVALUATED_WORKFLOW};
 use crate::scryer::libraries::{automatic, exports_of};
-use crate::terms::arguments::arguments;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
 use synod_core::agenda::{WORKFLOW, WORKFLOW_FACTS};
-use synod_solver::{
-    Dialect, Import, Library, Module, Printing, Setting, Solver, list_predicates, read_clauses,
-};
+use synod_solver::{Dialect, Import, Library, Module, Printing, Setting, Solver};
 use synod_term::Term;
 
 /// The built-in predicates that `system.pl` defines.
@@ -32,24 +29,6 @@ const BUILT_IN: [(&str, u32); 15] = [
     ("write", 1),
     ("writeq", 1),
 ];
-
-/// The clauses of the libraries that every program has. The first is `system`.
-static COMMON: LazyLock<Vec<Vec<Term>>> =
-    LazyLock::new(|| EVALUATED.iter().map(clauses_of).collect());
-
-/// What the evaluator has in the place of predicates of Scryer's libraries.
-static PROVIDED: LazyLock<BTreeSet<(&'static str, u32)>> = LazyLock::new(|| {
-    let system = COMMON[0].iter().filter_map(predicate).map(|(name, arity)| (name, arity as u32));
-    system.chain(list_predicates()).collect()
-});
-
-pub(super) fn is_provided(name: &str, arity: u32) -> bool {
-    PROVIDED.contains(&(name, arity))
-}
-
-pub(super) fn is_provided_name(name: &str) -> bool {
-    PROVIDED.range((name, 0)..=(name, u32::MAX)).next().is_some()
-}
 
 /// What the machine has found out about a program.
 pub(in crate::scryer) struct Program<'a> {
@@ -180,24 +159,6 @@ fn as_str((name, arity): &Name) -> (&str, u32) {
     (name, *arity)
 }
 
-fn clauses_of(library: &Evaluated) -> Vec<Term> {
-    let (own, mut clauses) = (read_clauses(library.own).0, read_clauses(library.shared).0);
-    let replaced: BTreeSet<_> = own.iter().filter_map(predicate).collect();
-    // The others are hooks for the loader.
-    clauses.retain(|clause| {
-        predicate(clause).is_some_and(|it| it.0 != ":" && !replaced.contains(&it))
-    });
-    clauses.extend(own);
-    clauses
-}
-
-pub(super) fn predicate(clause: &Term) -> Option<(&str, usize)> {
-    match (clause.predicate()?, arguments(clause)) {
-        ((":-", _), [head, _]) => head.predicate(),
-        (fact, _) => Some(fact),
-    }
-}
-
 /// Whether a term may have a format whose output depends on the column, which only the machine follows.
 fn has_column_stop(term: &Term) -> bool {
     match term {
@@ -212,6 +173,7 @@ fn has_column_stop(term: &Term) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use synod_solver::read_clauses;
 
     /// A predicate that lacks only some of its clauses would give wrong answers.
     #[test]

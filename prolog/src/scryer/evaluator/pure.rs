@@ -2,7 +2,7 @@
 //! may call. So the evaluator runs the very clauses that the machine would.
 
 use super::grammar::translated;
-use super::libraries::{is_provided, is_provided_name, predicate};
+use super::provided::{is_provided, is_provided_name, predicate};
 use crate::library::EVALUATED_LAMBDA;
 use crate::scryer::libraries::exports_of;
 use crate::terms::arguments::{arguments, chars};
