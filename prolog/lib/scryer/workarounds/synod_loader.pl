@@ -30,7 +30,7 @@ note_later_clause(Term) :-
     ;   true
     ).
 
-% It may also replace one that the evaluator has, by a clause or by an export.
+% A file that is loaded later may replace a predicate that the evaluator has, by a clause or by an export.
 note_later_file(Term) :-
     (   prolog_load_context(source, File),
         ( synod_program:program_module(_) -> true ; synod_program:loading(_, _), \+ synod_program:checked(File) ),
