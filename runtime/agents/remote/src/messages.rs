@@ -85,7 +85,7 @@ impl Message {
                 r.error(ErrorKind::TooMany { bound: MAX_TERM_BYTES, of: "bytes of a term" })
             );
         }
-        if Term::decode(term).is_err() {
+        if Term::check(term).is_err() {
             return Err(r.invalid("a term that cannot be read"));
         }
         let marked =

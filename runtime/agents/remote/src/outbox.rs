@@ -171,7 +171,7 @@ pub fn decode_message(bytes: &[u8]) -> Result<(String, String, &[u8]), Error> {
     if term.len() > MAX_SENT_BYTES {
         return Err(r.error(ErrorKind::TooMany { bound: MAX_SENT_BYTES, of: "bytes of a term" }));
     }
-    if Term::decode(term).is_err() {
+    if Term::check(term).is_err() {
         return Err(r.invalid("a term that cannot be read"));
     }
     r.end()?;

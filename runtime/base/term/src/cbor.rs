@@ -93,6 +93,7 @@ impl Writer {
     }
 
     /// The integer -1 - `n`.
+    #[inline]
     pub fn negative(&mut self, n: u64) -> &mut Self {
         self.argument(1, n)
     }
@@ -130,6 +131,7 @@ impl Writer {
     }
 
     /// A tag; the caller has to append the tagged item.
+    #[inline]
     pub fn tag(&mut self, tag: u64) -> &mut Self {
         self.argument(6, tag)
     }
@@ -158,6 +160,7 @@ impl Writer {
     }
 
     /// The number of bytes written so far.
+    #[inline]
     pub fn len(&self) -> usize {
         self.out.len()
     }
@@ -268,21 +271,25 @@ pub struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// Creates a reader at the start of `input`.
+    #[inline]
     pub fn new(input: &'a [u8]) -> Self {
         Self { input, at: 0 }
     }
 
     /// The offset of the next item, in bytes from the start of the input.
+    #[inline]
     pub fn position(&self) -> usize {
         self.at
     }
 
     /// Whether all of the input has been read.
+    #[inline]
     pub fn is_at_end(&self) -> bool {
         self.at == self.input.len()
     }
 
     /// The unread part of the input.
+    #[inline]
     pub fn rest(&self) -> &'a [u8] {
         &self.input[self.at..]
     }
@@ -294,6 +301,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns an error at the position of the next item.
+    #[inline]
     pub fn error(&self, kind: ErrorKind) -> Error {
         Error { at: self.at, kind }
     }
@@ -315,12 +323,18 @@ impl<'a> Reader<'a> {
             self.at += len;
             return Ok(head);
         }
-        if self.null() { Ok(Head::Simple(ciborium_ll::simple::NULL)) } else { self.other_head() }
+        if self.null() {
+            return Ok(Head::Simple(ciborium_ll::simple::NULL));
+        }
+        let (head, len) = self.clone().other_head()?;
+        self.at += len;
+        Ok(head)
     }
 
-    /// Reads a float or a simple value, or finds out why the head is invalid.
+    /// Returns a float or a simple value with its length, or why the head is invalid. It takes a copy of the reader, so
+    /// that the caller's can stay in registers.
     #[cold]
-    fn other_head(&mut self) -> Result<Head, Error> {
+    fn other_head(self) -> Result<(Head, usize), Error> {
         let rest = self.rest();
         let mut decoder = Decoder::from(rest);
         let header = decoder.pull().map_err(|e| match e {
@@ -347,8 +361,7 @@ impl<'a> Reader<'a> {
         if matches!(header, Header::Simple(24..32)) {
             return Err(self.error(ErrorKind::Malformed));
         }
-        self.at += read;
-        Ok(head)
+        Ok((head, read))
     }
 
     /// Reads `len` raw bytes, the content of a string whose head has just been read.
@@ -374,10 +387,7 @@ impl<'a> Reader<'a> {
     /// An unsigned integer.
     #[inline]
     pub fn uint(&mut self) -> Result<u64, Error> {
-        match self.next()? {
-            (_, Head::Uint(n)) => Ok(n),
-            (at, head) => Err(unexpected(at, "an unsigned integer", head)),
-        }
+        self.argument(0, "an unsigned integer")
     }
 
     /// An unsigned integer of at most 32 bits.
@@ -403,10 +413,8 @@ impl<'a> Reader<'a> {
     /// A byte string.
     #[inline]
     pub fn bytes(&mut self) -> Result<&'a [u8], Error> {
-        match self.next()? {
-            (_, Head::Bytes(n)) => self.take(n),
-            (at, head) => Err(unexpected(at, "a byte string", head)),
-        }
+        let len = self.argument(2, "a byte string")?;
+        self.take(usize::try_from(len).unwrap_or(usize::MAX))
     }
 
     /// A byte string of exactly `N` bytes.
@@ -419,22 +427,18 @@ impl<'a> Reader<'a> {
     /// A text string.
     #[inline]
     pub fn text(&mut self) -> Result<&'a str, Error> {
-        match self.next()? {
-            (_, Head::Text(n)) => self.take_text(n),
-            (at, head) => Err(unexpected(at, "a text string", head)),
-        }
+        let len = self.argument(3, "a text string")?;
+        self.take_text(usize::try_from(len).unwrap_or(usize::MAX))
     }
 
     /// The head of an array; its items follow. The length never exceeds the remaining input, so it may be used to
     /// reserve memory.
     #[inline]
     pub fn array(&mut self) -> Result<usize, Error> {
-        match self.next()? {
-            (at, Head::Array(n)) if n > self.input.len() - self.at => {
-                Err(Error { at, kind: ErrorKind::Truncated })
-            }
-            (_, Head::Array(n)) => Ok(n),
-            (at, head) => Err(unexpected(at, "an array", head)),
+        let at = self.at;
+        match usize::try_from(self.argument(4, "an array")?) {
+            Ok(len) if len <= self.input.len() - self.at => Ok(len),
+            _ => Err(Error { at, kind: ErrorKind::Truncated }),
         }
     }
 
@@ -480,20 +484,13 @@ impl<'a> Reader<'a> {
     /// Returns the bytes of the next item, which must be well-formed and have deterministic heads. Nesting of any depth
     /// needs constant stack.
     pub fn item(&mut self) -> Result<&'a [u8], Error> {
-        let start = self.at;
-        let mut pending: usize = 1;
+        let (mut r, mut pending) = (self.clone(), 1_usize);
         while pending > 0 {
             pending -= 1;
-            let at = self.at;
-            let more = match self.head()? {
-                Head::Bytes(n) => {
-                    self.take(n)?;
-                    0
-                }
-                Head::Text(n) => {
-                    self.take_text(n)?;
-                    0
-                }
+            let at = r.at;
+            let more = match r.head()? {
+                Head::Bytes(n) => r.take(n).map(|_| 0)?,
+                Head::Text(n) => r.take_text(n).map(|_| 0)?,
                 Head::Array(n) => n,
                 Head::Map(n) => n.saturating_mul(2),
                 Head::Tag(_) => 1,
@@ -501,11 +498,29 @@ impl<'a> Reader<'a> {
             };
             pending = pending.saturating_add(more);
             // Every item takes at least one byte.
-            if pending > self.input.len() - self.at {
+            if pending > r.input.len() - r.at {
                 return Err(Error { at, kind: ErrorKind::Truncated });
             }
         }
-        Ok(&self.input[start..self.at])
+        Ok(&r.input[std::mem::replace(&mut self.at, r.at)..r.at])
+    }
+
+    /// Reads a head of a major type below 7, and returns its argument.
+    #[inline(always)]
+    fn argument(&mut self, major: u8, expected: &'static str) -> Result<u64, Error> {
+        if let [first, rest @ ..] = self.rest()
+            && first >> 5 == major
+            && let Some((n, len)) = shortest(first & 31, rest)
+        {
+            self.at += len;
+            return Ok(n);
+        }
+        Err(self.clone().instead_of(expected))
+    }
+
+    #[cold]
+    fn instead_of(mut self, expected: &'static str) -> Error {
+        self.next().map_or_else(|e| e, |(at, head)| unexpected(at, expected, head))
     }
 
     #[inline(always)]

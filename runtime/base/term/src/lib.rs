@@ -120,12 +120,8 @@ impl Term {
     pub const EMPTY: Self = Self::List(Vec::new());
 
     /// An integer of any size.
-    pub fn integer(n: impl Into<BigInt>) -> Self {
-        let n = n.into();
-        match i64::try_from(&n) {
-            Ok(small) => Self::Integer(small),
-            Err(_) => Self::Big(n),
-        }
+    pub fn integer(n: impl Into<BigInt> + TryInto<i64> + Clone) -> Self {
+        n.clone().try_into().map_or_else(|_| Self::Big(n.into()), Self::Integer)
     }
 
     /// A float; NaN and infinities are rejected.
@@ -268,6 +264,7 @@ impl Rational {
     }
 
     /// The rational that a compound is equal to in normal form, if any.
+    #[inline]
     fn of_compound(name: &str, args: &[Term]) -> Option<Self> {
         let (n, d) = match args {
             [n, d] if name == "rdiv" => (n.to_integer()?, d.to_integer()?),

@@ -54,20 +54,14 @@ impl Term {
 
     /// Whether it has no variables but the tags of dicts, which people leave open in plain data.
     pub fn is_data(&self) -> bool {
-        let (mut pending, mut next) = (Vec::new(), Some(self));
-        while let Some(term) = next {
-            match term {
-                Self::Var(_) => return false,
-                Self::Compound(name, args)
-                    if &**name == DICT && matches!(args[..], [Self::Var(_), _]) =>
-                {
-                    pending.push(&args[1])
-                }
-                _ => pending.extend(term.parts()),
+        self.lacks_variables(|term| match term {
+            Self::Compound(name, args)
+                if &**name == DICT && matches!(args[..], [Self::Var(_), _]) =>
+            {
+                args[1..].iter().chain(None)
             }
-            next = pending.pop();
-        }
-        true
+            _ => term.all_parts(),
+        })
     }
 }
 

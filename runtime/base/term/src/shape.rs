@@ -107,6 +107,7 @@ enum Shape<'a> {
     Other,
 }
 
+#[inline(always)]
 fn shape(term: &[u8]) -> Option<Shape<'_>> {
     let mut r = Reader::new(term);
     Some(match r.head().ok()? {

@@ -5,7 +5,7 @@ use super::Term;
 use std::{iter, mem, slice};
 
 /// See [`Term::parts`].
-type Parts<'a> = iter::Chain<slice::Iter<'a, Term>, std::option::IntoIter<&'a Term>>;
+pub(crate) type Parts<'a> = iter::Chain<slice::Iter<'a, Term>, std::option::IntoIter<&'a Term>>;
 
 impl Term {
     /// The arguments of a compound, or the items of a list, followed by the tail of a partial list.
@@ -25,19 +25,27 @@ impl Term {
 
     /// Whether the term has no variables.
     pub fn is_ground(&self) -> bool {
-        let mut pending = vec![];
-        let mut next = Some(self);
-        while let Some(term) = next {
-            if matches!(term, Self::Var(_)) {
-                return false;
-            }
-            pending.extend(term.all_parts());
-            next = pending.pop();
-        }
-        true
+        self.lacks_variables(Self::all_parts)
     }
 
-    fn all_parts(&self) -> Parts<'_> {
+    /// Whether there is no variable among the parts that `parts_of` leads to.
+    pub(crate) fn lacks_variables(&self, parts_of: impl Fn(&Self) -> Parts<'_>) -> bool {
+        let (mut pending, mut next) = (Vec::new(), Some(self));
+        while let Some(term) = next {
+            for part in parts_of(term) {
+                match part {
+                    Self::Var(_) => return false,
+                    Self::List(_) | Self::Partial(..) | Self::Compound(..) => pending.push(part),
+                    _ => {}
+                }
+            }
+            next = pending.pop();
+        }
+        !matches!(self, Self::Var(_))
+    }
+
+    #[inline]
+    pub(crate) fn all_parts(&self) -> Parts<'_> {
         let (parts, tail): (&[Self], Option<&Self>) = match self {
             Self::List(parts) | Self::Compound(_, parts) => (parts, None),
             Self::Partial(items, tail) => (items, Some(tail)),

@@ -18,7 +18,8 @@ use synod_core::command::Command;
 use synod_core::kb::{Indicator, Kb};
 use synod_core::runs::RunNote;
 use synod_core::subject::{
-    AnswerKey, Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects, number_in,
+    AnswerKey, DECLARED, Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects,
+    number_in,
 };
 use synod_store::files;
 use synod_store::folder::replace_file;
@@ -134,7 +135,8 @@ impl SpaceSubjects {
 
     /// Opens a change for its readers, and follows what it says of subjects.
     pub(super) fn publish(&self, change: Change) -> Published {
-        let is_about = |predicate: &Indicator| predicate.name.starts_with('$');
+        let is_about =
+            |predicate: &Indicator| matches!(&*predicate.name, DECLARED | KEYS | FORGOTTEN);
         let is_used = self.is_used();
         if !is_used && !change.predicates().any(is_about) {
             return change.into();

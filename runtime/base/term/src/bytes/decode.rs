@@ -6,13 +6,15 @@ use super::tag;
 use crate::cbor::{Error, ErrorKind, Head, Reader};
 use num_bigint::{BigInt, BigUint};
 
+/// The most parts for which there is room before they are read. The length in a head may be a lie.
+const MAX_RESERVED: usize = 16;
+
 /// A term whose parts are being read.
 struct Frame<'a> {
     kind: Kind<'a>,
     /// The number of parts that are missing.
     left: usize,
-    /// Where its parts begin on the stack of values.
-    start: usize,
+    parts: Vec<Term>,
     /// Offset of its head, for errors.
     at: usize,
 }
@@ -32,25 +34,30 @@ enum Item<'a> {
     Parts(Kind<'a>, usize),
 }
 
-pub(super) fn decode(r: &mut Reader<'_>, is_spelled: bool) -> Result<Term, Error> {
+/// Reads a term. Unless it `BUILDS` one, it allocates next to nothing, and its result only tells whether that is a list.
+pub(super) fn decode<const BUILDS: bool>(
+    r: &mut Reader<'_>,
+    is_spelled: bool,
+) -> Result<Term, Error> {
     let begin = r.position();
-    let mut frames: Vec<Frame<'_>> = Vec::new();
-    let mut values: Vec<Term> = Vec::new();
+    // The innermost frame is apart, so that a fact with atomic arguments needs no stack.
+    let (mut outer, mut inner) = (Vec::new(), None::<Frame<'_>>);
     let (mut variables, mut must_normalize) = (0, false);
     loop {
         let at = r.position();
         if at - begin > MAX_TERM_BYTES {
             return Err(too_long(begin));
         }
-        let mut value = match read_item(r, &mut variables)? {
+        let mut value = match read_item::<BUILDS>(r, &mut variables)? {
             Item::Whole(value) => value,
             Item::Parts(kind, left) => {
-                let start = values.len();
+                outer.extend(inner.take());
                 if matches!(kind, Kind::Items) {
-                    frames.push(Frame { kind: Kind::Partial, left: 2, start, at });
+                    outer.push(Frame { kind: Kind::Partial, left: 2, parts: Vec::new(), at });
                 }
-                frames.push(Frame { kind, left, start, at });
-                if frames.len() > MAX_DEPTH {
+                let parts = Vec::with_capacity(if BUILDS { left.min(MAX_RESERVED) } else { 0 });
+                inner = Some(Frame { kind, left, parts, at });
+                if outer.len() >= MAX_DEPTH {
                     let kind = ErrorKind::TooMany { bound: MAX_DEPTH, of: "levels of nesting" };
                     return Err(Error { at, kind });
                 }
@@ -60,31 +67,42 @@ pub(super) fn decode(r: &mut Reader<'_>, is_spelled: bool) -> Result<Term, Error
         // A value may complete its frame, which may complete the next one.
         loop {
             must_normalize |= !is_spelled && value.is_spelled_top();
-            let Some(frame) = frames.last_mut() else {
+            let Some(frame) = &mut inner else {
                 if must_normalize {
                     value.normalize();
                 }
                 let whole = r.position() - begin <= MAX_TERM_BYTES;
                 return if whole { Ok(value) } else { Err(too_long(begin)) };
             };
-            values.push(value);
+            if BUILDS || matches!(frame.kind, Kind::Partial) {
+                frame.parts.push(value);
+            }
             frame.left -= 1;
             if frame.left > 0 {
                 break;
             }
-            value = complete(frame, &mut values)?;
-            frames.pop();
+            value = complete::<BUILDS>(frame)?;
+            inner = outer.pop();
         }
     }
 }
 
-fn read_item<'a>(r: &mut Reader<'a>, variables: &mut u32) -> Result<Item<'a>, Error> {
+/// Returns the name or the text of a term, if that is built.
+fn text<const BUILDS: bool>(text: &str) -> Box<str> {
+    if BUILDS { text.into() } else { Box::default() }
+}
+
+#[inline]
+fn read_item<'a, const BUILDS: bool>(
+    r: &mut Reader<'a>,
+    variables: &mut u32,
+) -> Result<Item<'a>, Error> {
     let at = r.position();
     let head = r.head()?;
     let value = match head {
         Head::Tag(tag::OBJECT) => return read_object(r, at, variables),
-        Head::Tag(tag::IDENTIFIER) => Term::Atom(r.text()?.into()),
-        Head::Text(len) => Term::String(r.take_text(len)?.into()),
+        Head::Tag(tag::IDENTIFIER) => Term::Atom(text::<BUILDS>(r.text()?)),
+        Head::Text(len) => Term::String(text::<BUILDS>(r.take_text(len)?)),
         Head::Array(0) => Term::EMPTY,
         Head::Array(len) => return Ok(Item::Parts(Kind::List, len)),
         Head::Float(f) if !f.is_finite() => {
@@ -146,14 +164,14 @@ fn read_object<'a>(r: &mut Reader<'a>, at: usize, variables: &mut u32) -> Result
 }
 
 /// Builds the term whose parts have all been read.
-fn complete(frame: &Frame<'_>, values: &mut Vec<Term>) -> Result<Term, Error> {
-    let at = frame.at;
-    let mut parts = values.drain(frame.start..);
+fn complete<const BUILDS: bool>(frame: &mut Frame<'_>) -> Result<Term, Error> {
+    let (at, mut parts) = (frame.at, std::mem::take(&mut frame.parts));
+    parts.shrink_to_fit();
     match frame.kind {
-        Kind::Compound(name) => Ok(Term::Compound(name.into(), parts.collect())),
-        Kind::List | Kind::Items => Ok(Term::List(parts.collect())),
-        Kind::Partial => match (parts.next(), parts.next()) {
-            (Some(Term::List(items)), Some(tail)) if !is_list(&tail) => {
+        Kind::Compound(name) => Ok(Term::Compound(text::<BUILDS>(name), parts)),
+        Kind::List | Kind::Items => Ok(Term::List(parts)),
+        Kind::Partial => match <[Term; 2]>::try_from(parts) {
+            Ok([Term::List(items), tail]) if !is_list(&tail) => {
                 Ok(Term::Partial(items, Box::new(tail)))
             }
             _ => Err(invalid(at, "a partial list whose tail is a list")),

@@ -17,8 +17,8 @@
 //! rejected. A partial list cannot be
 //! confused with a compound `'.'/2`, because that is a list cell.
 //!
-//! Neither direction recurses. Nesting takes memory, which [`MAX_DEPTH`](super::MAX_DEPTH) limits. Lengths in heads
-//! never cause an allocation.
+//! Neither direction recurses. Nesting takes memory, which [`MAX_DEPTH`](super::MAX_DEPTH) limits. A length in a head
+//! reserves room for a few parts at most.
 
 mod decode;
 mod encode;
@@ -70,14 +70,21 @@ impl Term {
 
     /// Reads the next term from `reader`.
     pub fn decode_from(reader: &mut Reader<'_>) -> Result<Self, Error> {
-        decode::decode(reader, false)
+        decode::decode::<true>(reader, false)
     }
 
     /// Decodes a term as it was spelled.
     pub fn decode_spelled(bytes: &[u8]) -> Result<Self, Error> {
         let mut reader = Reader::new(bytes);
-        let term = decode::decode(&mut reader, true)?;
+        let term = decode::decode::<true>(&mut reader, true)?;
         reader.end()?;
         Ok(term)
+    }
+
+    /// Returns the error that decoding would, and builds no term.
+    pub fn check(bytes: &[u8]) -> Result<(), Error> {
+        let mut reader = Reader::new(bytes);
+        decode::decode::<false>(&mut reader, true)?;
+        reader.end()
     }
 }

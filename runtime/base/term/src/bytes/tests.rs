@@ -9,6 +9,7 @@ use proptest::prelude::*;
 
 /// Bytes that decode must be the canonical form of their term.
 fn check_bytes(bytes: &[u8]) -> Result<(), TestCaseError> {
+    prop_assert_eq!(Term::check(bytes), Term::decode_spelled(bytes).map(drop));
     if let Ok(term) = Term::decode_spelled(bytes) {
         let normal = term.clone().normalized().encode().unwrap();
         prop_assert_eq!(&*crate::spelling::normal(bytes), &*normal);

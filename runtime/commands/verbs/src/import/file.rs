@@ -92,6 +92,8 @@ pub(super) struct Summary {
     /// Of the facts alone, so that a file that was renamed or saved in another way is the same.
     pub(super) hasher: blake3::Hasher,
     pub(super) predicates: BTreeSet<Indicator>,
+    /// That of the last fact, which most often is that of the next one.
+    last: Option<Indicator>,
     /// The names of the arguments, if the file is a table.
     pub(super) names: Vec<String>,
     /// The first line that needs SWI-Prolog.
@@ -99,16 +101,21 @@ pub(super) struct Summary {
 }
 
 impl Summary {
-    fn add(&mut self, line: usize, fact: &Term) -> Result<Vec<u8>, String> {
-        let fact = fact.encode().map_err(|e| e.to_string())?;
-        self.predicates.insert(check_importable(&fact)?);
+    /// Takes note of a fact, and encodes it in place of the one before.
+    fn add(&mut self, line: usize, term: &Term, fact: &mut Vec<u8>) -> Result<(), String> {
+        fact.clear();
+        term.encode_into(fact).map_err(|e| e.to_string())?;
+        let last = self.last.as_ref().map(|it| (&*it.name, it.arity as usize));
+        if last.is_none() || last != term.predicate() {
+            self.predicates.insert(self.last.insert(check_importable(fact)?).clone());
+        }
         if self.predicates.len() > MAX_PREDICATES {
             return Err(format!("a space can have at most {MAX_PREDICATES} predicates"));
         }
-        self.swi_line = self.swi_line.or_else(|| swi_terms::are_in(&fact).then_some(line));
-        self.hasher.update(&fact);
+        self.swi_line = self.swi_line.or_else(|| swi_terms::are_in(fact).then_some(line));
+        self.hasher.update(fact);
         self.count += 1;
-        Ok(fact)
+        Ok(())
     }
 }
 
@@ -220,13 +227,13 @@ impl FileArgs {
         let (input, progress) = self.input(file, how)?;
         let (mut spool, mut summary) = (Spool::new()?, Summary::default());
         let mut texts = text.map(|text| Spool::new().map(|spool| (text, spool))).transpose()?;
-        let (mut wrong, mut written) = (Vec::new(), Ok(()));
+        let (mut wrong, mut written, mut bytes) = (Vec::new(), Ok(()), Vec::new());
         let read = self.read(input, shape, how, |(line, fact)| {
             let fact = fact.and_then(|mut fact| {
                 destination.as_mut().map_or(Ok(()), |it| it.admit(line, &mut fact)).map(|()| fact)
             });
-            match fact.and_then(|fact| Ok((summary.add(line, &fact)?, fact))) {
-                Ok((bytes, fact)) => {
+            match fact.and_then(|fact| summary.add(line, &fact, &mut bytes).map(|()| fact)) {
+                Ok(fact) => {
                     let mut row = Writer::onto(Vec::with_capacity(bytes.len() + 16));
                     row.array(2).uint(line as u64).bytes(&bytes);
                     let printed =

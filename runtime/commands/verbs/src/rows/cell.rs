@@ -92,6 +92,9 @@ pub(super) fn number(text: &str) -> Option<Term> {
 
 /// Whether a text may be meant as a number: `1,50`, `1.234.567,00`, `1'000`, `$100`, `12 %`.
 fn is_doubtful(text: &str) -> bool {
+    if text.starts_with(|c: char| c.is_ascii_alphabetic()) {
+        return false;
+    }
     let bare = text.trim_matches(|c: char| "$€£¥%".contains(c) || c.is_whitespace());
     if bare != text && (number(&tidied(bare)).is_some() || is_doubtful(bare)) {
         return true;
@@ -129,7 +132,7 @@ impl Cell {
     /// Converts a cell whose column has no type.
     pub(super) fn untyped(self) -> Result<Term, String> {
         match self {
-            Self::Number(number, text) if is_rounded(&tidied(text.trim())) => {
+            Self::Number(number @ Term::Float(_), text) if is_rounded(&tidied(text.trim())) => {
                 Err(format!("`{text}` has too many digits, and as a number is rounded to {number}"))
             }
             Self::Number(term, _) | Self::Other(term) => Ok(term),

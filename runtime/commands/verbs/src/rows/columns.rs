@@ -148,7 +148,7 @@ impl<'a> Maker<'a> {
                     .map_err(|why| with_types(name, &why))?,
             });
         }
-        template.fill(&values)
+        template.fill(values)
     }
 }
 

@@ -173,12 +173,13 @@ impl Layout {
     /// Whether a row has the header's names in its places, as where files were joined. One cell alone may be data.
     fn is_header(&self, row: &StringRecord) -> bool {
         let header = &self.header;
-        let cells = |row: &'_ StringRecord| -> Vec<String> {
-            let cells = row.iter().take(self.width);
-            cells.map(|cell| cell.trim_matches(['\u{feff}', '"', ' ']).to_owned()).collect()
-        };
+        fn cells(row: &StringRecord, width: usize) -> impl Iterator<Item = &str> {
+            row.iter().take(width).map(|cell| cell.trim_matches(['\u{feff}', '"', ' ']))
+        }
         let last = |row: &'_ StringRecord| row.get(self.width - 1).map(str::len);
-        self.width > 1 && last(row) == last(header) && cells(row) == cells(header)
+        self.width > 1
+            && last(row) == last(header)
+            && cells(row, self.width).eq(cells(header, self.width))
     }
 
     /// Returns the line and the cells of all rows below the header.
@@ -187,28 +188,44 @@ impl Layout {
         text: &'a str,
         target: Target<'a>,
     ) -> impl Iterator<Item = (usize, Result<Vec<Cell>, String>)> + 'a {
-        records(text, self.separator).skip(self.above).filter_map(move |record| {
-            let record = match record {
-                Ok(record) => record,
-                Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
-            };
-            let line = line_of(text, record.position());
-            let quotes = match check_quotes(text, &record, self.separator) {
-                Ok(quotes) => quotes,
-                Err(why) => return Some((line, Err(why))),
-            };
-            if record.iter().all(|cell| cell.trim().is_empty()) {
-                return None;
+        let (mut reader, mut record) = (reader(text, self.separator), StringRecord::new());
+        reader.records().take(self.above).for_each(drop);
+        let has_quotes = text.contains('"');
+        std::iter::from_fn(move || {
+            loop {
+                match reader.read_record(&mut record) {
+                    Ok(true) => {}
+                    Ok(false) => return None,
+                    Err(e) => return Some((line_of(text, e.position()), Err(e.to_string()))),
+                }
+                if let Some(cells) = self.row(text, has_quotes, &record, target).transpose() {
+                    return Some((line_of(text, record.position()), cells));
+                }
             }
-            if record.len() < self.width && is_unended(text, &record) {
-                let why = "the last row has fewer cells than the header, and no line break: is the file cut off?";
-                return Some((line, Err(why.to_owned())));
-            }
-            if self.is_header(&record) {
-                return Some((line, Err("this is the header again: remove it".to_owned())));
-            }
-            Some((line, self.cells(&record, &quotes, target)))
         })
+    }
+
+    /// Returns the cells of a row, unless it is empty.
+    fn row(
+        &self,
+        text: &str,
+        has_quotes: bool,
+        record: &StringRecord,
+        target: Target<'_>,
+    ) -> Result<Option<Vec<Cell>>, String> {
+        let quotes =
+            if has_quotes { check_quotes(text, record, self.separator)? } else { Vec::new() };
+        if record.iter().all(|cell| cell.trim().is_empty()) {
+            return Ok(None);
+        }
+        if record.len() < self.width && is_unended(text, record) {
+            let why = "the last row has fewer cells than the header, and no line break: is the file cut off?";
+            return Err(why.to_owned());
+        }
+        if self.is_header(record) {
+            return Err("this is the header again: remove it".to_owned());
+        }
+        self.cells(record, &quotes, target).map(Some)
     }
 
     fn cells(
@@ -292,9 +309,13 @@ pub(super) fn records(
     text: &str,
     separator: u8,
 ) -> impl Iterator<Item = csv::Result<StringRecord>> {
+    reader(text, separator).into_records()
+}
+
+fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
     let mut reader = ReaderBuilder::new();
     reader.has_headers(false).flexible(true).delimiter(separator);
-    reader.from_reader(text.as_bytes()).into_records()
+    reader.from_reader(text.as_bytes())
 }
 
 /// Refuses a cell that begins with a quote and does not end with one. The reader takes all up to the next quote for a

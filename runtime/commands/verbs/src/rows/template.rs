@@ -177,10 +177,22 @@ impl Template {
     }
 
     /// Returns the term with these values, one for each column.
-    pub(crate) fn fill(&self, values: &[Term]) -> Result<Term, String> {
+    pub(crate) fn fill(&self, mut values: Vec<Term>) -> Result<Term, String> {
+        let is_own =
+            |(arg, column): (&Term, &Column)| matches!(arg, Term::Var(n) if *n == column.variable);
+        // The arguments of most templates are their columns, so the values need no copies.
+        if let Term::Compound(name, args) = &self.term
+            && [values.len(), self.columns.len()] == [args.len(); 2]
+            && args.iter().zip(&self.columns).all(is_own)
+        {
+            values.iter_mut().enumerate().for_each(|(nth, value)| set_apart(value, nth));
+            return Ok(Term::Compound(name.clone(), values));
+        }
         let value = |variable: u32| {
             let nth = self.columns.iter().position(|column| column.variable == variable);
-            nth.and_then(|nth| Some(apart(values.get(nth)?.clone(), nth)))
+            let mut value = values.get(nth?)?.clone();
+            set_apart(&mut value, nth?);
+            Some(value)
         };
         replace(&self.term, &|variable| value(variable).unwrap_or(Term::Var(variable)))
     }
@@ -297,8 +309,8 @@ fn rebuild(
 }
 
 /// Gives the open tags in a cell numbers of their own, so that the dicts of two cells do not share one.
-fn apart(mut value: Term, column: usize) -> Term {
-    let (mut pending, mut next) = (Vec::new(), Some(&mut value));
+fn set_apart(value: &mut Term, column: usize) {
+    let (mut pending, mut next) = (Vec::new(), Some(value));
     while let Some(part) = next {
         let is_dict = matches!(part.reserved(), Some(synod_term::Reserved::Dict(..)));
         for part in part.parts_mut() {
@@ -312,5 +324,4 @@ fn apart(mut value: Term, column: usize) -> Term {
         }
         next = pending.pop();
     }
-    value
 }

@@ -8,14 +8,16 @@
 //! blocks, and the remaining entries before and after them.
 
 use crate::kb::key::{Key, KeyHash};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 /// The maximum number of key versions.
 pub const MAX_KEY_VERSIONS: usize = 1 << 19;
 /// The number of entries that are hashed together.
 const BLOCK: u64 = 1024;
-/// The maximum number of entries of one index that are searched without the map.
+/// The maximum number of entries of one index that are searched without a set.
 const MAX_LINEAR_SEARCH: usize = 16;
+/// For so many keys that set keeps its room.
+const MAX_KEPT_ROOM: usize = 1 << 14;
 
 /// The versions of the most recently written keys.
 #[derive(Clone, Debug)]
@@ -28,6 +30,8 @@ pub(super) struct KeyVersions {
     mapped: usize,
     /// The number of entries with the newest index.
     newest_len: usize,
+    /// Their keys, once they are many. Unlike the map, this stays in the processor's cache.
+    newest: HashSet<u64, KeyHash>,
     /// The number of entries that were removed from the front of the queue.
     dropped: u64,
     /// The hashes of the complete blocks in the queue, in order.
@@ -50,6 +54,7 @@ impl KeyVersions {
             queue: VecDeque::new(),
             mapped: 0,
             newest_len: 0,
+            newest: HashSet::default(),
             dropped: 0,
             blocks: VecDeque::new(),
             floor: 0,
@@ -75,20 +80,26 @@ impl KeyVersions {
                     self.last.remove(&key);
                 }
             }
+            if old == index {
+                self.newest.remove(&key);
+            }
             self.floor = self.floor.max(old);
         }
     }
 
-    /// Whether the version of a key is already `index`.
+    /// Whether the version of a key is already `index`. If not, the caller has to make it so.
     fn is_raised(&mut self, key: u64, index: u64) -> bool {
         if self.queue.back().is_none_or(|&(newest, _)| newest != index) {
             return false;
         }
-        if self.newest_len > MAX_LINEAR_SEARCH {
-            self.update_map();
-            return self.last.get(&key) == Some(&index);
+        let mut raised = self.queue.iter().rev().take(self.newest_len).map(|&(_, key)| key);
+        if self.newest_len <= MAX_LINEAR_SEARCH {
+            return raised.any(|it| it == key);
         }
-        self.queue.iter().rev().take(self.newest_len).any(|&(_, raised)| raised == key)
+        if self.newest.is_empty() {
+            self.newest.extend(raised);
+        }
+        !self.newest.insert(key)
     }
 
     /// Adds the new entries of the queue to the map.
@@ -101,6 +112,10 @@ impl KeyVersions {
 
     fn push(&mut self, index: u64, key: u64) {
         let is_newest = self.queue.back().is_some_and(|&(newest, _)| newest == index);
+        if !is_newest && !self.newest.is_empty() {
+            self.newest.clear();
+            self.newest.shrink_to(MAX_KEPT_ROOM);
+        }
         self.newest_len = if is_newest { self.newest_len + 1 } else { 1 };
         self.queue.push_back((index, key));
         let len = self.queue.len();

@@ -280,7 +280,7 @@ impl Command {
     /// Checks that all facts and events are terms in canonical form. A node does so before it proposes commands from
     /// outside.
     pub fn check_terms(&self) -> Result<(), synod_term::DecodeError> {
-        self.terms().try_for_each(|term| synod_term::Term::decode_spelled(term).map(drop))
+        self.terms().try_for_each(|term| synod_term::Term::check(term))
     }
 
     /// The facts, events, notes and records in it.

@@ -9,6 +9,7 @@ use crate::kb::{End, Indicator, MAX_PREDICATES};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
+use synod_term::shape;
 
 const ASSERTZ: u64 = 0;
 const ASSERTA: u64 = 1;
@@ -230,7 +231,7 @@ fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
     if has_runs && !is_packed(&ops) {
         return Err(r.invalid("few retractions as one item"));
     }
-    if used != table.len() || table.iter().collect::<BTreeSet<_>>().len() != used {
+    if used != table.len() || used > 1 && table.iter().collect::<BTreeSet<_>>().len() != used {
         return Err(r.invalid("a table of predicates with too many"));
     }
     Ok(Draft { version, reads, ops })
@@ -239,7 +240,7 @@ fn read_effects(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Draft, Error> {
 fn read_fact(r: &mut Reader<'_>, bytes: &Bytes) -> Result<Bytes, Error> {
     let at = r.position();
     let fact = read_term(r, bytes)?;
-    if Indicator::of(&fact).is_none() {
+    if shape::predicate(&fact).is_none() {
         let kind = ErrorKind::Invalid("a fact that is neither an atom nor a compound");
         return Err(Error { at, kind });
     }

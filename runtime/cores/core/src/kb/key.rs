@@ -156,24 +156,30 @@ impl Keyer {
     }
 
     fn functor(&self, kind: u8, (name, arity): (&str, usize)) -> Key {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(&self.seed).update(&[kind]).update(&(arity as u64).to_le_bytes());
-        key_of_hash(hasher.update(name.as_bytes()).finalize())
+        key_of([&self.seed, &[kind], &(arity as u64).to_le_bytes(), name.as_bytes()])
     }
 }
 
 fn key(seed: [u8; 8], kind: u8, content: &[u8]) -> Key {
-    // Hashing one block is several times faster than using a hasher, and most values fit.
-    let mut block = [0u8; 64];
-    let len = 9 + content.len();
-    if len <= block.len() {
-        block[..8].copy_from_slice(&seed);
-        block[8] = kind;
-        block[9..len].copy_from_slice(content);
-        return key_of_hash(blake3::hash(&block[..len]));
+    key_of([&seed, &[kind], content])
+}
+
+/// The key of some bytes that follow each other.
+#[inline]
+fn key_of<const N: usize>(parts: [&[u8]; N]) -> Key {
+    // Hashing a buffer is several times faster than using a hasher, and most values fit.
+    let (mut buffer, mut len) = ([0u8; 128], 0);
+    for part in parts {
+        let Some(room) = buffer.get_mut(len..len + part.len()) else {
+            let mut hasher = blake3::Hasher::new();
+            return key_of_hash(
+                parts.iter().fold(&mut hasher, |it, part| it.update(part)).finalize(),
+            );
+        };
+        room.copy_from_slice(part);
+        len += part.len();
     }
-    let mut hasher = blake3::Hasher::new();
-    key_of_hash(hasher.update(&seed).update(&[kind]).update(content).finalize())
+    key_of_hash(blake3::hash(&buffer[..len]))
 }
 
 /// The key of a whole predicate.
@@ -182,9 +188,7 @@ pub fn whole(predicate: &Indicator) -> Key {
 }
 
 fn argument_key(predicate: &Indicator, argument: u32) -> Key {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&predicate.arity.to_le_bytes()).update(&argument.to_le_bytes());
-    key_of_hash(hasher.update(predicate.name.as_bytes()).finalize())
+    key_of([&predicate.arity.to_le_bytes(), &argument.to_le_bytes(), predicate.name.as_bytes()])
 }
 
 pub(crate) fn key_of_hash(hash: blake3::Hash) -> Key {

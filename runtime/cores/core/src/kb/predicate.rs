@@ -227,6 +227,7 @@ impl Predicate {
                 break;
             }
             keys.iter()
+                .enumerate()
                 .for_each(|key| layer.find((index.argument(), key), after, max, &mut orders));
             orders.sort();
             orders.dedup();

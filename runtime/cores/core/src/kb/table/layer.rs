@@ -157,16 +157,17 @@ impl Layer {
     fn under(
         &self,
         argument: u32,
-        key: Key,
+        (nth, key): (usize, Key),
     ) -> impl Iterator<Item = (&Index, &Live, Range<usize>)> {
         let indexes = Sorting::of(argument).filter_map(|sorting| self.index(sorting));
-        indexes.map(move |(index, live)| (&**index, live, index.places_of(key)))
+        indexes.map(move |(index, live)| (&**index, live, index.places_of_nth(key, nth)))
     }
 
-    /// Adds the first `max` clause orders after `after` that are under a key of an argument.
+    /// Adds the first `max` clause orders after `after` that are under a key of an argument, given with its number
+    /// among those of the call.
     pub(crate) fn find(
         &self,
-        (argument, key): (u32, Key),
+        (argument, key): (u32, (usize, Key)),
         after: Option<i64>,
         max: usize,
         found: &mut Vec<i64>,
@@ -180,7 +181,7 @@ impl Layer {
     }
 
     pub(crate) fn count(&self, argument: u32, key: Key) -> usize {
-        self.under(argument, key).map(|(_, live, places)| live.count(places)).sum()
+        self.under(argument, (0, key)).map(|(_, live, places)| live.count(places)).sum()
     }
 
     fn places(&self, span: &Span) -> Option<(&Index, &Live, Range<usize>)> {

@@ -25,6 +25,7 @@ use columns::{Input, Numbers, Strings, search_near};
 pub(crate) use layer::Layer;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 pub(super) use write::merge;
 
 const MAGIC: &[u8] = b"synod-table 2\n";
@@ -69,6 +70,8 @@ struct Index {
     slots: Numbers,
     /// For each slot, where it is in `slots`; beyond their end if it is not.
     places: Numbers,
+    /// Keys that it lacks, with their bits inverted. Calls share all keys but their first, and few facts have those.
+    lacked: [AtomicU64; 2],
 }
 
 impl Table {
@@ -129,7 +132,8 @@ impl Table {
 impl Index {
     fn read(input: &mut Input) -> Option<Self> {
         let (sorting, keys) = (input.number()? as u32, Strings::read(input)?);
-        Some(Self { sorting, keys, slots: Numbers::read(input)?, places: Numbers::read(input)? })
+        let (slots, places) = (Numbers::read(input)?, Numbers::read(input)?);
+        Some(Self { sorting, keys, slots, places, lacked: Default::default() })
     }
 
     fn is_by(&self, sorting: Sorting) -> bool {
@@ -138,6 +142,17 @@ impl Index {
 
     fn slot(&self, at: usize) -> usize {
         self.slots.get(at) as usize
+    }
+
+    /// The places with key number `nth` of a call.
+    fn places_of_nth(&self, key: Key, nth: usize) -> Range<usize> {
+        let lacked = nth.checked_sub(1).and_then(|n| self.lacked.get(n));
+        if lacked.is_some_and(|it| it.load(Relaxed) == !key.0) {
+            return 0..0;
+        }
+        let found = self.places_of(key);
+        lacked.filter(|_| found.is_empty()).inspect(|it| it.store(!key.0, Relaxed));
+        found
     }
 
     /// The places with a key. Hashes are spread evenly, so three guesses come close.
