@@ -2,7 +2,7 @@
 
 use super::SHOP;
 use super::http::Raw;
-use crate::world::World;
+use crate::world::{World, wait_for};
 use std::collections::BTreeMap;
 use synod_control::propose::{MAX_DRAFT_BYTES, MAX_IN_FLIGHT};
 use synod_core::command::Op;
@@ -272,4 +272,37 @@ fn a_raw_proposal_cannot_pass_an_invariant() {
     assert_eq!(stream.next(), Some((1, Reply::Refused("malformed".to_owned()))));
     assert_eq!(stream.next(), Some((2, Reply::Refused("invariant".to_owned()))));
     assert!(matches!(stream.next(), Some((3, Reply::Committed(_)))));
+}
+
+#[test]
+fn many_small_commands_get_a_snapshot_in_a_node_an_import_and_a_restore() {
+    let has_snapshot = |world: &World| {
+        let files = std::fs::read_dir(world.data.join("spaces/local/snapshots"));
+        files
+            .into_iter()
+            .flatten()
+            .any(|it| it.unwrap().path().extension().is_some_and(|it| it == "snapshot"))
+    };
+    let [world, imported, restored] = [(); 3].map(|()| World::new());
+    let _node = world.up(&[]);
+    let (mut stream, _) = Stream::open(&world, "loader");
+    let mut draft = Writer::new();
+    let ops = vec![Op::Emit { event: Term::atom("a").encode().unwrap().into() }];
+    Draft { version: 0, reads: Vec::new(), ops }.write(&mut draft);
+    for done in (0..105_000).step_by(500) {
+        let mut w = Writer::new();
+        (done + 1..=done + 500)
+            .for_each(|seq| _ = w.array(3).uint(seq).uint(done).bytes(draft.as_slice()));
+        stream.send(w.as_slice());
+        assert!((0..500).all(|_| matches!(stream.next(), Some((_, Reply::Committed(_))))));
+    }
+    wait_for("a snapshot", || has_snapshot(&world));
+    let [export, backup] =
+        ["log.cbor", "backup.tar"].map(|name| format!("{}/{name}", world.path().display()));
+    world.run_ok(["log", "export", &export]);
+    imported.run_ok(["log", "import", &export]);
+    assert!(has_snapshot(&imported));
+    world.run_ok(["backup", &backup]);
+    restored.run_ok(["restore", &backup]);
+    assert!(has_snapshot(&restored));
 }

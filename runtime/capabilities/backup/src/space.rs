@@ -23,7 +23,9 @@ use synod_core::log::{ReadError, SyncError};
 use synod_core::order::{Entry, EntryKind, Members};
 use synod_core::snapshot::{self, SnapshotError as FileError};
 use synod_store::folder::{self, FolderError, MemberFile};
-use synod_store::snapshots::{SNAPSHOT_BYTES, SnapshotError, Snapshots, decode_members};
+use synod_store::snapshots::{
+    SNAPSHOT_BYTES, SnapshotError, Snapshots, decode_members, has_many_commands,
+};
 use synod_store::{FsDisk, files};
 
 /// The log is synced after so many bytes.
@@ -140,6 +142,7 @@ struct Restoring {
     last: Position,
     unsynced: usize,
     since_snapshot: u64,
+    snapshot_index: u64,
 }
 
 impl RestoreSpace<'_> {
@@ -164,7 +167,10 @@ impl RestoreSpace<'_> {
             if !(self.progress)(restoring.state.index()) {
                 return Err(RestoreSpaceError::Interrupted);
             }
-            if restoring.since_snapshot >= interval {
+            let Restoring { state, since_snapshot, snapshot_index, .. } = &restoring;
+            if *since_snapshot >= interval
+                || has_many_commands(*snapshot_index, state.index(), || state.kb().snapshot_bytes())
+            {
                 restoring.snapshot()?;
             }
         }
@@ -216,9 +222,17 @@ impl RestoreSpace<'_> {
         let log = Log::create(disk.clone(), Path::new("log"), id, last, Limits::default())?;
         disk.create(Path::new(files::BEGUN))?;
         disk.sync_dir(Path::new(""))?;
-        let (unsynced, since_snapshot) = (0, 0);
-        let mut restoring =
-            Restoring { state, members, log, snapshots, last, unsynced, since_snapshot };
+        let (unsynced, since_snapshot, snapshot_index) = (0, 0, 0);
+        let mut restoring = Restoring {
+            state,
+            members,
+            log,
+            snapshots,
+            last,
+            unsynced,
+            since_snapshot,
+            snapshot_index,
+        };
         restoring.state.skip_changes(true);
         if last.index > 0 {
             restoring.snapshot()?;
@@ -283,7 +297,7 @@ impl Restoring {
     }
 
     fn snapshot(&mut self) -> Result<(), RestoreSpaceError> {
-        self.since_snapshot = 0;
+        (self.since_snapshot, self.snapshot_index) = (0, self.state.index());
         self.log.sync()?;
         Ok(self.snapshots.write_with(&mut self.state, self.last, &self.members)?)
     }

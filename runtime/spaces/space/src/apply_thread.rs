@@ -25,7 +25,7 @@ use synod_core::kb::catch_damage;
 use synod_core::member::{Applier, ApplierDriver, ApplierInput};
 use synod_core::order::Position;
 use synod_core::snapshot::SnapshotError;
-use synod_store::snapshots::{SNAPSHOT_BYTES, Saved};
+use synod_store::snapshots::{SNAPSHOT_BYTES, Saved, has_many_commands};
 use tokio::sync::oneshot;
 
 /// How long the thread writes a snapshot before it checks for commands.
@@ -200,9 +200,10 @@ impl Replica {
     }
 
     fn is_snapshot_due(&self) -> bool {
-        let ApplyDriver { shared, snapshot_size, .. } = &self.driver;
+        let ApplyDriver { shared, snapshot_size, snapshot_index, .. } = &self.driver;
         self.applier.since_snapshot() as u64
             >= shared.retention.snapshot_distance(*snapshot_size as u64)
+            || has_many_commands(*snapshot_index, self.applier.state().index(), || *snapshot_size)
     }
 
     fn begin_snapshot(&mut self) {

@@ -362,6 +362,7 @@ impl OpenSpace {
             shared: Arc::clone(&shared),
             writing: None,
             snapshot_time: opened.snapshot_time,
+            snapshot_index: snapshots.newest().map_or(0, |it| it.index),
             rebuilding: None,
             sharing: Arc::clone(&sharing),
             since_image: 0,

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, SyncSender, TrySendError};
 use std::thread::JoinHandle;
 use std::time::Instant;
+pub use superfluous::has_many_commands;
 use superfluous::remove_superfluous;
 use synod_core::apply::{Chain, Restore, RestoreError, State};
 use synod_core::group::Place;

@@ -40,6 +40,8 @@ pub(crate) struct ApplyDriver {
     pub(crate) writing: Option<Writing>,
     /// The time of the state in the last snapshot.
     pub(crate) snapshot_time: Option<u64>,
+    /// The index of the last snapshot that was begun.
+    pub(crate) snapshot_index: u64,
     /// Set while the state is being rebuilt: how it was wrong, unless only its files were, and when the rebuild began.
     pub(crate) rebuilding: Option<(Option<String>, Instant)>,
     /// The least size that the facts have had since the last snapshot, as far as was seen.
@@ -194,7 +196,7 @@ impl ApplierDriver for ApplyDriver {
         self.snapshots.images().forget();
         self.snapshot_size = usize::MAX;
         self.wake_packer(state);
-        self.snapshot_time = Some(state.time());
+        (self.snapshot_time, self.snapshot_index) = (Some(state.time()), state.index());
         self.shared.clock.set_log_time(state.time());
         self.shared.spellings.follow(state);
         self.shared.retention.follow(state);
@@ -235,7 +237,7 @@ impl ApplierDriver for ApplyDriver {
 
     fn begin_snapshot(&mut self, state: &mut State, at: Position, members: &Members) {
         self.writing = None;
-        self.snapshot_time = Some(state.time());
+        (self.snapshot_time, self.snapshot_index) = (Some(state.time()), state.index());
         self.snapshot_size = state.kb().snapshot_bytes();
         // An image is of use only if no snapshot is newer.
         self.write_image(state, at, members, &[]);

@@ -5,7 +5,7 @@
 //! is prepared in a separate folder, which replaces the empty space at the end.
 
 use crate::folder::{self, FolderError};
-use crate::snapshots::{SNAPSHOT_BYTES, Snapshots};
+use crate::snapshots::{SNAPSHOT_BYTES, Snapshots, has_many_commands};
 use crate::{FsDisk, files};
 use bytes::Bytes;
 use std::fs;
@@ -90,8 +90,9 @@ pub struct Import {
     batch: Batch,
     batch_bytes: usize,
     unsynced: usize,
-    /// Bytes of commands since the last snapshot.
+    /// Bytes of commands since the last snapshot, and its index.
     since_snapshot: usize,
+    snapshot_index: u64,
     entries: u64,
     is_done: bool,
 }
@@ -115,6 +116,7 @@ impl Import {
             batch_bytes: 0,
             unsynced: 0,
             since_snapshot: 0,
+            snapshot_index: 0,
             entries: 0,
             is_done: false,
         })
@@ -183,7 +185,10 @@ impl Import {
             || self.batch_bytes + command.len() > ENTRY_BYTES;
         if time != self.batch.time || is_full {
             self.close_batch()?;
-            if self.since_snapshot as u64 >= SNAPSHOT_BYTES {
+            let facts_bytes = || self.state.kb().snapshot_bytes();
+            if self.since_snapshot as u64 >= SNAPSHOT_BYTES
+                || has_many_commands(self.snapshot_index, self.index(), facts_bytes)
+            {
                 self.snapshot()?;
             }
         }
@@ -217,7 +222,7 @@ impl Import {
 
     /// Takes a snapshot, as a node does regularly, for fast access to the past.
     fn snapshot(&mut self) -> Result<(), ImportError> {
-        self.since_snapshot = 0;
+        (self.since_snapshot, self.snapshot_index) = (0, self.index());
         if let Some(log) = &mut self.log {
             log.sync()?;
         }

@@ -14,6 +14,7 @@ pub mod import;
 pub mod kb;
 mod opener;
 mod pipeline;
+mod reading_ahead;
 mod records;
 pub mod spool;
 
@@ -287,14 +288,9 @@ impl Past {
     }
 
     fn replay_to(&self, at: At) -> Result<State, PastError> {
-        let (mut state, mut commands) = self.state_before(at)?;
+        let (mut state, commands) = self.state_before(at)?;
         state.skip_changes(true);
-        while let Some((stamp, command)) = commands.next_command()? {
-            if !self.includes(at, &next_place(&state, stamp, &command)) {
-                break;
-            }
-            state.apply(stamp, &command);
-        }
+        reading_ahead::apply_while(&mut state, commands, |place| self.includes(at, place))?;
         match at {
             At::Index(asked) if asked > state.index() => {
                 Err(PastError::Ahead { asked, last: state.index() })
@@ -303,7 +299,7 @@ impl Past {
         }
     }
 
-    /// Returns a file from which an engine can read the state at an index: an image if there are tables, else a snapshot.
+    /// Returns a file from which an engine can read the state at an index: an image, or a snapshot if tables cannot be written.
     pub fn write_base(&self, index: u64) -> Result<PathBuf, PastError> {
         let images = self.snapshots.images();
         if let Some(base) = images.past(index) {
@@ -312,8 +308,7 @@ impl Past {
         let mut state = self.state_at(At::Index(index))?;
         state.pack();
         let meta = self.snapshots.meta(&state, Default::default(), &Default::default());
-        let items = state.kb().tables().next().and_then(|_| state.image(false));
-        match items.and_then(|items| images.write_base(meta, &items).ok()) {
+        match state.image(false).and_then(|items| images.write_base(meta, &items).ok()) {
             Some(base) => Ok(images.keep_past(base)),
             None => Ok(self.snapshots.write_past(state)?),
         }

@@ -5,12 +5,24 @@ use crate::FsDisk;
 use synod_core::log::disk::{Disk, File, Why};
 use synod_core::snapshot;
 
-/// The maximum number of snapshots. Older ones are for queries about the past. They are taken every 32 MiB of commands;
-/// if there are too many, those are removed that leave the smallest gaps, so that the others remain spread evenly over
-/// the log.
+/// The maximum number of snapshots. Older ones are for queries about the past. If there are too many, those are removed that
+/// leave the smallest gaps, so that the others remain spread evenly over the log.
 const MAX_SNAPSHOTS: usize = 64;
 /// The maximum size of all snapshots but the newest two, in bytes.
 const MAX_SNAPSHOT_BYTES: u64 = 2 << 30;
+
+/// So many small commands take about as long to replay as a small state takes to load.
+const MIN_COMMANDS: u64 = 100_000;
+/// Few commands are smaller. Snapshots by number then write no more bytes of facts than the log has.
+const COMMAND_BYTES: usize = 32;
+
+/// Whether a snapshot is due by the number of commands since the `last` one, however small they are: replay takes time for
+/// each. It is not, if the snapshots that are kept would be further apart.
+pub fn has_many_commands(last: u64, index: u64, facts_bytes: impl FnOnce() -> usize) -> bool {
+    let commands = index.saturating_sub(last);
+    commands >= MIN_COMMANDS.max(index / MAX_SNAPSHOTS as u64)
+        && commands >= (facts_bytes() / COMMAND_BYTES) as u64
+}
 
 /// Removes superfluous and unfinished snapshots.
 pub(super) fn remove_superfluous(disk: &FsDisk) -> Result<(), SnapshotError> {
@@ -51,6 +63,20 @@ fn superfluous(kept: &[(u64, u64)], most: usize, most_bytes: u64) -> Vec<usize> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_commands_lead_to_few_snapshots_in_a_long_log_or_beside_many_facts() {
+        let count = |commands: u64, facts_bytes| {
+            let mut last = 0;
+            let is_taken = |index: &u64| {
+                has_many_commands(last, *index, || facts_bytes).then(|| last = *index).is_some()
+            };
+            (0..=commands).step_by(10_000).filter(is_taken).count()
+        };
+        assert_eq!(count(1_000_000, 1 << 20), 10);
+        assert_eq!(count(1_000_000, 100 << 20), 0);
+        assert!(count(1_000_000_000, 1 << 20) < 400);
+    }
 
     #[test]
     fn what_is_kept_is_spread_evenly_and_bounded() {
