@@ -5,6 +5,7 @@ use super::holder::{Holder, Shown};
 use super::jwt::Issuer;
 use super::permissions::{access, permit};
 use super::tokens::Tokens;
+use super::undelivered::{Undelivered, webhook_of};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header::{
@@ -31,6 +32,7 @@ pub(crate) struct Gate {
     pub(crate) table: Arc<AccessTable>,
     /// When the log has last named a refused page.
     pub(crate) last_refusal: Mutex<Option<Instant>>,
+    pub(crate) undelivered: Undelivered,
 }
 
 /// The WebSocket that gives a page a libp2p host.
@@ -51,6 +53,13 @@ impl Gate {
 
 /// Passes a request on if its host, page and token allow it.
 pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Response {
+    let webhook = webhook_of(&request);
+    let response = pass(&gate, request, next).await;
+    webhook.inspect(|uri| gate.undelivered.note(uri, response.status()));
+    response
+}
+
+async fn pass(gate: &Gate, request: Request, next: Next) -> Response {
     let page = match gate.door.admit(request.headers()) {
         Ok(page) => page,
         Err(why) => {
@@ -73,7 +82,7 @@ pub(crate) async fn guard(State(gate): State<Arc<Gate>>, request: Request, next:
         return with_headers(next.run(request).await, page.as_deref());
     };
     let is_pengine = request.uri().path().starts_with("/pengine/");
-    let mut response = match admit(&gate, request, role).await {
+    let mut response = match admit(gate, request, role).await {
         Ok((request, expiry)) => ending::answer(&expiry, request, |it| next.run(it)).await,
         Err(why) => why.into_response(),
     };

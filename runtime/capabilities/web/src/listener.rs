@@ -7,7 +7,7 @@ use super::permissions::SOCKET;
 use super::settings::Opened;
 use super::socket;
 use super::tokens::Tokens;
-use super::{console, files, probes, undelivered};
+use super::{console, files, probes};
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::get;
@@ -40,15 +40,14 @@ pub(crate) async fn serve(
     let socket =
         get(socket::open).with_state((api.clone(), stopping.clone())).post_service(api.clone());
     let probes = tokens.host().map(probes::router).unwrap_or_default();
+    let (last_refusal, undelivered) = Default::default();
+    let pages = files::router(folder, door.origins());
+    let gate = Gate { door, issuer, tokens, table, last_refusal, undelivered };
     let router = console::router(tabs)
-        .merge(files::router(folder, door.origins()))
+        .merge(pages)
         .route(SOCKET, socket)
         .fallback_service(api)
-        .layer(from_fn_with_state(
-            Arc::new(Gate { door, issuer, tokens, table, last_refusal: Default::default() }),
-            guard,
-        ))
-        .layer(from_fn_with_state(Arc::default(), undelivered::note))
+        .layer(from_fn_with_state(Arc::new(gate), guard))
         .merge(probes);
     let tls = tls.map(Certificate::follow);
     let newest = || tls.as_ref().map(|tls| tls.borrow().clone());

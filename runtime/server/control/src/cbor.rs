@@ -2,7 +2,6 @@
 
 use super::limits::MAX_COLLECTED_BYTES;
 use axum::body::{Body, to_bytes};
-use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use serde_json::Value;
@@ -21,18 +20,18 @@ pub(super) fn accepts(headers: &HeaderMap, media_type: &str) -> bool {
     })
 }
 
-/// Converts a JSON response to CBOR if the request accepts that.
-pub(super) async fn negotiate<F: Future<Output = Response>>(
-    request: Request,
-    run: impl FnOnce(Request) -> F,
-) -> Result<Response, ApiError> {
-    let wants_cbor = accepts(request.headers(), CBOR);
-    let response = run(request).await;
+/// Whether a request asks for CBOR.
+pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
+    accepts(headers, CBOR)
+}
+
+/// Converts a response to CBOR if it is JSON.
+pub(super) async fn convert(response: Response) -> Result<Response, ApiError> {
     let is_json = response
         .headers()
         .get(header::CONTENT_TYPE)
         .is_some_and(|it| it.to_str().is_ok_and(|it| it.starts_with("application/json")));
-    if !(wants_cbor && is_json) {
+    if !is_json {
         return Ok(response);
     }
     let (mut parts, body) = response.into_parts();

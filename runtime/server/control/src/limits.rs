@@ -2,9 +2,8 @@
 
 use super::pool::{Pool, Portion};
 use axum::body::{Body, HttpBody};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::CONTENT_LENGTH;
-use axum::middleware::Next;
 use axum::response::Response;
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
@@ -44,7 +43,7 @@ pub const MAX_TAIL: usize = 100_000;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The free slots for requests, for goals and for clients that wait for events.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Slots {
     requests: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
@@ -98,7 +97,8 @@ pub(super) struct Slot(Arc<SlotState>);
 
 #[derive(Debug)]
 struct SlotState {
-    slots: Slots,
+    listening: Arc<Pool>,
+    max_listening: usize,
     /// The user of a JWT. A token is often that of a whole application, which may have all listeners.
     user: Option<String>,
     held: Mutex<Held>,
@@ -107,9 +107,8 @@ struct SlotState {
 impl Slot {
     /// Exchanges it for that of a client that waits for events.
     pub(super) fn listen(&self) -> Result<(), ApiError> {
-        let SlotState { slots, user, held } = &*self.0;
-        let portion = slots.listening.take(user.as_deref(), 1).ok_or_else(|| {
-            let max = slots.max_listening;
+        let SlotState { listening, max_listening: max, user, held } = &*self.0;
+        let portion = listening.take(user.as_deref(), 1).ok_or_else(|| {
             let why = match user {
                 Some(_) => format!(
                     "this user has reached its share of the {max} clients that may listen: close \
@@ -121,6 +120,19 @@ impl Slot {
         })?;
         *held.lock() = Held::Pooled { _portion: portion };
         Ok(())
+    }
+
+    /// Has it held until a response has been sent.
+    pub(super) fn hold_for(self, mut response: Response) -> Result<Response, ApiError> {
+        if response.extensions_mut().remove::<Listening>().is_some() {
+            self.listen()?;
+        }
+        // The body owns this closure, and so the slot. Unlike other wrappers, `map_err` keeps the body's length known.
+        let holding = move |error| {
+            let _held = &self;
+            error
+        };
+        Ok(response.map(|body| Body::new(body.map_err(holding))))
     }
 }
 
@@ -138,19 +150,15 @@ fn goal_bytes(request: &Request) -> Option<usize> {
     })
 }
 
-/// Refuses a request if it gets no slot. Otherwise the slot is held until the response has been sent.
-pub(super) async fn admit(
-    State(slots): State<Slots>,
-    mut request: Request,
-    next: Next,
-) -> Result<Response, ApiError> {
+/// Returns the slot of a request, which its route can get, too.
+pub(super) async fn admit(slots: &Slots, request: &mut Request) -> Result<Slot, ApiError> {
     let visitor = request.extensions().get::<Visitor>();
     let is_user = visitor.is_some_and(|it| matches!(it.credential, Credential::User(_)));
     let name = match request.uri().path().starts_with(WEBHOOKS) {
         true => Some(WEBHOOKS.to_owned()),
         false => visitor.map(|it| it.name.clone()),
     };
-    let held = match slots.goals.as_ref().zip(goal_bytes(&request)) {
+    let held = match slots.goals.as_ref().zip(goal_bytes(request)) {
         Some((goals, bytes)) => {
             let why = "this caller has reached its share of the concurrent goals: try again when \
                 some have ended";
@@ -160,16 +168,8 @@ pub(super) async fn admit(
         None => Held::Request { _slot: slots.request_slot().await? },
     };
     let user = name.filter(|_| is_user);
-    let slot = Slot(Arc::new(SlotState { slots, user, held: Mutex::new(held) }));
+    let (listening, max_listening) = (Arc::clone(&slots.listening), slots.max_listening);
+    let slot = Slot(Arc::new(SlotState { listening, max_listening, user, held: Mutex::new(held) }));
     request.extensions_mut().insert(slot.clone());
-    let mut response = next.run(request).await;
-    if response.extensions_mut().remove::<Listening>().is_some() {
-        slot.listen()?;
-    }
-    // The body owns this closure, and so the slot. Unlike other wrappers, `map_err` keeps the body's length known.
-    let holding = move |error| {
-        let _held = &slot;
-        error
-    };
-    Ok(response.map(|body| Body::new(body.map_err(holding))))
+    Ok(slot)
 }

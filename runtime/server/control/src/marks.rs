@@ -1,10 +1,8 @@
 //! Puts [`Mark`]s into the streams of all routes: heartbeats, warnings, and how a stream has ended.
 
 use axum::body::{Body, BodyDataStream};
-use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use axum::http::{HeaderMap, HeaderValue};
-use axum::middleware::Next;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -72,11 +70,22 @@ fn is_of_old_command(headers: &HeaderMap) -> bool {
     is(ACCEPT, EVENTS) && is(CONTENT_TYPE, "application/json") && !headers.contains_key(USER_AGENT)
 }
 
+/// What a request tells about the marks that its client can read.
+pub(super) struct Reader {
+    are_asked: bool,
+    is_old: bool,
+}
+
+impl Reader {
+    pub(super) fn of(headers: &HeaderMap) -> Self {
+        let are_asked = headers.get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()));
+        Self { are_asked, is_old: is_of_old_command(headers) }
+    }
+}
+
 /// Adds marks to a response that is a stream. One whose body ends without an error is marked as whole.
-pub(super) async fn add(State(node): State<Node>, request: Request, next: Next) -> Response {
-    let are_asked = request.headers().get_all(ACCEPT).iter().any(|it| has_marks(it.as_bytes()));
-    let is_old = is_of_old_command(request.headers());
-    let mut response = next.run(request).await;
+pub(super) fn add(node: &Node, reader: Reader, mut response: Response) -> Response {
+    let Reader { are_asked, is_old } = reader;
     if response.extensions().get::<Forwarded>().is_some() {
         return response;
     }
@@ -103,7 +112,7 @@ pub(super) async fn add(State(node): State<Node>, request: Request, next: Next) 
         let marked = Marked {
             items,
             form,
-            node,
+            node: node.clone(),
             followed,
             checks,
             last_sent,

@@ -13,10 +13,11 @@ use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::pin::pin;
 use std::sync::Arc;
 use synod_api::{
     AbortRequest, Answers, ChangeEvent, Code, GoalEvent, GoalRequest, ModuleInfo, ModuleText,
@@ -82,8 +83,8 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .fold(bounded, |routes, part| routes.merge(Arc::clone(part).routes(parts::host(&node))));
     let bounded = with_parts.wrap(|router| {
         router
-            .layer(from_fn_with_state(node.clone(), marks::add))
-            .layer(from_fn_with_state(slots, admit))
+            .method_not_allowed_fallback(no_such_method)
+            .layer(from_fn_with_state(Arc::new((node.clone(), slots)), around_bounded))
     });
     Routes::new()
         .get("/v1/status", Read.in_agent(), status)
@@ -92,27 +93,46 @@ pub(super) fn router(node: Node, slots: Slots) -> Routes {
         .post("/v1/shutdown", Admin, shutdown)
         .merge(super::log_level::router())
         .with_state(node)
-        .merge(bounded)
-        .with_document()
+        .with_document(&bounded)
         .wrap(|router| {
             router
                 .fallback(no_such_path)
                 .method_not_allowed_fallback(no_such_method)
-                .layer(from_fn(around))
+                .layer(from_fn(|request, next: Next| around(request, |request| next.run(request))))
         })
+        .merge(bounded)
 }
 
-/// What holds for all routes. It is one layer, since each costs a request several allocations.
-async fn around(request: Request, next: Next) -> Result<Response, ApiError> {
-    cbor::negotiate(linger(request), |request| keep_ports_closed(request, next)).await
+/// What holds for all routes. A request passes one layer only, since each costs it several allocations.
+async fn around<F: Future<Output = Response>>(
+    request: Request,
+    run: impl FnOnce(Request) -> F,
+) -> Response {
+    let (wants_cbor, is_of_visitor) =
+        (cbor::is_wanted(request.headers()), request.extensions().get::<Visitor>().is_some());
+    let answered = pin!(run(linger(request)));
+    let response = match is_of_visitor {
+        // To join the network would open ports.
+        true => network::without_joining(answered).await,
+        false => answered.await,
+    };
+    if wants_cbor { cbor::convert(response).await.into_response() } else { response }
 }
 
-/// Lets no request of a visitor make the node join the network, which would open ports.
-async fn keep_ports_closed(request: Request, next: Next) -> Response {
-    match request.extensions().get::<Visitor>() {
-        Some(_) => network::without_joining(next.run(request)).await,
-        None => next.run(request).await,
-    }
+/// What holds for the routes that need a slot.
+fn around_bounded(
+    State(state): State<Arc<(Node, Slots)>>,
+    request: Request,
+    next: Next,
+) -> impl Future<Output = Response> {
+    around(request, |mut request| async move {
+        let (node, slots) = &*state;
+        let (slot, reader) = match admit(slots, &mut request).await {
+            Ok(slot) => (slot, marks::Reader::of(request.headers())),
+            Err(why) => return why.into_response(),
+        };
+        slot.hold_for(marks::add(node, reader, next.run(request).await)).into_response()
+    })
 }
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]

@@ -17,6 +17,7 @@ use futures_util::TryStreamExt;
 use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use std::pin::{Pin, pin};
 use synod_api::{Answer, Code, ErrorBody, LiveEvent, Outcome, error};
 use synod_capability::Role::{Ask, Read};
 use synod_capability::{ApiError, RawBody, Routes, mark_listening};
@@ -62,7 +63,7 @@ async fn call(
     }
     let here =
         async { Ok(respond(node.agents.calls.rpc(rpc(&agent, name, &head, &body)?).await?, None)) };
-    wherever(&node, &agent, &head, &body, here).await
+    wherever(&node, &agent, &head, &body, pin!(here)).await
 }
 
 async fn abort(
@@ -77,7 +78,7 @@ async fn abort(
         let outcome = node.agents.calls.abort_rpc(rpc(&agent, name, &head, &[])?).await?;
         Ok(Json(outcome).into_response())
     };
-    wherever(&node, &agent, &head, &body, here).await
+    wherever(&node, &agent, &head, &body, pin!(here)).await
 }
 
 async fn live(
@@ -95,7 +96,7 @@ async fn live(
             mark_listening(sse(until_stopped(stopping(&node), changes).map_ok(typed))),
         ))
     };
-    wherever(&node, &agent, &head, &body, here).await
+    wherever(&node, &agent, &head, &body, pin!(here)).await
 }
 
 async fn describe(
@@ -108,16 +109,16 @@ async fn describe(
         Ok(Json(document(&agent, &node.agents.calls.routes(&agent, head.visitor.as_ref()).await?))
             .into_response())
     };
-    wherever(&node, &agent, &head, &Bytes::new(), here).await
+    wherever(&node, &agent, &head, &Bytes::new(), pin!(here)).await
 }
 
-/// Answers here, or has a member answer that has the agent.
+/// Answers here, or has a member answer that has the agent. `here` is borrowed, since this future would have room for two.
 async fn wherever(
     node: &Node,
     agent: &str,
     head: &Head,
     body: &Bytes,
-    here: impl Future<Output = Result<Response, ErrorBody>>,
+    here: Pin<&mut impl Future<Output = Result<Response, ErrorBody>>>,
 ) -> Result<Response, ApiError> {
     if let Some(response) = head.pass_on(node, agent, body).await? {
         return Ok(response);

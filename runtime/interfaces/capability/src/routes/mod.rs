@@ -116,13 +116,13 @@ impl<S: Clone + Send + Sync + 'static> Routes<S> {
 }
 
 impl Routes {
-    /// Adds the route that describes all of them. The document is made when it is first asked for.
-    pub fn with_document(self) -> Self {
+    /// Adds the route that describes these and further routes. The document is made when it is first asked for.
+    pub fn with_document(self, further: &Self) -> Self {
         let all = Arc::new(OnceLock::<Vec<Declared>>::new());
         let (declared, made) = (Arc::clone(&all), Arc::new(OnceLock::new()));
         let answer = async move || Json(made.get_or_init(|| document::of(declared.wait())).clone());
         let routes = self.get("/v1/openapi.json", Role::Read.in_agent(), answer);
-        all.get_or_init(|| routes.declared.clone());
+        all.get_or_init(|| [&routes.declared[..], &further.declared].concat());
         routes
     }
 
