@@ -76,6 +76,7 @@ mod letters;
 mod levels;
 mod life;
 mod live;
+mod live_in_part;
 mod members;
 mod mesh;
 mod mesh_hazards;

@@ -24,7 +24,7 @@ impl Alias {
         Self { prefix: prefix.clone(), shared }
     }
 
-    fn is_none(&self) -> bool {
+    pub(super) fn is_none(&self) -> bool {
         self.prefix.is_empty()
     }
 

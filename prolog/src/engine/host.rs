@@ -45,6 +45,7 @@ mod notes;
 mod once_outside;
 mod open_calls;
 mod partitions;
+mod passes;
 mod past_writes;
 mod problem_places;
 mod problems;

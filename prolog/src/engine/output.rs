@@ -5,6 +5,10 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// Whether [`put`] was called since the output was last drained.
+static WAS_PUT: AtomicBool = AtomicBool::new(false);
 
 /// The memory file behind descriptor 1.
 #[derive(Debug)]
@@ -26,8 +30,14 @@ impl Output {
         length(&self.file)
     }
 
+    /// Drains the output, where the machine has not run since that was last done. Most often this needs no system call.
+    pub(super) fn drain_own(&mut self) -> Vec<u8> {
+        if WAS_PUT.load(Relaxed) { self.drain() } else { Vec::new() }
+    }
+
     /// Returns and removes all that was printed.
     pub(super) fn drain(&mut self) -> Vec<u8> {
+        WAS_PUT.store(false, Relaxed);
         // The machine's user_output is this process's, which keeps an unfinished line. Writing to a memory file fails
         // only at the engine's memory limit.
         let _ = io::stdout().flush();
@@ -49,6 +59,7 @@ impl Output {
 
 /// Adds to the output what was printed earlier or elsewhere.
 pub(super) fn put(bytes: &[u8]) -> io::Result<()> {
+    WAS_PUT.store(true, Relaxed);
     let mut stdout = io::stdout();
     stdout.write_all(bytes).and_then(|()| stdout.flush())
 }

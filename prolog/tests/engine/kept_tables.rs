@@ -264,7 +264,7 @@ fn a_live_goal_has_read_each_key_of_a_kept_table() {
         node.ask("reached(0, N)", GoalKind::Live, 10);
         let reads = loop {
             match node.next_frame() {
-                FromEngine::Reads { reads, .. } => break reads,
+                FromEngine::Reads { reads, .. } => break reads.facts,
                 FromEngine::Answers { .. } => {}
                 other => panic!("{other:?}"),
             }

@@ -19,6 +19,8 @@ crate::tests! {
     a_commit_conflicts_with_what_a_fork_or_a_failed_member_has_read
     after_a_conflict_a_transaction_finds_no_clause_of_its_earlier_run
     each_live_goal_tells_its_own_reads
+    a_live_goal_leaves_out_the_passes_that_are_known
+    a_live_goal_whose_passes_depend_on_each_other_tells_none
     a_slow_member_is_given_up_and_the_others_are_not_lost
 }
 
@@ -39,6 +41,7 @@ some(N) :- member(N, [1, 2, 3]).
 spin(N) :- repeat, N = 1, fail.
 :- table(seen/1).
 seen(K) :- p(K, _).
+joined(V) :- r(0, _), p(K, J), K > 0, r(J, V).
 ";
 
 fn start(options: Options) -> Node {
@@ -76,7 +79,7 @@ fn results(node: &mut Node) -> Vec<MemberResult> {
                 answers.extend(some);
                 output.extend(printed);
                 if end != End::Running {
-                    let (reads, has_asked_node) = (Vec::new(), false);
+                    let (reads, has_asked_node) = (Reads::default(), false);
                     return vec![MemberResult::Ended {
                         answers,
                         end,
@@ -329,13 +332,66 @@ fn each_live_goal_tells_its_own_reads() {
     let results = run(&mut node, &goals.map(|text| member(text, GoalKind::Live)));
     let read = results.iter().map(|result| match result {
         MemberResult::Ended { reads, has_asked_node, .. } => {
-            (reads.iter().map(|it| &*it.name).collect::<String>(), *has_asked_node)
+            (reads.facts.iter().map(|it| &*it.name).collect::<String>(), *has_asked_node)
         }
         other => panic!("{other:?}"),
     });
     let wanted = [("p", false), ("p", false), ("r", false), ("", true), ("", false)];
     assert_eq!(Vec::from_iter(read), wanted.map(|(names, asks)| (names.to_owned(), asks)));
     assert_eq!(all_told(&results[..2]), ["X = 1", "X = 1"]);
+}
+
+/// Returns the answers of a live goal, and its passes.
+fn live(node: &mut Node, text: &str, known: Option<KnownPasses>) -> (String, Option<Box<Passes>>) {
+    let mut goal = member(text, GoalKind::Live);
+    goal.context.known = known.map(Box::new);
+    let result = run(node, &[goal, member("true", GoalKind::Live)]).remove(0);
+    let answers = told(&result);
+    let MemberResult::Ended { reads, .. } = result else { panic!("{result:?}") };
+    (answers, reads.passes)
+}
+
+fn start_with_rows() -> Node {
+    let mut node = start(Options::side());
+    for fact in (0..5).flat_map(|n| [format!("p({n}, {})", n % 2), format!("r({n}, 1{n})")]) {
+        node.assert(&fact);
+    }
+    node
+}
+
+fn a_live_goal_leaves_out_the_passes_that_are_known() {
+    let (mut node, goal) = (start_with_rows(), "joined(V)");
+    let (answers, passes) = live(&mut node, goal, None);
+    assert_eq!(answers, "V = 11 ; V = 10 ; V = 11 ; V = 10");
+    assert_eq!(passes.is_some(), either(true, false));
+    let Some(whole) = passes else { return };
+    assert_eq!(Vec::from_iter(whole.solved.iter().map(|it| it.answers)), [0, 1, 1, 1, 1]);
+    // Each pass has its own reads, although an earlier one has made the same call.
+    let keys = |n: usize| &whole.solved[n].keys;
+    assert!(keys(0).is_empty() && keys(1) == keys(3) && keys(2) == keys(4) && keys(1) != keys(2));
+    assert_eq!(&whole.before, keys(2));
+
+    node.assert("p(5, 3)");
+    let known = KnownPasses { call: whole.call.clone(), orders: vec![0, 1, 3, 4] };
+    let (answers, part) = live(&mut node, goal, Some(known));
+    assert_eq!(answers, "V = 10 ; V = 13");
+    let part = part.unwrap();
+    assert_eq!(Vec::from_iter(part.solved.iter().map(|it| it.order)), [2, 5]);
+    assert_eq!(part.orders, [0, 1, 2, 3, 4, 5]);
+}
+
+fn a_live_goal_whose_passes_depend_on_each_other_tells_none() {
+    let mut node = start_with_rows();
+    for goal in [
+        "p(K, _), K > 2, !",
+        "once(p(K, _))",
+        "findall(K, p(K, _), Ks)",
+        "( p(K, _) ; K = last )",
+        "p(K, _), seen(K)",
+        "p(K, _), assertz(own(K))",
+    ] {
+        assert_eq!(live(&mut node, goal, None).1, None, "{goal}");
+    }
 }
 
 fn a_slow_member_is_given_up_and_the_others_are_not_lost() {

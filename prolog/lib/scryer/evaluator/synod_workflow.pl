@@ -7,8 +7,8 @@ has_constraints(_) :- fail.
 
 variables(Term, Variables) :- term_variables(Term, Variables).
 
-search(State) :- host(workflow(search), Now), State = Now.
-set_search(State) :- host(workflow(set_search(State)), _).
+search(State) :- '$recall'(State).
+set_search(State) :- '$remember'(State).
 
 % The evaluator gives up on a search that takes too long.
 scope_handle(none).

@@ -1,4 +1,4 @@
-//! What a part of a run has read and written: a step of `explore/2`, or the search for a workflow's discarded choices.
+//! What a part of a run has read and written: a step of `explore/2`, a pass of a live goal, or the search for a workflow's discarded choices.
 
 use super::Facts;
 use crate::engine::test_actors::Thing;
@@ -27,6 +27,19 @@ impl Facts {
             calls.goals.insert(goal.to_vec());
             calls.has_others = calls.goals.len() > MAX_CALLS;
         }
+    }
+
+    /// Begins to note the keys of calls, if they are those of the space.
+    pub(in crate::engine) fn log_keys(&mut self) {
+        if self.replica.alias.is_none() {
+            self.view.log_keys();
+        }
+    }
+
+    /// See [`View::take_keys`](synod_core::transaction::View::take_keys).
+    pub(in crate::engine) fn take_keys(&mut self) -> Option<Vec<u64>> {
+        self.tables.note_reads(&mut self.view);
+        self.view.take_keys()
     }
 
     /// Carries out the request of a host call `table/1`.

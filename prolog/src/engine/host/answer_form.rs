@@ -8,6 +8,7 @@ use crate::engine::values::{Shape, of_variables};
 use crate::frame::{Answer, Binding};
 use crate::terms::arguments::{arguments, chars};
 use crate::terms::errors::{self, Ball};
+use std::borrow::Borrow;
 use std::sync::Arc;
 use synod_json::Signature;
 use synod_term::Term;
@@ -151,6 +152,11 @@ impl AnswerForm {
                 if values.len() != names.len() {
                     return Err(other_values());
                 }
+                if self.is_typed() {
+                    let value_of =
+                        |name: &str| Some(&values[names.iter().position(|it| it == name)?]);
+                    return self.json_answer(has_spellings, value_of).transpose();
+                }
                 let equations = names.iter().cloned().zip(values);
                 Ok(match as_terms {
                     true => Some(answer_of_terms(equations)),
@@ -173,13 +179,25 @@ impl AnswerForm {
 
     /// Returns an answer as JSON, if it is that of a typed call.
     pub(super) fn typed_answer(&self, has_spellings: bool, answer: Answer) -> Result<Answer, Ball> {
-        let Some(signature) = &self.signature else { return Ok(answer) };
         let value_of = |name: &str| {
             Term::decode_spelled(answer.bindings.iter().find(|it| it.name == name)?.term.as_ref()?)
                 .ok()
         };
-        let text = signature.answer(value_of, has_spellings)?;
-        Ok(Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None })
+        self.json_answer(has_spellings, value_of).unwrap_or(Ok(answer))
+    }
+
+    fn json_answer<V: Borrow<Term>>(
+        &self,
+        has_spellings: bool,
+        value_of: impl Fn(&str) -> Option<V>,
+    ) -> Option<Result<Answer, Ball>> {
+        let text = self.signature.as_ref()?.answer(value_of, has_spellings);
+        Some(text.map(|text| Answer {
+            text,
+            bindings: Vec::new(),
+            residuals: Vec::new(),
+            term: None,
+        }))
     }
 }
 

@@ -32,19 +32,12 @@ pub(super) fn answered_plainly(
 ) -> Result<Reply, Ball> {
     let answer =
         answer_form::plain_answer(host.plain_notation(), items(names).iter().filter_map(equation));
-    answered_if(host, is_open, answer)
+    answer.map_or_else(ask_for_text, |answer| send_answer(host, is_open, answer))
 }
 
-/// Sends an answer, if there is one that the machine need not write.
-fn answered_if(
-    host: &mut Host,
-    is_open: bool,
-    answer: Option<frame::Answer>,
-) -> Result<Reply, Ball> {
-    match answer {
-        Some(answer) => send_answer(host, is_open, answer),
-        None => Ok(Reply::Term(Term::atom("text"))),
-    }
+/// Has the machine write an answer.
+fn ask_for_text() -> Result<Reply, Ball> {
+    Ok(Reply::Term(Term::atom("text")))
 }
 
 /// Does the same for a client that wants terms: `names` is a list of `Name=Value`.
@@ -67,7 +60,7 @@ pub(super) fn answered_values(
 ) -> Result<Reply, Ball> {
     let answer =
         host.goals.form.answer_of_values(host.has_spellings, host.plain_notation(), values)?;
-    answered_if(host, is_open, answer)
+    answer.map_or_else(ask_for_text, |answer| send_in_form(host, is_open, answer))
 }
 
 pub(super) fn send_answer(
@@ -76,6 +69,11 @@ pub(super) fn send_answer(
     answer: frame::Answer,
 ) -> Result<Reply, Ball> {
     let answer = host.goals.form.typed_answer(host.has_spellings, answer)?;
+    send_in_form(host, is_open, answer)
+}
+
+/// Sends an answer that has the form in which it is wanted.
+fn send_in_form(host: &mut Host, is_open: bool, answer: frame::Answer) -> Result<Reply, Ball> {
     if host.group.is_transactional() {
         return member::keep_member(host, answer).map(|()| Reply::Term(Term::atom("stop")));
     }

@@ -9,6 +9,7 @@ use super::answer_stream::AnswerStream;
 use super::asker::Asker;
 use super::attempt::Attempt;
 use super::notes::GoalNote;
+use super::passes::Passes;
 use super::program::Program;
 use super::taking::Taking;
 use crate::engine::descriptors::Descriptors;
@@ -31,6 +32,7 @@ pub(super) struct Goals {
     pub(super) secrets: Secrets,
     pub(super) note: GoalNote,
     pub(super) descriptors: Descriptors,
+    pub(super) passes: Passes,
     is_transaction: bool,
     /// Whether it is a transaction that combines goals, so that it may commit although one of them has failed.
     combines: bool,
@@ -52,6 +54,10 @@ impl Goals {
             is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
             secrets: Secrets::of_caller(&context.secrets),
             asker: Asker::new(context.caller),
+            passes: match kind {
+                GoalKind::Live => Passes::of_live_goal(context.known),
+                _ => Passes::Off,
+            },
             to_explain: matches!(
                 kind,
                 GoalKind::Why { .. }

@@ -52,7 +52,12 @@ impl Host {
     /// the answers that were sent.
     pub(super) fn evaluate_goal(&mut self, goal: &Term, values: &Term) -> bool {
         let Some(mut evaluator) = self.evaluator.take() else { return false };
+        // A limit would count the answers of other passes.
+        if self.goals.passes.seeks_leading_call() && self.goals.limits().answers == 0 {
+            self.facts.log_keys();
+        }
         let is_solved = self.answer_here(&mut *evaluator, goal, values);
+        self.goals.passes = Default::default();
         if is_solved {
             evaluator.end(self);
         }
@@ -89,6 +94,7 @@ impl Host {
                 break Fallback::Output;
             }
             print(output.as_bytes());
+            self.goals.passes.note_answer();
             let answer = evaluator.answer().map_err(|Beyond| Fallback::Answer);
             let reply = answer.and_then(|values| {
                 answers::answered_values(self, is_open, arguments(&values))
@@ -156,7 +162,21 @@ impl World for Host {
     }
 
     fn more(&mut self, number: u64) -> Result<Facts, Beyond> {
-        Ok(self.facts.more(number)?.into())
+        match number {
+            Facts::NEXT_PASS => Ok(self.goals.passes.next(&mut self.facts)?),
+            _ => Ok(self.facts.more(number)?.into()),
+        }
+    }
+
+    fn seeks_leading_call(&self) -> bool {
+        self.goals.passes.seeks_leading_call()
+    }
+
+    fn find_leading(&mut self, goal: Term) -> Result<Facts, Beyond> {
+        if self.group.has_to_stop() {
+            return Err(Beyond);
+        }
+        Ok(self.goals.passes.find(&mut self.facts, goal)?)
     }
 
     fn assert(&mut self, end: synod_solver::End, fact: &Term) -> Result<(), Beyond> {
@@ -187,6 +207,7 @@ impl World for Host {
         if !can_keep_call(&self.taking, &self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
+        self.goals.passes.note_request("call");
         self.handler.check_call(&self.start, &self.program, &self.run, &self.batch, false)?;
         let (agent, goal) = (agent.to_owned(), encoded(goal)?.to_vec());
         let question = Question::Call { agent, goal, chunk: 0, timeout_ms: 0 };
@@ -208,6 +229,7 @@ impl World for Host {
 
     fn answer(&mut self, request: Term) -> Result<Term, Stop> {
         let (name, mut arguments) = parts(request).map_err(Beyond::from)?;
+        self.goals.passes.note_request(&name);
         let is_conversion = CONVERSIONS.contains(&&*name);
         if !is_conversion && !QUESTIONS.contains(&&*name) {
             return Err(Stop::Beyond);
@@ -228,6 +250,7 @@ impl World for Host {
 
     fn perform(&mut self, request: Term) -> Result<(), Beyond> {
         let (name, mut arguments) = parts(request)?;
+        self.goals.passes.note_request(&name);
         match &*name {
             // In a query, these only check their argument.
             "refuse" | "reply" => {}

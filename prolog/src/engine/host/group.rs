@@ -3,7 +3,7 @@
 //! leaves the remaining members for the next group. The caller adds a result for each member that it takes
 //! ([`super::rounds`]).
 
-use super::clock::thread_time;
+use super::clock::{RoughClock, thread_time};
 use super::notes::{Kinds, Note};
 use crate::engine::run::Mark;
 use crate::frame::{Answer, End, GoalKind, GoalText, Member, MemberResult};
@@ -41,6 +41,7 @@ pub(super) struct Group {
     /// What the notes of the round say.
     kinds: Kinds,
     running: Option<Running>,
+    clock: RoughClock,
 }
 
 /// One run of all members.
@@ -114,10 +115,12 @@ impl Group {
 
     /// Notes that a member begins to run, at this mark.
     pub(super) fn begin_member(&mut self, mark: Mark, is_read_only: bool) {
+        let began = Instant::now();
+        let earlier_time = self.slice.map_or(Duration::ZERO, |_| self.clock.about(began));
         self.running = Some(Running {
             mark,
-            began: Instant::now(),
-            earlier_time: self.slice.map_or(Duration::ZERO, |_| thread_time()),
+            began,
+            earlier_time,
             is_read_only,
             answers: Vec::new(),
             bytes: 0,
@@ -149,7 +152,7 @@ impl Group {
         let Some(running) = &mut self.running else { return false };
         running.to_parent = Some(to_parent);
         // The processor time of a fork begins anew.
-        running.earlier_time = Duration::ZERO;
+        (running.earlier_time, self.clock) = Default::default();
         true
     }
 
@@ -202,6 +205,11 @@ impl Group {
     /// Whether results wait for the end of the round. Only a read that runs alone streams its answers.
     pub(super) fn holds_results(&self) -> bool {
         self.is_shared() || self.is_transactional
+    }
+
+    /// Whether no member of this round has run to its end yet.
+    pub(super) fn is_first_to_end(&self) -> bool {
+        !self.round.results.iter().any(|it| matches!(it, MemberResult::Ended { .. }))
     }
 
     /// Returns the place of the member that runs, or is the next to run.
@@ -314,8 +322,10 @@ pub(super) fn size_of_result(result: &MemberResult) -> usize {
         End::Error { text, term } => text.len() + term.as_ref().map_or(0, Vec::len),
         _ => 0,
     };
-    let keys: usize = reads.iter().map(|it| it.keys.len() * size_of::<u64>()).sum();
-    let ranges = reads.iter().flat_map(|it| &it.ranges).map(|it| it.low.len() + it.high.len());
+    let keys: usize = reads.facts.iter().map(|it| it.keys.len() * size_of::<u64>()).sum();
+    let keys = keys + reads.passes.as_ref().map_or(0, |it| it.size());
+    let ranges =
+        reads.facts.iter().flat_map(|it| &it.ranges).map(|it| it.low.len() + it.high.len());
     let answers = answers.iter().map(size_of_answer);
     error + output.len() + keys + ranges.chain(answers).sum::<usize>()
 }

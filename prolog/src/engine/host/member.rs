@@ -114,7 +114,9 @@ fn result_of(
     running: Running,
 ) -> MemberResult {
     let Running { answers, end, has_asked_node, is_unfit, of_fork, .. } = running;
-    let (output, earlier) = (output.drain(), facts.earlier_reads.take());
+    let may_be_of_machine = group.has_used_machine() || group.is_first_to_end();
+    let output = if may_be_of_machine { output.drain() } else { output.drain_own() };
+    let earlier = facts.earlier_reads.take();
     if is_unfit {
         return MemberResult::Alone;
     }

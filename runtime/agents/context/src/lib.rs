@@ -114,7 +114,19 @@ pub struct Context {
 
 /// A handle to an agent, for other code. Cheap to clone.
 #[derive(Clone)]
-pub struct AgentHandle {
+pub struct AgentHandle(Arc<AgentParts>);
+
+impl std::ops::Deref for AgentHandle {
+    type Target = AgentParts;
+
+    fn deref(&self) -> &AgentParts {
+        &self.0
+    }
+}
+
+/// What a handle gives access to.
+#[derive(Clone)]
+pub struct AgentParts {
     /// Its program, space and options.
     pub definition: Arc<Definition>,
     /// The space that it is attached to.
@@ -134,7 +146,7 @@ pub struct AgentHandle {
     /// The calls to other systems that the agent's engines and activities have under way on this node.
     pub outside_calls: Arc<OutsideCalls>,
     /// If it stands for a partition: its number, and the whole agent. Only its task has such a handle.
-    pub partition: Option<(u32, Arc<Self>)>,
+    pub partition: Option<(u32, AgentHandle)>,
     /// When its start here began, unless it was told where in the log to begin.
     pub begun: Option<Begun>,
     topics: Arc<Mutex<BTreeSet<String>>>,
@@ -325,8 +337,9 @@ impl AgentHandle {
         space: Space,
         log: AgentLog,
         requests: mpsc::Sender<TaskRequest>,
+        begun: Option<Begun>,
     ) -> Self {
-        Self {
+        Self(Arc::new(AgentParts {
             definition,
             space,
             log: Arc::new(log),
@@ -337,19 +350,19 @@ impl AgentHandle {
             partitions: Arc::default(),
             outside_calls: Arc::default(),
             partition: None,
-            begun: None,
+            begun,
             topics: Arc::default(),
             topics_changed: Arc::clone(&context.topics_changed),
             conversations: Arc::default(),
             multicast_groups: Arc::default(),
-        }
+        }))
     }
 
     /// Returns a handle for one of its partitions.
     pub fn of_partition(&self, n: u32, requests: mpsc::Sender<TaskRequest>) -> Self {
         let (mailbox, status, side_engines, partitions, topics) = Default::default();
-        let (log, partition) = (Arc::new(self.log.branch()), Some((n, Arc::new(self.clone()))));
-        Self {
+        let (log, partition) = (Arc::new(self.log.branch()), Some((n, self.clone())));
+        Self(Arc::new(AgentParts {
             log,
             mailbox,
             status,
@@ -358,8 +371,8 @@ impl AgentHandle {
             partitions,
             partition,
             topics,
-            ..self.clone()
-        }
+            ..AgentParts::clone(self)
+        }))
     }
 
     /// Solves a goal, unless this node's state may not be read. Dropping the receiver ends the goal.
@@ -393,7 +406,7 @@ impl AgentHandle {
 
     /// Returns a handle that has no task.
     pub fn idle(context: &Context, definition: Definition, space: Space, log: AgentLog) -> Self {
-        Self::new(context, Arc::new(definition), space, log, mpsc::channel(1).0)
+        Self::new(context, Arc::new(definition), space, log, mpsc::channel(1).0, None)
     }
 
     /// Hands the agent's multicast groups to its handle.

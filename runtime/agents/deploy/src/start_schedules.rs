@@ -7,7 +7,7 @@ use synod_agenda::declared::leading_claims;
 use synod_agent_core::agenda::declared::{Declared, has_same_times, is_same_event};
 use synod_agent_core::agenda::in_flight::Head;
 use synod_api::ErrorBody;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::agenda::{BY_START, Entry, ONCE, SCHEDULES, author_by, owner_in};
 use synod_core::command::{Draft, Op};
 use synod_engine_client::engine::{Engine, EngineError};
@@ -157,7 +157,7 @@ impl Server<Engine> for Trial<'_> {
     type Error = Ending;
 
     async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), Ending> {
-        let AgentHandle { space, definition, .. } = self.handle;
+        let AgentParts { space, definition, .. } = &**self.handle;
         match frame {
             FromEngine::Propose {
                 run: Run::Batch { batch: START_BATCH, failed, .. },

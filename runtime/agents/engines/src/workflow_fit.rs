@@ -11,7 +11,7 @@ use synod_agenda::workflows::words::{short, whole};
 use synod_api::stopping;
 use synod_api::workflows::WorkflowStatus;
 use synod_api::{Code, ErrorBody, error};
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_engine_client::engine::{Engine, EngineError};
@@ -333,7 +333,7 @@ impl Server<Engine> for Lookups<'_> {
     type Error = EngineError;
 
     async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), EngineError> {
-        let AgentHandle { space, definition, .. } = self.handle;
+        let AgentParts { space, definition, .. } = &**self.handle;
         match frame {
             FromEngine::Pull { .. } | FromEngine::Wants { .. } | FromEngine::Ask { .. } => {
                 ask::answer(self.context, space, &definition.name, engine, frame).await

@@ -3,7 +3,8 @@
 use crate::misspelt;
 use crate::read::from_text;
 use crate::types::{Column, Type, members_named, sides, without_default, wrong};
-use crate::write::to_text;
+use crate::write::object_to_text;
+use std::borrow::Borrow;
 use synod_term::Term;
 
 const HINT: &str = "write +name:Type or -name:Type; an input may be +name:secret(Type), or have a default, as in +limit:integer = 20";
@@ -191,25 +192,25 @@ impl Signature {
     }
 
     /// Returns the JSON of an answer, given the value of each output. The error is a term to be thrown.
-    pub fn answer(
+    pub fn answer<V: Borrow<Term>>(
         &self,
-        value_of: impl Fn(&str) -> Option<Term>,
+        value_of: impl Fn(&str) -> Option<V>,
         has_spellings: bool,
     ) -> Result<String, Term> {
         let wrong = |formal: Term, part: &str| {
             Term::structure("error", [formal, Term::atom(format!("{part} of {}", self.name))])
         };
-        let pair = |Column { name, kind, .. }: &Column| {
-            let value = value_of(name).unwrap_or(Term::Var(0));
-            match kind.write(&value, has_spellings) {
-                Some(json) => Ok(Term::structure("=", [Term::atom(&**name), json])),
+        let members = self.outputs().map(|Column { name, kind, .. }| {
+            let value = value_of(name);
+            let value = value.as_ref().map_or(&Term::Var(0), Borrow::borrow);
+            match kind.write(value, has_spellings) {
+                Some(json) => Ok((&**name, json)),
                 None => Err(wrong(
-                    Term::structure("type_error", [kind.term(), value]),
+                    Term::structure("type_error", [kind.term(), value.clone()]),
                     &format!("the output {name}"),
                 )),
             }
-        };
-        let pairs = Term::List(self.outputs().map(pair).collect::<Result<_, _>>()?);
-        to_text(&Term::structure("object", [pairs])).map_err(|why| wrong(why.formal(), "an answer"))
+        });
+        object_to_text(members, |why| wrong(why.formal(), "an answer"))
     }
 }

@@ -9,6 +9,25 @@ use synod_term::Term;
 pub fn to_text(json: &Term) -> Result<String, Error> {
     let mut out = Vec::new();
     write(json, 0, &mut out)?;
+    text_of(out)
+}
+
+/// Does the same for the object with these members.
+pub(crate) fn object_to_text<'a, E>(
+    members: impl Iterator<Item = Result<(&'a str, Term), E>>,
+    unwritable: impl Fn(Error) -> E,
+) -> Result<String, E> {
+    let mut out = Vec::with_capacity(64);
+    out.push(b'{');
+    for (n, member) in members.enumerate() {
+        let (key, value) = member?;
+        write_member(n, (key, &value), 0, &mut out).map_err(&unwritable)?;
+    }
+    out.push(b'}');
+    check_length(&out).and_then(|()| text_of(out)).map_err(unwritable)
+}
+
+fn text_of(out: Vec<u8>) -> Result<String, Error> {
     String::from_utf8(out).map_err(|e| Error::Syntax(e.to_string()))
 }
 
@@ -31,15 +50,28 @@ fn write(json: &Term, depth: usize, out: &mut Vec<u8>) -> Result<(), Error> {
         Shape::Object(pairs) => {
             out.push(b'{');
             for (n, pair) in pairs.iter().enumerate() {
-                let (key, value) = member(pair)?;
-                out.extend((n > 0).then_some(b','));
-                scalar(key, out)?;
-                out.push(b':');
-                write(value, depth + 1, out)?;
+                write_member(n, member(pair)?, depth, out)?;
             }
             out.push(b'}');
         }
     }
+    check_length(out)
+}
+
+/// Writes member number `n` of an object at a depth.
+fn write_member(
+    n: usize,
+    (key, value): (&str, &Term),
+    depth: usize,
+    out: &mut Vec<u8>,
+) -> Result<(), Error> {
+    out.extend((n > 0).then_some(b','));
+    scalar(key, out)?;
+    out.push(b':');
+    write(value, depth + 1, out)
+}
+
+fn check_length(out: &[u8]) -> Result<(), Error> {
     if out.len() > MAX_BYTES { Err(Error::TooLong) } else { Ok(()) }
 }
 

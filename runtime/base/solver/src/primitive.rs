@@ -15,6 +15,10 @@ pub(crate) enum Primitive {
     Host,
     /// `host_do(+Request)`.
     HostDo,
+    /// `'$remember'(+Term)` keeps a copy until the next one, or the end of the goal. Backtracking does not undo that.
+    Remember,
+    /// `'$recall'(-Term)` fails if there is no such copy.
+    Recall,
     /// `is_replicated(+Name, +Arity)`.
     IsReplicated,
     /// `'$body'(+Goal)`: gives up unless the parts of a control construct can be called one by one.
@@ -53,6 +57,8 @@ impl Primitive {
             ("$dif", 2) => Self::Differ,
             ("host", 2) => Self::Host,
             ("host_do", 1) => Self::HostDo,
+            ("$remember", 1) => Self::Remember,
+            ("$recall", 1) => Self::Recall,
             ("is_replicated", 2) => Self::IsReplicated,
             ("$body", 1) => Self::Body,
             ("$expression", 1) => Self::Expression,

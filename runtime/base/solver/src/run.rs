@@ -109,6 +109,8 @@ pub(crate) struct Run {
     collections: Vec<Saved>,
     /// The list that was collected last.
     collected: Option<Cell>,
+    /// The copy that `'$remember'/1` keeps.
+    remembered: Saved,
     lookups: Lookups,
     /// What is being thrown, or has ended the goal.
     ball: Option<Ball>,
@@ -127,6 +129,7 @@ impl Run {
         self.frames.clear();
         self.choices.clear();
         self.collections.clear();
+        self.remembered = Saved::default();
         self.lookups.clear();
         self.output.clear();
         (self.ball, self.unknown, self.mixes_text, self.instruction) = (None, None, false, END);

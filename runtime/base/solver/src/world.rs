@@ -23,6 +23,11 @@ pub struct Facts {
     pub more: Option<u64>,
 }
 
+impl Facts {
+    /// The number by which a leading call gives its facts: one for each request, so that the world knows what follows from it.
+    pub const NEXT_PASS: u64 = u64::MAX;
+}
+
 /// Some answers of another agent.
 #[derive(Debug, Default)]
 pub struct Answers {
@@ -38,6 +43,14 @@ pub trait World {
     fn find(&mut self, goal: Term) -> Result<Facts, Beyond>;
     /// Returns the next ones.
     fn more(&mut self, number: u64) -> Result<Facts, Beyond>;
+    /// Whether the calls that a goal makes without an open alternative are to go to [`World::find_leading`].
+    fn seeks_leading_call(&self) -> bool {
+        false
+    }
+    /// As [`World::find`], for a call from which all further answers follow. More facts may come by [`Facts::NEXT_PASS`].
+    fn find_leading(&mut self, goal: Term) -> Result<Facts, Beyond> {
+        self.find(goal)
+    }
     /// Adds a fact.
     fn assert(&mut self, _end: End, _fact: &Term) -> Result<(), Beyond> {
         Err(Beyond)

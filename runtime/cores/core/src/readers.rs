@@ -4,7 +4,7 @@
 //! a change of what nobody has read costs one look-up.
 
 use crate::apply::{Change, Effect};
-use crate::kb::key::{Key, KeyHash, Keyer};
+use crate::kb::key::{self, Key, KeyHash, Keyer};
 use crate::kb::sorting::Sorter;
 use crate::kb::{Indicator, Range, Sorting};
 use crate::transaction::Reading;
@@ -23,6 +23,7 @@ pub struct Readers<T> {
 struct PredicateReaders<T> {
     /// Those that have read all facts.
     whole: BTreeSet<T>,
+    whole_key: Key,
     by_key: HashMap<u64, BTreeSet<T>, KeyHash>,
     /// The arguments by which facts were looked up, counted from 1.
     arguments: Vec<(usize, Keyer)>,
@@ -70,11 +71,6 @@ impl<T: Clone + Ord> Readers<T> {
         self.readings.insert(reader, readings);
     }
 
-    /// Returns whether this is what a reader is known to have read.
-    pub fn has_read(&self, reader: &T, readings: &[Reading]) -> bool {
-        self.readings.get(reader).is_some_and(|known| known == readings)
-    }
-
     /// Forgets a reader.
     pub fn remove(&mut self, reader: &T) {
         for Reading { predicate, keys, ranges } in self.readings.remove(reader).unwrap_or_default()
@@ -104,8 +100,14 @@ impl<T: Clone + Ord> Readers<T> {
         }
     }
 
-    /// Adds those that a change concerns.
-    pub fn find(&self, change: &Change, found: &mut BTreeSet<T>) {
+    /// Returns what a reader has read.
+    pub fn readings(&self, reader: &T) -> &[Reading] {
+        self.readings.get(reader).map_or(&[], Vec::as_slice)
+    }
+
+    /// Calls `found` with those that a change concerns, once for each key by which it does. For a range that is the key of
+    /// the whole predicate.
+    pub fn find(&self, change: &Change, mut found: impl FnMut(&T, Key)) {
         for (_, effect) in &change.effects {
             let (Effect::Asserted { predicate, fact, .. }
             | Effect::Retracted { predicate, fact, .. }) = effect
@@ -113,16 +115,18 @@ impl<T: Clone + Ord> Readers<T> {
                 continue;
             };
             let Some(readers) = self.predicates.get(predicate) else { continue };
-            found.extend(readers.whole.iter().cloned());
+            readers.whole.iter().for_each(|it| found(it, readers.whole_key));
             for (sorting, (sorter, groups)) in &readers.ranges {
                 let Some(key) = sorter.key(fact) else { continue };
                 let group = groups.get(group_of(*sorting, &key)).into_iter().flatten();
-                found.extend(group.filter(|it| it.0.contains(&key)).map(|it| it.1.clone()));
+                group
+                    .filter(|it| it.0.contains(&key))
+                    .for_each(|it| found(&it.1, readers.whole_key));
             }
             for (argument, keyer) in &readers.arguments {
                 let Some(argument) = shape::argument(fact, *argument) else { continue };
                 for key in keyer.written(argument).iter() {
-                    found.extend(readers.by_key.get(&key.0).into_iter().flatten().cloned());
+                    readers.by_key.get(&key.0).into_iter().flatten().for_each(|it| found(it, key));
                 }
             }
         }
@@ -134,6 +138,7 @@ impl<T> PredicateReaders<T> {
         let arguments = vec![(1, Keyer::new(predicate, 1))];
         Self {
             whole: BTreeSet::new(),
+            whole_key: key::whole(predicate),
             by_key: HashMap::default(),
             arguments,
             ranges: BTreeMap::new(),
@@ -195,14 +200,16 @@ mod tests {
         }
         let concerned = |readers: &Readers<&'static str>, args| {
             let mut found = BTreeSet::new();
-            readers.find(&change(fact(args)), &mut found);
+            readers.find(&change(fact(args)), |reader, _| _ = found.insert(*reader));
             found.into_iter().collect::<Vec<_>>()
         };
         assert_eq!(concerned(&readers, [1, 2]), ["all", "first"]);
         assert_eq!(concerned(&readers, [2, 1]), ["all", "second"]);
         assert_eq!(concerned(&readers, [2, 2]), ["all"]);
-        let again = readers.readings["all"].clone();
-        assert!(readers.has_read(&"all", &again) && !readers.has_read(&"first", &again));
+        assert!(
+            readers.readings(&"all")[0].keys.is_empty()
+                && !readers.readings(&"first")[0].keys.is_empty()
+        );
         // Each reads anew, and may have read something else.
         readers.set("all", Vec::new());
         readers.remove(&"first");

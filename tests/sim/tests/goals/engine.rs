@@ -233,7 +233,7 @@ fn ended(answers: Vec<Answer>, end: End) -> MemberResult {
         answers,
         end,
         output: Vec::new(),
-        reads: Vec::new(),
+        reads: Default::default(),
         has_asked_node: false,
     }
 }

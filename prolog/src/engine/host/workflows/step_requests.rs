@@ -15,13 +15,6 @@ pub(super) fn carry_out_step(
 ) -> Result<Reply, Ball> {
     let steps = &mut host.workflows.steps;
     match (name, args) {
-        ("search", []) => {
-            return Ok(Reply::Term(steps.search_state()));
-        }
-        ("set_search", [state]) => {
-            steps.set_search_state(take(state));
-            return Ok(true.into());
-        }
         ("begin_search", [prints]) => {
             host.workflows.steps.begin_search(
                 &mut host.facts,

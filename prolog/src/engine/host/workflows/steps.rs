@@ -26,8 +26,6 @@ pub(in crate::engine::host) struct Steps {
     /// The key and the trace of the step that runs.
     running: Option<(Term, u64)>,
     search: Option<Search>,
-    /// The evaluator has no global variables for the state of the search.
-    search_state: Option<Term>,
     /// The keys and slots of the large branches that were taken. Their parts stay for the next branch in that slot.
     taken: Vec<(Term, Term)>,
 }
@@ -79,14 +77,6 @@ impl Steps {
 
     pub(super) fn take_taken(&mut self) -> Vec<(Term, Term)> {
         std::mem::take(&mut self.taken)
-    }
-
-    pub(super) fn search_state(&self) -> Term {
-        self.search_state.clone().unwrap_or(Term::EMPTY)
-    }
-
-    pub(super) fn set_search_state(&mut self, state: Term) {
-        self.search_state = Some(state);
     }
 
     /// Whether the running search has written or refused.

@@ -2,22 +2,13 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use synod_api::{Answer, ErrorBody};
+use synod_api::ErrorBody;
+use synod_prolog::frame::Answer;
 use tokio::sync::watch;
 
-/// An answer of a goal.
-#[derive(Clone, Debug)]
-pub struct Found {
-    /// The answer as clients get it.
-    pub answer: Answer,
-    /// The encoded `answer(Goal, Residuals)`, for a goal that was asked as a term. It has no text then.
-    pub term: Vec<u8>,
-}
-
-impl Found {
-    fn key(&self) -> &[u8] {
-        if self.term.is_empty() { self.answer.text.as_bytes() } else { &self.term }
-    }
+/// What tells an answer from others. One of a goal that was asked as a term has no text.
+fn key(answer: &Answer) -> &[u8] {
+    answer.term.as_deref().filter(|it| !it.is_empty()).unwrap_or(answer.text.as_bytes())
 }
 
 /// What a client was not told yet.
@@ -28,9 +19,9 @@ pub enum News {
         /// The index of the facts that the answers follow from.
         index: u64,
         /// The answers that have come.
-        added: Vec<Found>,
+        added: Vec<Answer>,
         /// The answers that have gone.
-        removed: Vec<Found>,
+        removed: Vec<Answer>,
     },
     /// The goal cannot be solved now.
     Error(ErrorBody),
@@ -42,7 +33,7 @@ pub struct Answers {
     /// The index of the facts that they follow from.
     pub index: u64,
     /// The answers.
-    pub all: Vec<Found>,
+    pub all: Arc<[Answer]>,
 }
 
 /// What came of solving the goal last.
@@ -106,18 +97,18 @@ impl Subscription {
 }
 
 /// Returns which answers have come, and which have gone. An answer may occur more than once.
-pub fn difference(before: &[Found], now: &[Found]) -> (Vec<Found>, Vec<Found>) {
+pub fn difference(before: &[Answer], now: &[Answer]) -> (Vec<Answer>, Vec<Answer>) {
     // Most changes leave both ends as they were, which need not be hashed.
-    let is_same = |(old, new): &(&Found, &Found)| old.key() == new.key();
+    let is_same = |(old, new): &(&Answer, &Answer)| key(old) == key(new);
     let first = before.iter().zip(now).take_while(is_same).count();
     let (before, now) = (&before[first..], &now[first..]);
     let last = before.iter().rev().zip(now.iter().rev()).take_while(is_same).count();
     let (before, now) = (&before[..before.len() - last], &now[..now.len() - last]);
     let mut known: HashMap<&[u8], usize> = HashMap::with_capacity(before.len());
     for answer in before {
-        *known.entry(answer.key()).or_default() += 1;
+        *known.entry(key(answer)).or_default() += 1;
     }
-    let mut take = |answer: &&Found| match known.get_mut(answer.key()) {
+    let mut take = |answer: &&Answer| match known.get_mut(key(answer)) {
         Some(count @ 1..) => {
             *count -= 1;
             false
@@ -136,19 +127,18 @@ mod tests {
     use synod_api::Code;
     use synod_api::error;
 
-    fn answers(texts: &[&str]) -> Vec<Found> {
-        let answer = |text: &&str| {
-            let (text, bindings, residuals) = ((*text).to_owned(), Default::default(), Vec::new());
-            Found {
-                answer: Answer { text, bindings, residuals, ..Answer::default() },
-                term: Vec::new(),
-            }
+    fn answers(texts: &[&str]) -> Vec<Answer> {
+        let answer = |text: &&str| Answer {
+            text: (*text).to_owned(),
+            bindings: Vec::new(),
+            residuals: Vec::new(),
+            term: None,
         };
         texts.iter().map(answer).collect()
     }
 
-    fn texts(answers: &[Found]) -> Vec<&str> {
-        answers.iter().map(|found| &*found.answer.text).collect()
+    fn texts(answers: &[Answer]) -> Vec<&str> {
+        answers.iter().map(|found| &*found.text).collect()
     }
 
     #[test]
@@ -171,7 +161,7 @@ mod tests {
         let (sender, receiver) = watch::channel(Solved::default());
         let mut subscription = Subscription::new(receiver);
         let solved = |index, texts: &[&str], why: Option<&str>| Solved {
-            answers: Some(Arc::new(Answers { index, all: answers(texts) })),
+            answers: Some(Arc::new(Answers { index, all: answers(texts).into() })),
             error: why.map(|why| error(Code::Threw, why)),
         };
         let mut told = |now: Solved| {

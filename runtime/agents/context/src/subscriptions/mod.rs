@@ -3,3 +3,4 @@
 pub mod answers;
 pub mod goal;
 pub mod readers;
+mod written;

@@ -2,13 +2,15 @@
 
 use super::answers::Subscription;
 use super::goal::{LiveGoal, Name};
+use super::written::Written;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::mem::replace;
 use std::sync::{Arc, Weak};
 use synod_api::{Code, ErrorBody, error};
 use synod_core::readers::Readers;
 use synod_core::transaction::{MAX_KEYS_READ, Reading};
-use synod_engine_client::goal::reads::Callee;
+use synod_engine_client::goal::reads::{Callee, Sources};
 use synod_programs::versions;
 use synod_space::Space;
 use tokio::sync::watch;
@@ -37,8 +39,8 @@ pub struct SpaceGoals {
 #[derive(Default)]
 struct Goals {
     all: BTreeMap<Name, Arc<LiveGoal>>,
-    /// The same goals by their ids, each with the number of keys that it has read.
-    by_id: BTreeMap<u64, (Arc<LiveGoal>, usize)>,
+    /// The same goals by their ids.
+    by_id: BTreeMap<u64, Followed>,
     last_id: u64,
     readers: Readers<u64>,
     /// The number of keys that all have read.
@@ -47,10 +49,25 @@ struct Goals {
     at: u64,
 }
 
+struct Followed {
+    goal: Arc<LiveGoal>,
+    /// The number of keys that it has read.
+    keys: usize,
+    /// Unless this is nothing, the goal has been notified.
+    written: Written,
+}
+
+impl Followed {
+    fn solve_whole(&mut self) {
+        self.written = Written::default();
+        self.goal.changed.notify_one();
+    }
+}
+
 impl Goals {
     /// Counts the keys that a goal has read now. If all goals have too many, its large readings become those of whole predicates.
     fn count_keys(&mut self, id: u64, readings: &mut [Reading]) {
-        let Some((_, counted)) = self.by_id.get_mut(&id) else { return };
+        let Some(Followed { keys: counted, .. }) = self.by_id.get_mut(&id) else { return };
         let count = |readings: &[Reading]| readings.iter().map(|it| it.keys.len()).sum::<usize>();
         self.keys -= *counted;
         if self.keys + count(readings) > MAX_KEYS {
@@ -86,7 +103,10 @@ impl Live {
         }
         known.last_id += 1;
         let goal = Arc::new(LiveGoal::new(known.last_id, name.clone()));
-        known.by_id.insert(goal.id, (Arc::clone(&goal), 0));
+        known.by_id.insert(
+            goal.id,
+            Followed { goal: Arc::clone(&goal), keys: 0, written: Written::default() },
+        );
         let subscription = Subscription::new(goal.solved.subscribe());
         known.all.insert(name, Arc::clone(&goal));
         drop(known);
@@ -98,9 +118,9 @@ impl Live {
     pub fn solve_again(&self, agent: &str) {
         let all: Vec<_> = self.lock().values().filter_map(Weak::upgrade).collect();
         for goals in all {
-            let known = goals.lock();
-            let own = known.all.values().filter(|goal| goal.name.agent == agent);
-            own.for_each(|goal| goal.changed.notify_one());
+            let mut known = goals.lock();
+            let own = known.by_id.values_mut().filter(|it| it.goal.name.agent == agent);
+            own.for_each(Followed::solve_whole);
         }
     }
 
@@ -142,38 +162,59 @@ async fn follow(goals: Weak<SpaceGoals>) {
 impl SpaceGoals {
     /// Looks at the next changes. Returns up to which index, and whether there are more.
     fn look(&self) -> (u64, bool) {
-        let mut goals = self.lock();
-        let feed = self.space.feed();
-        let (to, more, concerned) = match feed.changes_after(goals.at, READ_BYTES) {
+        let (Goals { readers, by_id, at, .. }, feed) = (&mut *self.lock(), self.space.feed());
+        let next = feed.changes_after(*at, READ_BYTES);
+        match next.as_ref().filter(|it| !it.changes.iter().any(|it| versions::is_recorded_by(it))) {
             Some(next) => {
-                let mut concerned = BTreeSet::new();
                 for change in &next.changes {
-                    goals.readers.find(change, &mut concerned);
+                    readers.find(change, |id, key| {
+                        if let Some(it) = by_id.get_mut(id)
+                            && it.written.add(key.0, change.index)
+                        {
+                            it.goal.changed.notify_one();
+                        }
+                    });
                 }
-                let has_module = next.changes.iter().any(|change| versions::is_recorded_by(change));
-                (next.to, next.more, (!has_module).then_some(concerned))
             }
-            // Some are not there any more.
-            None => (feed.applied(), false, None),
-        };
-        match concerned {
-            Some(concerned) => {
-                let found = concerned.iter().filter_map(|id| goals.by_id.get(id));
-                found.for_each(|(goal, _)| goal.changed.notify_one());
-            }
-            None => goals.all.values().for_each(|goal| goal.changed.notify_one()),
+            None => by_id.values_mut().for_each(Followed::solve_whole),
         }
-        goals.at = to;
+        // Some changes may not be there any more.
+        let (to, more) = next.map_or_else(|| (feed.applied(), false), |it| (it.to, it.more));
+        *at = to;
         (to, more)
     }
 
-    /// Notes what a goal has read in the facts as of an index. Returns whether that has changed since.
-    pub fn note(&self, goal: &LiveGoal, mut readings: Vec<Reading>, index: u64) -> bool {
+    /// Takes the keys of a goal that were written since the last call, sorted; `None` if anything may have changed. Returns up
+    /// to which index, too: the goal has to be solved on facts that are no older.
+    pub fn take_written(&self, goal: &LiveGoal) -> (Option<Vec<u64>>, u64) {
         let mut goals = self.lock();
+        let taken =
+            goals.by_id.get_mut(&goal.id).map(|it| replace(&mut it.written, Written::NOTHING));
+        (taken.and_then(|it| it.through(u64::MAX)), goals.at)
+    }
+
+    /// Returns those that were written since then, up to an index.
+    pub fn written_through(&self, goal: &LiveGoal, index: u64) -> Option<Vec<u64>> {
+        while self.lock().at < index && self.look().1 {}
+        let goals = self.lock();
+        goals.by_id.get(&goal.id).filter(|_| goals.at >= index)?.written.through(index)
+    }
+
+    /// Notes what a goal has read in the facts as of an index, and has it solved again if that has changed since. Unless it was
+    /// solved whole, its earlier reads stay.
+    pub fn note(&self, goal: &LiveGoal, mut readings: Vec<Reading>, index: u64, is_whole: bool) {
+        let mut goals = self.lock();
+        let known = goals.readers.readings(&goal.id);
+        if !is_whole {
+            if readings.iter().all(|new| known.iter().any(|old| old.covers(new))) {
+                return;
+            }
+            readings = Sources::of(known.iter().cloned().chain(readings)).readings();
+        }
         goals.count_keys(goal.id, &mut readings);
         // Its changes since were noticed.
-        if goals.readers.has_read(&goal.id, &readings) {
-            return false;
+        if goals.readers.readings(&goal.id) == readings {
+            return;
         }
         let at = goals.at;
         let missed = match index < at {
@@ -181,13 +222,16 @@ impl SpaceGoals {
             false => None,
         };
         goals.readers.set(goal.id, readings);
-        let mut concerned = BTreeSet::new();
-        for change in missed.iter().flat_map(|missed| &missed.changes) {
-            if change.index <= at {
-                goals.readers.find(change, &mut concerned);
-            }
+        let mut is_concerned = index < at && missed.is_none();
+        for change in missed.iter().flat_map(|missed| &missed.changes).filter(|it| it.index <= at) {
+            goals.readers.find(change, |id, _| is_concerned |= *id == goal.id);
         }
-        index < at && missed.is_none() || concerned.contains(&goal.id)
+        goals
+            .by_id
+            .get_mut(&goal.id)
+            .filter(|_| is_concerned)
+            .into_iter()
+            .for_each(Followed::solve_whole);
     }
 
     /// Forgets a goal, unless somebody is told of its answers again.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_core::kb::{Indicator, Range};
 use synod_core::transaction::Reading;
+use synod_prolog::frame::Passes;
 
 /// The most keys and ranges of one predicate. With more, all of the predicate counts as read.
 pub const MAX_KEYS: usize = 1 << 16;
@@ -38,12 +39,8 @@ impl Sources {
     pub fn of(readings: impl IntoIterator<Item = Reading>) -> Self {
         let mut sources = Self::default();
         for Reading { predicate, keys, ranges } in readings {
-            sources.add_facts(
-                &predicate,
-                &keys.into_iter().collect(),
-                &ranges.into_iter().collect(),
-                MAX_KEYS,
-            );
+            let (keys, ranges) = (keys.into_iter().collect(), ranges.into_iter().collect());
+            sources.add_facts(predicate, keys, ranges, MAX_KEYS);
         }
         sources
     }
@@ -60,18 +57,20 @@ impl Sources {
 
     fn add_facts(
         &mut self,
-        of: &Indicator,
-        keys: &BTreeSet<u64>,
-        ranges: &BTreeSet<Range>,
+        of: Indicator,
+        keys: BTreeSet<u64>,
+        ranges: BTreeSet<Range>,
         max_keys: usize,
     ) {
-        let before = self.facts.get(of).map(|it| it.0.len() + it.1.len());
-        let (known, new) = (self.facts.entry(of.clone()).or_default(), keys.len() + ranges.len());
+        let before = self.facts.get(&of).map(|it| it.0.len() + it.1.len());
+        let (known, new) = (self.facts.entry(of).or_default(), keys.len() + ranges.len());
         if before == Some(0) || new == 0 || before.unwrap_or(0) + new > max_keys {
             *known = Default::default();
+        } else if before.is_none() {
+            *known = (keys, ranges);
         } else {
             known.0.extend(keys);
-            known.1.extend(ranges.iter().cloned());
+            known.1.extend(ranges);
         }
     }
 
@@ -85,7 +84,7 @@ impl Sources {
 
     fn add(&mut self, other: &Self, max_keys: usize) {
         for (of, (keys, ranges)) in &other.facts {
-            self.add_facts(of, keys, ranges, max_keys);
+            self.add_facts(of.clone(), keys.clone(), ranges.clone(), max_keys);
         }
         other.callees.iter().for_each(|it| self.add_callee(it.clone()));
         self.needs_polling |= other.needs_polling;
@@ -104,12 +103,18 @@ struct Collected {
     /// What this node has noted, and the sources of calls that have ended.
     settled: Sources,
     calls: Vec<Arc<Reads>>,
+    passes: Option<Box<Passes>>,
 }
 
 impl Reads {
     /// Takes a report in place of the one before.
     pub fn report(&self, sources: Sources) {
         self.0.lock().reported = sources;
+    }
+
+    /// Exchanges what the goal's engine has told of its passes.
+    pub fn replace_passes(&self, passes: Option<Box<Passes>>) -> Option<Box<Passes>> {
+        std::mem::replace(&mut self.0.lock().passes, passes)
     }
 
     /// Notes that the answers depend on something of whose changes nothing tells.

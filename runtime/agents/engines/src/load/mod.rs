@@ -23,7 +23,7 @@ use synod_api::hex::hex;
 use synod_api::{AgentOptions, Code, Letters, error};
 use synod_bulk::subjects;
 use synod_bulk::subjects::subjects_of;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::command::{Mode, partition_name};
 use synod_engine_client::engine::sealed::sealed_of;
 use synod_engine_client::engine::{Engine, EngineError};
@@ -394,7 +394,7 @@ impl Server<Engine> for Directives<'_> {
     type Error = EngineError;
 
     async fn serve(&mut self, engine: &mut Engine, frame: FromEngine) -> Result<(), EngineError> {
-        let AgentHandle { space, definition, .. } = self.handle;
+        let AgentParts { space, definition, .. } = &**self.handle;
         match frame {
             FromEngine::Propose { proposal, .. } => {
                 let why = "a program cannot write facts while it loads: use on(start)";

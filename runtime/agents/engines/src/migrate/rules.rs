@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_bulk::staging::batches::MAX_FACTS;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::kb::Indicator;
 use synod_core::migration::Migration;
 use synod_engine_client::engine::{Engine, EngineError};
@@ -266,7 +266,7 @@ impl Server<Engine> for Conversion<'_> {
         let is_told = |it: &Effect| matches!(it, Effect::Output { .. } | Effect::Log { .. });
         match frame {
             FromEngine::Reads { reads, .. } => {
-                self.read.extend(reads.iter().map(|it| Indicator::new(&it.name, it.arity)));
+                self.read.extend(reads.facts.iter().map(|it| Indicator::new(&it.name, it.arity)));
             }
             FromEngine::Renew { .. } => self.is_reusable = false,
             FromEngine::Effects { effects, .. } if effects.iter().all(is_told) => {}
@@ -275,7 +275,7 @@ impl Server<Engine> for Conversion<'_> {
             | FromEngine::Ask {
                 ask: Ask::About { .. } | Ask::ReadIndex | Ask::AsOf { .. } | Ask::SubjectKeys { .. },
             } => {
-                let AgentHandle { space, definition, .. } = self.handle;
+                let AgentParts { space, definition, .. } = &**self.handle;
                 ask::answer(self.context, space, &definition.name, engine, frame).await?;
             }
             _ => {

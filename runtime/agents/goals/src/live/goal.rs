@@ -1,24 +1,24 @@
 //! Solves one live goal again whenever it has to be.
 
 use super::callees::Callees;
+use super::in_part::{Ground, InPart};
 use crate::thrown::Thrown;
 use futures_util::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, Visitor, error};
-use synod_context::subscriptions::answers::{Answers, Found, Subscription, difference};
+use synod_context::subscriptions::answers::{Answers, Subscription, difference};
 use synod_context::subscriptions::goal::{Asked, LiveGoal, Name};
 use synod_context::subscriptions::readers::SpaceGoals;
 use synod_context::{AgentHandle, Context};
-use synod_engine_client::goal::frames::answer_of;
 use synod_engine_client::goal::reads::{MAX_KEYS, Reads};
 use synod_engine_client::goal::{Goal, SideEvent, context_of, scope_of};
 use synod_net::Rights;
-use synod_prolog::frame::{self, GoalKind, GoalText};
+use synod_prolog::frame::{Answer, GoalKind, GoalText, KnownPasses};
 use tokio::time::{Instant, sleep_until};
 
-/// The maximum number of answers, since all of them are found again after each change.
+/// The maximum number of answers, since a change may have all of them found again.
 const MAX_ANSWERS: usize = 10_000;
 /// The maximum size of their text, in bytes.
 const MAX_BYTES: usize = 4 << 20;
@@ -33,7 +33,7 @@ const PROMPT_RUNS: u64 = 4;
 
 /// The answers. `index` is that of the facts, as far as it is known.
 struct Solution {
-    answers: Result<Vec<Found>, ErrorBody>,
+    answers: Result<Arc<[Answer]>, ErrorBody>,
     index: u64,
 }
 
@@ -63,17 +63,19 @@ impl Keeper {
     /// Keeps the answers up to date as long as somebody is told of them.
     async fn keep(self, context: Arc<Context>, goals: Arc<SpaceGoals>) {
         let (mut logged, mut callees) = (None, Callees::default());
+        let mut in_part = None;
         for run in 0.. {
             let started = Instant::now();
             // What has changed until now is read.
             let _ = self.goal.changed.notified().now_or_never();
             let applied = goals.space.feed().applied();
             let reads = Arc::new(Reads::default());
-            let Solution { answers, index } = tokio::select! {
-                solution = self.solve(&context, &goals, &reads, &mut logged) => solution,
-                () = self.goal.solved.closed() => if goals.forget(&self.goal) { return } else { continue },
+            let solved = tokio::select! {
+                solved = self.renew(&context, &goals, &reads, &mut logged, &mut in_part) => solved,
+                () = self.goal.solved.closed() => if goals.forget(&self.goal) { return } else { None },
             };
-            let is_prompt = run < PROMPT_RUNS && answers.as_ref().is_ok_and(Vec::is_empty);
+            let Some((Solution { answers, index }, is_whole)) = solved else { continue };
+            let is_prompt = run < PROMPT_RUNS && answers.as_ref().is_ok_and(|it| it.is_empty());
             let has_failed = answers.is_err();
             logged = logged.filter(|_| has_failed);
             self.tell(index, answers);
@@ -81,9 +83,7 @@ impl Keeper {
             let sources = reads.sources(MAX_KEYS);
             // Of a callee it is only known that its facts were no older than this node's.
             let oldest = if sources.callees.is_empty() { index } else { index.min(applied) };
-            if goals.note(&self.goal, sources.readings(), oldest) {
-                self.goal.changed.notify_one();
-            }
+            goals.note(&self.goal, sources.readings(), oldest, is_whole);
             callees.set(&context, &goals, sources.callees);
             // A goal whose facts change all the time leaves half of the time to others.
             let next = Instant::now() + started.elapsed().min(MAX_PAUSE);
@@ -111,7 +111,7 @@ impl Keeper {
         }
     }
 
-    fn tell(&self, index: u64, found: Result<Vec<Found>, ErrorBody>) {
+    fn tell(&self, index: u64, found: Result<Arc<[Answer]>, ErrorBody>) {
         self.goal.solved.send_if_modified(|solved| match found {
             Ok(all) => {
                 let is_same = solved.answers.as_ref().is_some_and(|before| {
@@ -139,12 +139,42 @@ impl Keeper {
         agent.filter(|agent| agent.status.is_alive() && self.rights().cover(&agent.space))
     }
 
+    /// Solves the goal, and tells whether that was done for all of it. `None` if a part was not enough: the passes are dropped
+    /// then, as they are if this is cancelled.
+    async fn renew(
+        &self,
+        context: &Arc<Context>,
+        goals: &SpaceGoals,
+        reads: &Arc<Reads>,
+        logged: &mut Logged,
+        in_part: &mut Option<InPart>,
+    ) -> Option<(Solution, bool)> {
+        let ground = || self.agent(context).as_ref().map(Ground::of);
+        let ((written, at), before) = (goals.take_written(&self.goal), ground());
+        let part = in_part.take().and_then(|it| Some((it.known(&written?, before?)?, it)));
+        let (known, part) = part.unzip();
+        let Solution { answers, index } =
+            self.solve(context, goals, reads, logged, (known, at)).await;
+        let told = reads.replace_passes(None);
+        let Some(part) = part else {
+            *in_part = told.and_then(|it| InPart::new(*it, answers.as_ref().ok()?, before?));
+            return Some((Solution { answers, index }, true));
+        };
+        let since = goals.written_through(&self.goal, index)?;
+        let joined = part.join(*told?, &answers.ok()?, &since, ground()?)?;
+        let all = joined.answers();
+        *in_part = Some(fits(all.len(), all.iter().map(size).sum()).then_some(joined)?);
+        Some((Solution { answers: Ok(all), index }, false))
+    }
+
+    /// Solves the goal without its known passes, on facts that have reached an index.
     async fn solve(
         &self,
         context: &Arc<Context>,
         goals: &SpaceGoals,
         reads: &Arc<Reads>,
         logged: &mut Logged,
+        (known, at_least): (Option<KnownPasses>, u64),
     ) -> Solution {
         let index = goals.space.feed().applied();
         let failed = |why| Solution { answers: Err(why), index };
@@ -163,6 +193,7 @@ impl Keeper {
         let mut goal =
             Goal { kind: GoalKind::Live, text, ..Goal::call(Vec::new(), MAX_CHUNK, asked) };
         goal.report_reads(Arc::clone(reads));
+        (goal.context.known, goal.context.at_least) = (known.map(Arc::new), at_least);
         agent.side_engines.live_solved.fetch_add(1, Ordering::Relaxed);
         let destroyed = agent.space.subjects().destroyed();
         let mut events = match agent.solve(context, goal.clone()) {
@@ -197,12 +228,9 @@ impl Keeper {
                 }
                 None => return failed(synod_api::stopping()),
             };
-            answers.extend(found.into_iter().map(|answer| {
-                let found = self::found(answer);
-                bytes += found.answer.text.len() + found.term.len();
-                found
-            }));
-            if answers.len() > MAX_ANSWERS || bytes > MAX_BYTES {
+            bytes += found.iter().map(size).sum::<usize>();
+            answers.extend(found);
+            if !fits(answers.len(), bytes) {
                 let text = format!(
                     "a live goal can have at most {MAX_ANSWERS} answers, of {} MiB in total: \
                      narrow the goal",
@@ -211,7 +239,7 @@ impl Keeper {
                 return failed(error(Code::TooLarge, text));
             }
             if let Some(index) = end {
-                return Solution { answers: Ok(answers), index };
+                return Solution { answers: Ok(answers.into()), index };
             }
         }
     }
@@ -235,7 +263,10 @@ async fn report_once(
     why
 }
 
-fn found(mut answer: frame::Answer) -> Found {
-    let term = answer.term.take().unwrap_or_default();
-    Found { answer: answer_of(answer), term }
+fn size(answer: &Answer) -> usize {
+    answer.text.len() + answer.term.as_ref().map_or(0, Vec::len)
+}
+
+fn fits(answers: usize, bytes: usize) -> bool {
+    answers <= MAX_ANSWERS && bytes <= MAX_BYTES
 }

@@ -2,13 +2,14 @@
 //! what has gone.
 //!
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
-//! costs none. Clients with the same goal and credential share its answers. The agents that a goal calls tell what they
+//! costs none, and most goals are solved again only [in part](in_part). Clients with the same goal and credential share its answers. The agents that a goal calls tell what they
 //! have read for it.
 
 mod callees;
 mod condition;
 mod cut_off;
 mod goal;
+mod in_part;
 mod watches;
 
 pub use condition::Condition;
@@ -17,9 +18,10 @@ use cut_off::{CHECK_INTERVAL, Told, catch_up};
 use goal::subscribe;
 use std::sync::Arc;
 use synod_api::{ErrorBody, LiveEvent, Visitor};
-use synod_context::subscriptions::answers::{Found, News};
+use synod_context::subscriptions::answers::News;
 use synod_context::subscriptions::goal::Asked;
 use synod_context::{AgentHandle, Context};
+use synod_engine_client::goal::frames::answer_of;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 pub use watches::WatchedGoals;
@@ -73,7 +75,7 @@ pub(crate) async fn first(
     loop {
         match timeout(CHECK_INTERVAL, subscription.next()).await {
             Ok(Some(News::Change { index, added, .. })) if !added.is_empty() => {
-                return Ok((added.into_iter().map(|it| it.answer.text).collect(), index));
+                return Ok((added.into_iter().map(|it| it.text).collect(), index));
             }
             Ok(Some(News::Error(why))) => return Err(why),
             Ok(None) => return Err(synod_api::stopping()),
@@ -84,7 +86,7 @@ pub(crate) async fn first(
 }
 
 fn event(news: News, agent: Option<String>) -> LiveEvent {
-    let texts = |found: Vec<Found>| found.into_iter().map(|found| found.answer).collect();
+    let texts = |found: Vec<_>| found.into_iter().map(answer_of).collect();
     match news {
         News::Change { index, added, removed } => {
             LiveEvent::Change { index, added: texts(added), removed: texts(removed), agent }

@@ -4,11 +4,11 @@ use super::goal::subscribe;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
-use synod_context::subscriptions::answers::{Found, News};
+use synod_context::subscriptions::answers::News;
 use synod_context::subscriptions::goal::Asked;
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::goal::frames::argument;
-use synod_prolog::frame::Trigger;
+use synod_prolog::frame::{Answer, Trigger};
 use synod_term::Term;
 use tokio::task::AbortHandle;
 
@@ -80,6 +80,6 @@ impl WatchedGoals {
 }
 
 /// Returns the goal of an answer, with its values.
-fn solved_goal(found: &Found) -> Option<Vec<u8>> {
-    argument(&Term::decode_spelled(&found.term).ok()?, 0)?.encode().ok()
+fn solved_goal(found: &Answer) -> Option<Vec<u8>> {
+    argument(&Term::decode_spelled(found.term.as_ref()?).ok()?, 0)?.encode().ok()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use synod_context::agent::status::State;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
@@ -54,7 +54,7 @@ pub(super) async fn wait(
 
 /// The command line and pages name an index with every goal, so an agent that is stuck must not hold up each of them.
 async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
-    let AgentHandle { status, space, .. } = agent;
+    let AgentParts { status, space, .. } = &**agent;
     let state = status.state();
     // The other partitions go on, and may be about to handle what the goal is after.
     if !agent.partitions.paused().is_empty()
@@ -74,7 +74,7 @@ async fn patience(agent: &AgentHandle, context: &Context) -> Duration {
 
 /// Whether an event up to `index` is beyond the agent's cursor, which is known here even if another node runs it.
 async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
-    let AgentHandle { status, space, definition, .. } = agent;
+    let AgentParts { status, space, definition, .. } = &**agent;
     let through = agent.partitions.through();
     let handled = status.handled_index().max(through.unwrap_or(0));
     if handled >= index {

@@ -21,7 +21,7 @@ use synod_engines::ask;
 use synod_net::Rights;
 use synod_programs::errors::resource_error;
 use synod_prolog::Death;
-use synod_prolog::frame::{Outcome, ToEngine};
+use synod_prolog::frame::{Outcome, Reads, ToEngine};
 use synod_term::Term;
 use tokio::sync::watch;
 
@@ -176,11 +176,12 @@ impl Runner {
                 let why = ErrorBody { problems, ..error(Code::Syntax, message) };
                 tell(context, self.clients.get(&id), SideEvent::Failed(why)).await;
             }
-            Step::TellReads(id, facts, has_asked) => {
+            Step::TellReads(id, Reads { facts, passes }, has_asked) => {
                 if let Some(reads) =
                     self.clients.get(&id).and_then(|it| it.goal.reports.reads.as_ref())
                 {
                     reads.report(Sources::of(facts.into_iter().map(reading)));
+                    reads.replace_passes(passes);
                     if has_asked {
                         reads.poll();
                     }

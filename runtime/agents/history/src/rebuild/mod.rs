@@ -210,7 +210,8 @@ pub async fn give_up(agents: &Agents, name: &str) -> Result<(), ErrorBody> {
         .context
         .find_in_open_space(name)
         .or_else(|e| agents.context.agent(&rebuild).ok_or(e))?
-        .space;
+        .space
+        .clone();
     if agents.swaps.is_swapping(name) {
         return Err(being_swapped(name));
     }

@@ -45,7 +45,7 @@ pub fn why(
         if could_act && explanation.steps.iter().any(lacks_user) {
             explanation.notes.push("no user calls this goal: name one with --as USER".to_owned());
         }
-        Ok((explanation, agent.space))
+        Ok((explanation, agent.space.clone()))
     })
 }
 

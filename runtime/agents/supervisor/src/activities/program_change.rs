@@ -4,7 +4,7 @@ use std::sync::Arc;
 use synod_agenda::declared;
 use synod_agent_core::agenda::in_flight::{Head, lost_heads};
 use synod_api::{Code, ErrorBody};
-use synod_context::AgentHandle;
+use synod_context::{AgentHandle, AgentParts};
 use synod_core::level::Level;
 use synod_engines::in_flight;
 use synod_programs::annotations::handlers_of;
@@ -47,7 +47,7 @@ impl ProgramChange {
     /// To be called after the claim. If this fails, nothing is lost: the leader settles the schedules, and all work that the
     /// lost clauses match becomes letters.
     pub(crate) async fn finish(self, handle: &AgentHandle) {
-        let AgentHandle { space, definition, log, .. } = handle;
+        let AgentParts { space, definition, log, .. } = &**handle;
         if !definition.has_shapes() {
             return;
         }

@@ -106,9 +106,15 @@ impl Agents {
         let captures = self.join_multicast(&definition.options.multicast).await?;
         let (requests, receiver) = mpsc::channel(MAX_TASK_REQUESTS);
         let log = AgentLog::open_in(&folder, &space);
-        let mut handle =
-            AgentHandle::new(&self.context, Arc::clone(&definition), space.clone(), log, requests);
-        handle.begun = begins_at.is_none().then_some(begun);
+        let begun = begins_at.is_none().then_some(begun);
+        let handle = AgentHandle::new(
+            &self.context,
+            Arc::clone(&definition),
+            space.clone(),
+            log,
+            requests,
+            begun,
+        );
         let before = self.context.agent(&name);
         handle
             .side_engines
@@ -365,7 +371,7 @@ impl Agents {
         deployed.retain(|it| {
             it.status.is_alive() && it.side_engines.is_deployed.load(Ordering::Relaxed)
         });
-        for AgentHandle { definition, .. } in &deployed {
+        for definition in deployed.iter().map(|it| &it.definition) {
             if !self.context.is_of_deployment(definition)
                 && let Err(why) = self.context.folders.enable_autostart(definition)
             {
@@ -408,7 +414,7 @@ impl Agents {
         partitions::release_orphans(&self.context, space).await;
         let of_space = self.context.agents().into_iter().filter(|agent| agent.space.is(space));
         let held: Vec<_> =
-            of_space.filter_map(|it| Some((it.status.held()?, it.requests))).collect();
+            of_space.filter_map(|it| Some((it.status.held()?, it.requests.clone()))).collect();
         if held.is_empty() {
             return;
         }

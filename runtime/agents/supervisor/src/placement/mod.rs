@@ -114,9 +114,8 @@ async fn follow(agents: Agents, space: Space, name: String) {
         let (deployment_record, host) =
             (seen.deployment_record(&context.node), context.host(&space, &name, &seen));
         let decision = decide(&deployment_record, &host, &local, &retry, now());
-        if let Some(AgentHandle { side_engines: engines, .. }) =
-            known.filter(|it| it.space.is(&space))
-        {
+        if let Some(known) = known.filter(|it| it.space.is(&space)) {
+            let engines = &known.side_engines;
             engines.is_deployed.store(deployment_record.is_deployed(), Relaxed);
             engines.is_left_out.store(decision.is_left_out, Relaxed);
             engines.wants_file.fetch_and(deployment_record.deployment.current().is_none(), Relaxed);

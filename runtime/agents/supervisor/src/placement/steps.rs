@@ -131,7 +131,8 @@ async fn start(
         return Ok(());
     }
     let own = saved.filter(|it| it.space == space.name()).map(Arc::new);
-    let own = own.or(known.filter(|it| it.space.id() == space.id()).map(|it| it.definition));
+    let own =
+        own.or(known.filter(|it| it.space.id() == space.id()).map(|it| Arc::clone(&it.definition)));
     let (run, reason) = match (own.filter(|it| !it.program.as_os_str().is_empty()), version) {
         (Some(own), _) if is_kept => (agents.run_request(&own), StartReason::Kept(permit)),
         (Some(own), _) => (agents.run_request(&own), StartReason::Resumed),

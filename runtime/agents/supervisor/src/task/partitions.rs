@@ -8,7 +8,7 @@ use synod_agent_core::{Agent, Note, Program, Release, Request, Settings, Tenure,
 use synod_context::agent::partitions::Partition;
 use synod_context::agent::request::{TaskRequest, tell};
 use synod_context::change_reader::Reader;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::command::partition_name;
 use synod_core::time::Time;
 use synod_engines::load::{fitness, load};
@@ -56,7 +56,7 @@ impl Tending {
 
     /// Takes a note that means something else with partitions, and returns any other.
     pub(super) fn take(&self, agent: &AgentHandle, name: &str, note: Note) -> Option<Note> {
-        let AgentHandle { status, partitions, partition, .. } = agent;
+        let AgentParts { status, partitions, partition, .. } = &**agent;
         match (note, partition) {
             (Note::Reached(index), None) if !self.following.is_empty() => {
                 let epoch = status.held().map_or(0, |(_, epoch)| epoch);
@@ -86,7 +86,7 @@ impl Tending {
 }
 
 async fn place(context: Arc<Context>, agent: AgentHandle, program: Program) {
-    let (AgentHandle { space, partitions, definition, .. }, node) = (&agent, &*context.node);
+    let (AgentParts { space, partitions, definition, .. }, node) = (&*agent, &*context.node);
     let (mut placement, origin) = (Placement::default(), Instant::now());
     while let Some(seats) = agent.seats(node).await.filter(|_| !context.is_stopping()) {
         let here = partitions.here();
@@ -189,7 +189,7 @@ async fn run(
 }
 
 async fn follow(context: Arc<Context>, agent: AgentHandle) {
-    let AgentHandle { space, partitions, status, definition, .. } = &agent;
+    let AgentParts { space, partitions, status, definition, .. } = &*agent;
     let (mut progress, mut reader, mut applied) =
         (Progress::default(), Reader::default(), space.feed().follow());
     let mut destroyed = space.subjects().destroyed();

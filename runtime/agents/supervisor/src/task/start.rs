@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
 use synod_api::{AgentOptions, Code, Problem};
 use synod_context::agent::request::TaskRequest;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::command::{MAX_NAME_BYTES, Mode, partition_name};
 use synod_core::kb::Position;
 use synod_engine_client::engine::Engine;
@@ -44,7 +44,7 @@ pub(crate) fn start<'a>(
     (reason, keep, begins_at): (StartReason, bool, Option<Position>),
 ) -> BoxFuture<'a, Result<Vec<Problem>, LoadError>> {
     Box::pin(async move {
-        let AgentHandle { definition, space, status, .. } = handle;
+        let AgentParts { definition, space, status, .. } = &**handle;
         let name = definition.name.clone();
         let options =
             AgentOptions { max_memory: definition.max_memory(), ..definition.options.clone() };

@@ -42,6 +42,10 @@ impl Run {
     }
 
     pub(super) fn call_fact(&mut self, world: &mut dyn World, goal: Cell) -> Result<bool, Beyond> {
+        if self.choices.is_empty() && world.seeks_leading_call() {
+            let facts = world.find_leading(self.store.export(goal)?)?;
+            return self.next_fact(world, goal, facts);
+        }
         let key = self.lookups.key(&self.store, goal);
         if let Some(facts) = key.as_ref().and_then(|key| self.lookups.get(key)) {
             return self.next_fact(world, goal, Facts { facts: facts.clone(), more: None });
@@ -62,6 +66,10 @@ impl Run {
         loop {
             let Some(fact) = facts.facts.pop_front() else {
                 let Some(number) = facts.more else { return Ok(false) };
+                if number == Facts::NEXT_PASS {
+                    // The world has to see all that this pass reads.
+                    self.lookups.clear();
+                }
                 facts = world.more(number)?;
                 continue;
             };

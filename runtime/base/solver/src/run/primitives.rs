@@ -6,7 +6,7 @@ use crate::dialect::Dialect;
 use crate::primitive::Primitive;
 use crate::program::Program;
 use crate::stop::{Beyond, Stop};
-use crate::store::{Cell, EMPTY, differences};
+use crate::store::{Cell, EMPTY, Saved, differences};
 use crate::text::MAX_TEXT_BYTES;
 use crate::world::World;
 use crate::write::Writer;
@@ -46,6 +46,15 @@ impl Run {
             }
             Primitive::Host => self.ask(world, first, argument(self, 1))?,
             Primitive::HostDo => self.perform(world, first).map(|()| true)?,
+            Primitive::Remember => {
+                self.unconstrained(first)?;
+                self.remembered = Saved::default();
+                self.store.save(first, &mut self.remembered).map(|()| true)?
+            }
+            Primitive::Recall => match self.store.load(&self.remembered)?.pop() {
+                Some(copy) => self.store.unify(copy, first)?,
+                None => false,
+            },
             Primitive::IsReplicated => match (first, argument(self, 1)) {
                 (Cell::Atom(name), Cell::Integer(arity)) => {
                     u32::try_from(arity).is_ok_and(|arity| program.facts.contains(&(name, arity)))

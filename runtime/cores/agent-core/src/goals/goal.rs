@@ -5,7 +5,7 @@ use std::sync::Arc;
 use synod_api::{ErrorBody, Once};
 use synod_core::time::Time;
 use synod_engine_api::activity::work_in;
-use synod_engine_api::frame::{Answer, Caller, GoalKind, GoalText};
+use synod_engine_api::frame::{Answer, Caller, GoalKind, GoalText, KnownPasses};
 use synod_term::shape;
 
 /// The number of a goal on its node.
@@ -50,6 +50,8 @@ pub struct GoalContext<R> {
     pub depth: u32,
     /// The secret inputs that a calling agent passes on, as its engine has encoded them.
     pub secrets: Vec<u8>,
+    /// What is left out of a live goal.
+    pub known: Option<Arc<KnownPasses>>,
 }
 
 impl<R> GoalContext<R> {
@@ -74,6 +76,7 @@ impl<R: Clone> GoalContext<R> {
             deadline: None,
             depth: 0,
             secrets: Vec::new(),
+            known: None,
         }
     }
 
@@ -93,6 +96,7 @@ impl<R: Clone> GoalContext<R> {
             deadline: Some(deadline),
             depth: self.depth + 1,
             secrets: Vec::new(),
+            known: None,
         }
     }
 }

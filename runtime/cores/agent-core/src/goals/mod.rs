@@ -16,6 +16,7 @@ mod clock;
 mod dispatch;
 mod goal;
 mod habits;
+mod passes;
 mod queue;
 mod run;
 mod state;
@@ -23,6 +24,7 @@ mod state;
 pub use clock::MAX_STALLED;
 pub use dispatch::MAX_GROUP;
 pub use goal::{Goal, GoalContext, GoalId, Share, SideEvent};
+pub use passes::KeptPasses;
 pub use run::{
     Interruption, Loss, Progress, Proposal, Reply, Response, Run, Step, Verdict, halted,
 };

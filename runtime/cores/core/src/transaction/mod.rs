@@ -379,6 +379,20 @@ impl View {
         std::mem::take(&mut self.reads).by_predicate()
     }
 
+    /// Begins to note the keys of calls, for [`View::take_keys`].
+    pub fn log_keys(&mut self) {
+        self.reads.log = Some(Vec::new());
+    }
+
+    /// Returns the keys that were read since the last call, also those that had been read before, and the key of each
+    /// predicate that they belong to. `None` if that is not known, or they are too many.
+    pub fn take_keys(&mut self) -> Option<Vec<u64>> {
+        let log = self.reads.log.as_mut()?;
+        log.sort_unstable();
+        log.dedup();
+        Some(std::mem::take(log))
+    }
+
     /// For each of these keys that was read, returns one of the calls that read it, encoded.
     pub fn calls_reading(&self, keys: &[u64]) -> Vec<Bytes> {
         self.reads.calls_reading(keys)

@@ -26,6 +26,18 @@ pub struct Reading {
     pub ranges: Vec<Range>,
 }
 
+impl Reading {
+    /// Whether it includes another one. The keys of both ascend.
+    pub fn covers(&self, other: &Self) -> bool {
+        let is_whole = |it: &Self| it.keys.is_empty() && it.ranges.is_empty();
+        let has_all = || {
+            other.keys.iter().all(|key| self.keys.binary_search(key).is_ok())
+                && other.ranges.iter().all(|range| self.ranges.contains(range))
+        };
+        self.predicate == other.predicate && (is_whole(self) || !is_whole(other) && has_all())
+    }
+}
+
 /// The keys that were read, each with a call that read it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
@@ -39,6 +51,8 @@ pub(super) struct ReadSet {
     len: usize,
     /// Whether there were too many keys, so that every predicate counts as read whole.
     is_coarse: bool,
+    /// The keys of the last calls, each after that of its predicate, while somebody wants to know them.
+    pub(super) log: Option<Vec<u64>>,
 }
 
 #[derive(Clone, Debug)]
@@ -50,6 +64,7 @@ enum PredicateReads {
 impl ReadSet {
     /// Records that `goal` was called, which reads `reads`.
     pub(super) fn note(&mut self, indicator: &Indicator, reads: Reads, goal: &Bytes) {
+        self.log(&reads);
         let (whole, new_keys) = match reads {
             Reads::Keys(whole, keys) if !self.is_coarse => (whole, keys),
             Reads::Keys(whole, _) | Reads::Whole(whole) => {
@@ -81,6 +96,9 @@ impl ReadSet {
         goal: &Bytes,
         count: impl FnOnce(&Range) -> usize,
     ) {
+        if self.log.is_some() {
+            self.log(&Reads::Whole(key::whole(&read.predicate)));
+        }
         let mut start = read.range.clone();
         if descends {
             start.low.clear()
@@ -107,6 +125,17 @@ impl ReadSet {
         }
         (read.count, self.range_bytes) = (count(&read.range), bytes);
         self.ranges.insert(start, (read, goal.clone()));
+    }
+
+    fn log(&mut self, reads: &Reads) {
+        let Some(log) = &mut self.log else { return };
+        match reads {
+            Reads::Whole(whole) => log.push(whole.0),
+            Reads::Keys(whole, keys) => {
+                log.extend([*whole].into_iter().chain(keys.iter()).map(|it| it.0))
+            }
+        }
+        self.log.take_if(|it| it.len() > MAX_KEYS_READ_IN_ALL);
     }
 
     fn is_whole(&self, indicator: &Indicator) -> bool {

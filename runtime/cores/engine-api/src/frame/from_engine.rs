@@ -1,6 +1,7 @@
 //! Frames from an engine to the node.
 
 use super::effect::Effect;
+use super::passes::Passes;
 use super::problem::Problem;
 use super::wire::{wire_enum, wire_struct};
 use synod_core::kb::{Range, Sorting};
@@ -154,8 +155,8 @@ wire_enum! {
         16 => Reads {
             /// The goal.
             id: u64,
-            /// What it has read of each predicate.
-            reads: Vec<Reading>,
+            /// What it has read.
+            reads: Reads,
         },
         /// The reply to a `Group` with several members or a slice.
         17 => Group {
@@ -241,8 +242,8 @@ wire_enum! {
             end: End,
             /// What it has printed.
             output: Vec<u8>,
-            /// What a goal of [`super::GoalKind::Live`] has read of each predicate.
-            reads: Vec<Reading>,
+            /// What a goal of [`super::GoalKind::Live`] has read.
+            reads: Reads,
             /// Whether it has asked the node something that can change while the facts stay the same.
             has_asked_node: bool,
         },
@@ -250,6 +251,17 @@ wire_enum! {
         1 => Alone,
         /// It has done nothing, because the group had used up its time or its room. It may join the next group.
         2 => Later,
+    }
+}
+
+wire_struct! {
+    /// What a live goal has read.
+    #[derive(Default)]
+    pub struct Reads {
+        /// Of each predicate. Passes that the node knows have read nothing.
+        pub facts: Vec<Reading>,
+        /// Its passes, if it can be solved in part. Without them, a goal with known passes may lack answers.
+        pub passes: Option<Box<Passes>>,
     }
 }
 

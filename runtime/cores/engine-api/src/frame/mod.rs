@@ -39,6 +39,7 @@ mod explanation;
 mod forked;
 mod from_engine;
 mod heard;
+mod passes;
 mod problem;
 mod shared;
 mod to_engine;
@@ -52,9 +53,10 @@ pub use explanation::{
 pub use forked::{ForkedMember, ForkedWrite};
 pub use from_engine::{
     Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, Loaded,
-    MemberResult, Mode, Reading, Renewal, Run, Wanted,
+    MemberResult, Mode, Reading, Reads, Renewal, Run, Wanted,
 };
 pub use heard::{Cause, Heard, is_ordered_datagram, wants_details};
+pub use passes::{KnownPasses, LeadingCall, Pass, Passes};
 pub use problem::{Problem, ProblemKind, Severity};
 pub use shared::{Changes, GoalText, Level, Position, SourceFile};
 pub use to_engine::{
@@ -76,6 +78,7 @@ pub const VERSION: u64 = {
         include_str!("forked.rs"),
         include_str!("from_engine.rs"),
         include_str!("heard.rs"),
+        include_str!("passes.rs"),
         include_str!("problem.rs"),
         include_str!("shared.rs"),
         include_str!("to_engine.rs"),

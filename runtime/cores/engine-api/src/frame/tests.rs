@@ -89,6 +89,10 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                     is_read_only: true,
                     tells_reads: true,
                     secrets: term(),
+                    known: Some(Box::new(KnownPasses {
+                        call: LeadingCall { place: 1, goal: term() },
+                        orders: vec![-1, 4],
+                    })),
                 },
             }],
             is_fresh: true,
@@ -238,12 +242,20 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
         FromEngine::Fallback { reason: text() },
         FromEngine::Reads {
             id: 1,
-            reads: vec![Reading {
-                name: "a".into(),
-                arity: 2,
-                ranges: vec![],
-                keys: vec![7, u64::MAX],
-            }],
+            reads: Reads {
+                facts: vec![Reading {
+                    name: "a".into(),
+                    arity: 2,
+                    ranges: vec![],
+                    keys: vec![7, u64::MAX],
+                }],
+                passes: Some(Box::new(Passes {
+                    call: LeadingCall { place: 0, goal: term() },
+                    before: vec![7],
+                    orders: vec![-1, 4],
+                    solved: vec![Pass { order: 4, answers: 2, keys: vec![9] }],
+                })),
+            },
         },
         FromEngine::Abandoned { member: 3 },
         FromEngine::Group {
@@ -257,7 +269,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                     }],
                     end: End::Done,
                     output: b"x".to_vec(),
-                    reads: vec![],
+                    reads: Reads::default(),
                     has_asked_node: true,
                 },
                 MemberResult::Alone,

@@ -1,5 +1,6 @@
 //! Frames from the node to an engine.
 
+use super::passes::KnownPasses;
 use super::shared::{Changes, GoalText};
 use super::trigger::{PastWrite, Trigger};
 use super::wire::{wire_enum, wire_struct};
@@ -133,6 +134,8 @@ wire_struct! {
         pub tells_reads: bool,
         /// The secret inputs that a calling agent passes on, as it has encoded them.
         pub secrets: Vec<u8>,
+        /// What is left out of a live goal.
+        pub known: Option<Box<KnownPasses>>,
     }
 }
 
@@ -145,6 +148,7 @@ impl GoalContext {
             is_read_only: false,
             tells_reads: false,
             secrets: Vec::new(),
+            known: None,
         }
     }
 }

@@ -79,6 +79,7 @@ impl<T: Element> Wire for Vec<T> {
 }
 
 impl Element for u64 {}
+impl Element for i64 {}
 impl Element for u32 {}
 impl Element for String {}
 impl Element for Vec<u8> {}

@@ -308,6 +308,7 @@ impl<R> Run<R> {
                 is_read_only: context.only_reads(),
                 tells_reads: context.tells_reads,
                 secrets: context.secrets.clone(),
+                known: context.known.as_deref().cloned().map(Box::new),
             };
             let (kind, chunk) = (goal.kind.clone(), within_limit(goal, chunk, 0));
             frame::Member { id: ID, goal: goal.text.clone(), kind, chunk, context }

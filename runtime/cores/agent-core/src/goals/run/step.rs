@@ -3,7 +3,7 @@
 use crate::goals::goal::{GoalId, SideEvent};
 use synod_api::{ErrorBody, Once};
 use synod_core::transaction::Draft;
-use synod_engine_api::frame::{Answer, Effect, FromEngine, Outcome, Problem, Reading, ToEngine};
+use synod_engine_api::frame::{Answer, Effect, FromEngine, Outcome, Problem, Reads, ToEngine};
 
 /// What is to be done next for a run. Unless it says otherwise, the response is [`Response::Done`]. Any step with the engine
 /// may end in [`Response::Lost`].
@@ -38,7 +38,7 @@ pub enum Step {
     /// Tell a client an error in which the engine has found problems with its goal.
     TellProblems(GoalId, Vec<Problem>),
     /// Tell the client of a live goal what it has read, and whether it has asked the node.
-    TellReads(GoalId, Vec<Reading>, bool),
+    TellReads(GoalId, Reads, bool),
     /// Wait until the only client asks for more answers, if it does that: [`Response::Resumed`].
     Pause {
         /// Whether to wait until a calling program has backtracked over all answers.

@@ -207,12 +207,12 @@ fn a_range_conflicts_with_writes_into_what_was_read_and_with_no_others() {
         let goal = call(if is_keyed { 1.into() } else { Term::Var(0) });
         let mut cursor = view.open_range(&mut kb, &encoded(&goal), between(15, 45), true).unwrap();
         view.next_in_range(&kb, &mut cursor, &Pattern::new(goal), taken);
-        let (mut readers, mut concerned, mut before) =
-            (Readers::default(), BTreeSet::new(), space.state.clone());
+        let (mut readers, mut is_concerned, mut before) =
+            (Readers::default(), false, space.state.clone());
         readers.set((), view.readings());
         space.write(ops);
-        readers.find(&before.apply(0, &space.last).change.unwrap(), &mut concerned);
-        assert_eq!(!concerned.is_empty(), counts, "{row}");
+        readers.find(&before.apply(0, &space.last).change.unwrap(), |(), _| is_concerned = true);
+        assert_eq!(is_concerned, counts, "{row}");
         if is_packed {
             pack(&mut space.state, &mut tables);
         }
