@@ -197,17 +197,22 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     note(&node, 0..=0);
     node.wait_query("last", "last(0)");
     // A query of the past stores a state on disk.
-    let past = world.data.join("spaces/local/as-of");
-    let looked = || std::fs::read_dir(&past).unwrap().count();
+    let bases = || {
+        let files = std::fs::read_dir(world.data.join("spaces/local/tables")).unwrap();
+        let files = files.map(|it| it.unwrap().path());
+        Vec::from_iter(files.filter(|it| it.extension().is_some_and(|it| it == "base")))
+    };
+    let before = bases();
     assert_ne!(world.run(["query", "last(0)", "--agent", "last", "--as-of", "3"]).code, 2);
-    assert_eq!(looked(), 1);
+    let past = Vec::from_iter(bases().into_iter().filter(|it| !before.contains(it)));
+    assert!(!past.is_empty());
     node.wait_query("deaf", "heard(0)");
     node.post("/v1/agents/last/stop", &Value::Null);
     node.post("/v1/agents/deaf/stop", &Value::Null);
     retain(&node, "local", "1MiB");
     note(&node, 1..=MANY);
     wait_for("the log to be cut", || first(&node, "local") > 10);
-    assert_eq!(looked(), 0, "what is forgotten is nowhere on the disk");
+    wait_for("what is forgotten to leave the disk", || past.iter().all(|it| !it.exists()));
     let first = first(&node, "local");
     let kept = node.post("/v1/spaces/local/retain", &json!({"retain": "1MiB"}));
     let behind = kept["behind"].as_array().unwrap().iter().map(|behind| &behind["agent"]);
