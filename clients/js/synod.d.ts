@@ -187,6 +187,8 @@ export declare class SynodError extends Error {
     code: string;
     /** What tells errors of one code apart, if anything does. */
     reason: string | undefined;
+    /** What has gone wrong and where, in several lines for people, if the node has told that. */
+    report: string | undefined;
     /** The argument of `refuse/1`, if that is a JSON object or array. */
     data: unknown;
     /** What is wrong in a text. @type {Problem[]} */
@@ -208,12 +210,13 @@ export declare class SynodError extends Error {
     /** With the code `event`: where the event is committed. */
     index: number | undefined;
     /**
-     * @param {{ code: string, message: string, reason?: string, data?: unknown, problems?: Problem[], id?: string, once?: Once }} body
+     * @param {{ code: string, message: string, report?: string, reason?: string, data?: unknown, problems?: Problem[], id?: string, once?: Once }} body
      * @param {{ status?: number, cause?: unknown }} [more]
      */
     constructor(body: {
         code: string;
         message: string;
+        report?: string;
         reason?: string;
         problems?: Problem[];
         id?: string;

@@ -64,7 +64,6 @@ test('filter, order and file cover all of 120,000 facts, and a broken read shows
     if (message.includes('"more":true')) void socket.close();
   }));
   await page.reload();
-  await read(page, 'row(Id, Name)');
   await page.getByText('The node has not sent all facts').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Download CSV' }).count(), 0);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { answered, goTo, node, openPage, openTab } from './shared.js';
 
-const TABS = ['Overview', 'Agents', 'Pending', 'Log', 'Facts', 'Ask', 'Forms', 'Gossip'];
+const TABS = ['Overview', 'Agents', 'Log', 'Facts', 'Schema', 'Ask', 'Workflows', 'Pending', 'Forms', 'Gossip'];
 const long = 'long_'.repeat(40);
 
 await node.agent('the-agent-whose-name-says-at-length-what-it-is-for', ':- use_module(library(synod)).\n');
@@ -35,6 +35,8 @@ async function eachTab(page, look) {
       await panel.getByLabel('Predicate').selectOption('account/2');
       await panel.getByRole('cell').first().waitFor();
     }
+    if (tab === 'Schema') await panel.getByRole('link', { name: 'account/2' }).waitFor();
+    if (tab === 'Workflows') await panel.getByText('No agent of this space').waitFor();
     if (tab === 'Forms') {
       await panel.getByLabel('Agent').selectOption('bank');
       await panel.getByLabel('Argument 1', { exact: true }).fill(long);
@@ -113,7 +115,7 @@ test('everything can be reached by keyboard', async (t) => {
   await page.keyboard.press('Enter');
   await page.getByRole('tab', { name: 'Overview' }).waitFor();
   // Elements that another one leads to by arrow keys have a negative `tabindex`.
-  const controls = page.locator('button, input, select, textarea, [tabindex="0"]')
+  const controls = page.locator('button, input, select, textarea, summary, a[href], [tabindex="0"]')
     .and(page.locator(':not(:disabled, [tabindex="-1"])')).filter({ visible: true });
   await page.evaluate(() => addEventListener('focusin', ({ target }) => {
     if (target instanceof Element && target.matches(':focus-visible')) target.setAttribute('data-reached', '');
@@ -125,7 +127,7 @@ test('everything can be reached by keyboard', async (t) => {
     assert.deepEqual(missed, [], tab);
   });
   await page.getByRole('tab').last().focus();
-  for (const tab of ['Overview', 'Agents', 'Pending', 'Log']) {
+  for (const tab of ['Overview', 'Agents', 'Log']) {
     await page.keyboard.press('ArrowRight');
     await page.getByRole('tab', { name: tab, selected: true }).waitFor();
   }

@@ -41,6 +41,8 @@ test('the slider shows the facts as of then', async (t) => {
   await page.getByLabel('As of').fill(String(changes[0].index));
   await page.getByRole('button', { name: 'Go' }).click();
   await facts.filter({ hasText: 'account(slid,1)' }).waitFor();
+  await page.reload();
+  await page.getByText(`as of ${changes[0].index}`).waitFor();
   await page.getByLabel('As of').fill('when?');
   await page.getByRole('button', { name: 'Go' }).click();
   await page.locator('.notice.bad').waitFor();

@@ -60,8 +60,8 @@ export function ownNode(t, ...args) {
 }
 
 /** Like `openTab`, for such a node. @param {import('node:test').TestContext} t @param {TestNode} own @param {string} tab */
-export async function openAt(t, own, tab, url = own.url) {
-  const page = await open(t, browser, `${url}/#${own.run('web', 'token', '--role', 'admin')}`);
+export async function openAt(t, own, tab, url = own.url, role = 'admin') {
+  const page = await open(t, browser, `${url}/#${own.run('web', 'token', '--role', role)}`);
   await goTo(page, tab);
   return page;
 }

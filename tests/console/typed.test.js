@@ -32,7 +32,7 @@ test('a typed program has its names in forms, in a live table, and in the figure
   await input('at.x').fill(BIG);
   await call();
   await facts.getByText('2 facts', { exact: true }).waitFor();
-  assert.deepEqual(await facts.getByRole('cell').allTextContents(),
+  assert.deepEqual(await facts.locator('#panel-facts td:not(.action)').allTextContents(),
     ['20', 'null', '["a","b"]', 'null', 'f(x)', BIG, '""', '[]', `{"x":${BIG},"y":0}`, 'f(x)']);
 
   for (const of of ['<b>', '<b>']) await assert.rejects(node.ask('/v1/rpc/a/count', { of }));
@@ -40,7 +40,7 @@ test('a typed program has its names in forms, in a live table, and in the figure
   await page.getByText('5 calls, 2 with an error').waitFor();
   await page.getByRole('row', { name: /^add\/5 3 0 0 1 rejected ≤/ }).waitFor();
   await page.getByRole('row', { name: /^count\/2 2 2 / }).locator('path.bad[d^=M]').waitFor();
-  await page.getByLabel('Recent failures').getByRole('listitem').filter({ hasText: /2 times.*<b>.*a\.pl:6/ }).waitFor();
+  await page.getByLabel('Recent failures').getByRole('listitem').filter({ hasText: /2 times.*<b>.*a\.pl:6/s }).waitFor();
 
   await goTo(page, 'Log');
   const own = page.getByText('$invariant').filter({ visible: true });

@@ -45,7 +45,7 @@ test('a member without agents shows those of the others, and their loss', async 
   await go('Facts');
   await panel.getByLabel('Space').selectOption('shop');
   await panel.getByLabel('Predicate').selectOption('seen/1');
-  await row(/^it$/);
+  await row(/^it Edit$/);
 
   await go('Forms');
   await panel.getByLabel('Agent').selectOption('far');
@@ -61,7 +61,7 @@ test('a member without agents shows those of the others, and their loss', async 
   await press('far running');
   await row(/^answer\/1 2 0 /);
   await panel.getByRole('log').getByText('no_good').first().waitFor();
-  await panel.locator('.letters').getByText('no_good').waitFor();
+  await panel.locator('.letters li').filter({ hasText: 'no_good' }).waitFor();
   await press('Drop all');
   await press('Drop all of them?');
   await panel.getByText('1 letter dropped').waitFor();

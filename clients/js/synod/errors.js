@@ -17,7 +17,7 @@ const WORDS = Object.entries({
 /** An error of the API, or `unreachable`, `closed`, `unknown`, `other_log`, `other_user` or `no_token` from the client itself. */
 export class SynodError extends Error {
   /**
-   * @param {{ code: string, message: string, reason?: string, data?: unknown, problems?: Problem[], id?: string, once?: Once, key?: string, reply?: Reply, index?: number }} body
+   * @param {{ code: string, message: string, report?: string, reason?: string, data?: unknown, problems?: Problem[], id?: string, once?: Once, key?: string, reply?: Reply, index?: number }} body
    * @param {{ status?: number, cause?: unknown }} [more]
    */
   constructor(body, { status, cause } = {}) {
@@ -27,6 +27,8 @@ export class SynodError extends Error {
     this.code = body.code;
     /** What tells errors of one code apart, if anything does. */
     this.reason = body.reason ?? WORDS.find(([, words]) => this.message.includes(words))?.[0];
+    /** What has gone wrong and where, in several lines for people, if the node has told that. */
+    this.report = body.report;
     /** The argument of `refuse/1`, if that is a JSON object or array. */
     this.data = body.data;
     /** What is wrong in a text. @type {Problem[]} */

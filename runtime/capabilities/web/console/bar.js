@@ -1,6 +1,7 @@
 // @ts-check
-/** The bar with the tabs. Arrow keys go from one to the next. Those of unused capabilities are behind a button. */
+/** The bar with the tabs, in groups. Arrow keys go from one to the next. Those of unused capabilities are behind a button. */
 
+import { lastAddress, present, remember } from './address.js';
 import { h } from './dom.js';
 import { repeated } from './parts.js';
 import { TABS } from './tabs/list.js';
@@ -20,9 +21,16 @@ export function tabs(api) {
   /** @type {Map<string, Promise<Tab>>} */
   const made = new Map();
   let current = '';
+  let turns = 0;
 
-  const buttons = TABS.map(({ id, title }) =>
-    h('button', { type: 'button', role: 'tab', id: `tab-${id}`, 'aria-controls': `panel-${id}`, onclick: () => open(id) }, title));
+  const buttons = TABS.map(({ id, title, group }) =>
+    h('button', { type: 'button', role: 'tab', id: `tab-${id}`, 'aria-controls': `panel-${id}`, 'aria-describedby': `group-${group}`, onclick() {
+      if (id === current) return;
+      history.pushState(null, '', lastAddress(id));
+      void open();
+    } }, title));
+  const groups = [...new Set(TABS.map((it) => it.group))].map((name) => h('div', { class: 'group', role: 'presentation' },
+    h('span', { id: `group-${name}`, 'aria-hidden': 'true' }, name), ...buttons.filter((_, i) => TABS[i].group === name)));
   const panels = TABS.map(({ id }) =>
     h('section', { role: 'tabpanel', id: `panel-${id}`, 'aria-labelledby': `tab-${id}`, hidden: true }));
 
@@ -36,7 +44,8 @@ export function tabs(api) {
 
   function fold() {
     TABS.forEach(({ id }, i) => (buttons[i].hidden = !isUnfolded && !shown.has(id)));
-    [more.textContent, more.hidden] = [isUnfolded ? 'Fewer tabs' : 'All tabs', shown.size === TABS.length];
+    for (const group of groups) group.hidden = !group.querySelector('button:not([hidden])');
+    [more.textContent, more.hidden] = [isUnfolded ? 'Fewer' : 'All tabs', shown.size === TABS.length];
   }
 
   // A token that may not ask has no use for the tab either.
@@ -45,10 +54,13 @@ export function tabs(api) {
     fold();
   }).show();
 
-  /** @param {string} id */
-  async function open(id) {
-    if (id === current) return;
-    const last = made.get(current);
+  /** Shows what the address names. */
+  async function open() {
+    if (!TABS.some((it) => it.id === present().tab)) history.replaceState(null, '', lastAddress(TABS[0].id));
+    const { tab: id, params } = present();
+    remember(id, params);
+    const turn = ++turns;
+    const last = id === current ? undefined : made.get(current);
     current = id;
     shown.add(id);
     fold();
@@ -58,13 +70,12 @@ export function tabs(api) {
       buttons[i].tabIndex = isOpen ? 0 : -1;
       panels[i].hidden = !isOpen;
     });
-    history.replaceState(null, '', `#/${id}`);
     (await last)?.hide?.();
     const i = TABS.findIndex((tab) => tab.id === id);
     const tab = made.get(id) ?? TABS[i].load().then(({ create }) => create(panels[i], api), () => missed(panels[i]));
     made.set(id, tab);
     const { show } = await tab;
-    if (current === id) show?.();
+    if (turn === turns) show?.(params);
   }
 
   /**
@@ -90,10 +101,8 @@ export function tabs(api) {
     button.click();
   }
 
-  const wanted = location.hash.slice(2);
-  void open(TABS.some(({ id }) => id === wanted) ? wanted : TABS[0].id);
-  return {
-    bar: h('div', { class: 'tabs' }, h('div', { role: 'tablist', 'aria-label': 'Views', onkeydown: move }, ...buttons), more),
-    panels: h('main', {}, ...panels),
-  };
+  const bar = h('div', { class: 'tabs' }, h('div', { role: 'tablist', 'aria-label': 'Views', onkeydown: move }, ...groups), more);
+  window.addEventListener('hashchange', () => bar.isConnected && void open());
+  void open();
+  return { bar, panels: h('main', {}, ...panels) };
 }

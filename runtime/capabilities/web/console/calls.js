@@ -5,9 +5,12 @@ import { h } from './dom.js';
 
 /** @typedef {{predicate: string, caller?: string, by_admin?: boolean, from: number, to: number}} Call */
 
+/** A goal of several parts has the name of its outermost operator, which tells nothing. */
+const CONTROL = /^['(]?(,|;|->)[')]?\/2$/;
+
 /** @param {Call} call */
 export const callText = ({ predicate, caller, by_admin }) =>
-  `in ${predicate}${caller ? ` for ${caller}` : ''}${by_admin ? ' by an administrator' : ''}`;
+  `in ${CONTROL.test(predicate) ? 'a goal' : predicate}${caller ? ` for ${caller}` : ''}${by_admin ? ' by an administrator' : ''}`;
 
 /** @param {(query: string) => void} chosen gets the conditions for `/v1/log`, or '' if there are none */
 export function callFilter(chosen) {

@@ -49,6 +49,28 @@ export function compare(a, b) {
   return typeof b === 'string' || a.value < b.value ? -1 : Number(a.value > b.value);
 }
 
+/** The conditions of a filter, each made from what was typed. @type {Record<string, (typed: string) => (cell: Cell) => boolean>} */
+export const CONDITIONS = {
+  contains(typed) {
+    const wanted = typed.toLowerCase();
+    return (cell) => textOf(cell).toLowerCase().includes(wanted);
+  },
+  '=': (typed) => ordered(typed, (order) => order === 0),
+  '≠': (typed) => ordered(typed, (order) => order !== 0),
+  '<': (typed) => ordered(typed, (order) => order < 0),
+  '>': (typed) => ordered(typed, (order) => order > 0),
+};
+
+/** Null has no order, and neither has a number against text. @param {string} typed @param {(order: number) => boolean} holds @returns {(cell: Cell) => boolean} */
+function ordered(typed, holds) {
+  const value = literal(typed.trim());
+  return (cell) => {
+    if (cell === null) return holds(typed === 'null' ? 0 : NaN);
+    if (typeof cell === 'string') return holds(compare(cell, typed));
+    return holds(typeof value === 'string' ? NaN : compare(cell, value));
+  };
+}
+
 /** A line of CSV by RFC 4180. @param {Cell[]} row */
 export function csvLine(row) {
   const cells = row.map((cell) => {

@@ -1,13 +1,15 @@
 // @ts-check
-/** The calls of an agent's exports on all members: their numbers and times, and the recent failures. */
+/** The calls of an agent's exports on all members: their numbers and times, the recent failures, and the insights. */
 
 import { bars } from './chart.js';
 import { h, sync } from './dom.js';
 import { compact, counted, latency, time } from './format.js';
+import { insights } from './insights.js';
+import { foldedReport } from './report.js';
 
 /** @typedef {{minute: number, calls: number, errors: number, slowest: number}} Minute */
 /** @typedef {{export: string, outcomes: Record<string, number>, timed: number, up_to: [number, number][], minutes: Minute[]}} Calls */
-/** @typedef {{export: string, node: string, outcome: string, count: number, time: number, via: string, message: string, place?: string, id?: string}} Failure */
+/** @typedef {{export: string, node: string, outcome: string, count: number, time: number, via: string, message: string, report?: string, place?: string, id?: string}} Failure */
 
 const MINUTES = 60;
 const COLUMNS = ['Export', 'Calls', 'Errors', 'Refused', 'Other', 'Median', '95 %', 'Calls, last hour', 'Slowest, last hour'];
@@ -38,10 +40,12 @@ const about = (it) => [it.outcome, counted(it.count, 'time'), `last at ${time(it
 export function exportCalls(api) {
   const [body, list, remark] = [h('tbody'), h('ol', { class: 'failures', tabIndex: 0, 'aria-label': 'Recent failures' }), h('span', { class: 'muted' })];
   const head = h('thead', {}, h('tr', {}, ...COLUMNS.map((name) => h('th', { scope: 'col' }, name))));
-  const element = h('div', { class: 'detail', hidden: true },
+  const costs = insights();
+  const called = h('div', { class: 'detail' },
     h('section', { class: 'card flush' }, h('div', { class: 'head' }, h('h3', {}, 'Calls'), remark),
       h('div', { class: 'answers wide figures', tabIndex: 0 }, h('table', { 'aria-label': 'Calls' }, head, body))),
     h('section', { class: 'card flush' }, h('div', { class: 'head' }, h('h3', {}, 'Recent failures')), list));
+  const element = h('div', { class: 'detail', hidden: true }, called, costs.element);
   let path = '';
 
   return {
@@ -53,16 +57,18 @@ export function exportCalls(api) {
     },
     async load() {
       const asked = path;
-      /** @type {{time: number, exports: Calls[], failures: Failure[], missing: string[]}} */
-      const { time: micros, exports, failures, missing } = await api.ask(asked);
+      /** @type {{time: number, exports: Calls[], failures: Failure[], missing: string[], insights?: import('./insights.js').Insight[]}} */
+      const { time: micros, exports, failures, missing, insights: found = [] } = await api.ask(asked);
       if (asked !== path) return;
       const now = Math.floor(micros / 60e6);
-      element.hidden = exports.length === 0;
+      called.hidden = exports.length === 0;
+      element.hidden = called.hidden && found.length === 0;
+      costs.show(found);
       remark.textContent = missing.length > 0 ? `without those on ${missing.join(', ')}: no answer` : 'on all members, since the agent started on each';
       sync(body, exports, (it) => JSON.stringify([it, now]), (it) => row(it, now));
       sync(list, failures, (it) => JSON.stringify([it.export, it.node, it.outcome, it.message, it.place]),
         (it) => h('li', {}, h('div', {}, h('b', {}, it.export), ' ', h('span', { class: 'muted' })),
-          h('code', { class: it.outcome === 'error' ? 'problem' : undefined }, it.message), it.place && h('code', {}, it.place)),
+          h('div', { class: it.outcome === 'error' ? 'problem' : undefined }, foldedReport(it.report, it.message)), it.place && h('code', {}, it.place)),
         (item, it) => {
           const text = item.querySelector('span');
           if (text && text.textContent !== about(it)) text.textContent = about(it);

@@ -28,7 +28,7 @@ async function call(api, path, body, writes) {
   const text = await response.text().catch(lost);
   const why = response.ok ? null : refusal(text, response.status);
   if (!why || why.code === 'exists') keys.delete(request);
-  if (why) throw response.status >= 500 ? new Error(why.message + doubt) : why;
+  if (why) throw response.status >= 500 && doubt ? new Error(why.message + doubt) : why;
   return itemsOf(membersOf(text).get('answers') ?? '[]');
 }
 

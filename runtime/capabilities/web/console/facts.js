@@ -4,9 +4,9 @@
 import { SynodError } from '/client/synod/errors.js';
 import { h, sync } from './dom.js';
 import { number } from './format.js';
+import { isInternal } from './internal.js';
 import { notice } from './parts.js';
 import { patternOf } from './syntax.js';
-import { isInternal } from './whole.js';
 
 const PAGE = 200;
 const AGAIN = 1000;

@@ -46,14 +46,15 @@ export const textBox = (placeholder) => h('textarea', { rows: 1, spellcheck: fal
  * @param {string} verb
  * @param {ReturnType<typeof field>[]} inputs
  * @param {(values: string[]) => Promise<string>} send returns what to say
+ * @param {...import('./dom.js').Child} beside the button
  */
-export function form(verb, inputs, send) {
+export function form(verb, inputs, send, ...beside) {
   const result = notice();
   // A fast node has answered before the second half of a double click.
   const button = h('button', { type: 'submit', class: 'primary', onclick: (/** @type {MouseEvent} */ event) => {
     if (event.detail > 1) event.preventDefault();
   } }, verb);
-  const element = h('form', { class: 'detail', onsubmit: submit }, ...inputs.map((it) => it.element), h('div', {}, button), result.element);
+  const element = h('form', { class: 'detail', onsubmit: submit }, ...inputs.map((it) => it.element), h('div', { class: 'row' }, button, ...beside), result.element);
 
   /** @param {Event} event */
   async function submit(event) {

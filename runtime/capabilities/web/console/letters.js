@@ -3,8 +3,10 @@
 
 import { h, sync } from './dom.js';
 import { counted } from './format.js';
+import { eventText } from './internal.js';
 import { carefulButton, notice } from './parts.js';
 import { proof } from './proof.js';
+import { foldedReport, headline } from './report.js';
 
 const MOST = 100;
 
@@ -24,10 +26,11 @@ export function letters(api) {
     try {
       const done = await api.ask(`${path()}/${what}`, which);
       const kept = done.filter((/** @type {any} */ letter) => letter.outcome === 'kept');
+      const left = await load();
+      const reportOf = (/** @type {string} */ position) => left?.find((/** @type {any} */ it) => it.position === position)?.report;
       if (what === 'drop') result.say(`${counted(done.length, 'letter')} dropped.`);
       else if (kept.length === 0) result.say(`${counted(done.length, 'letter')} handled.`);
-      else result.fail(`${counted(kept.length, 'letter')} could not be handled again: ${kept[0].why ?? ''}`);
-      await load();
+      else result.fail(`${counted(kept.length, 'letter')} could not be handled again: ${headline(reportOf(kept[0].position), kept[0].why ?? '')}`);
     } catch (why) {
       result.fail(why);
     }
@@ -55,12 +58,14 @@ export function letters(api) {
     if (asked !== name) return;
     count.textContent = all.length > MOST ? `the first ${MOST} of ${all.length}` : String(all.length || 'none');
     buttons.hidden = all.length === 0;
-    sync(list, all.slice(0, MOST), (letter) => letter.position, (letter) => h('li', {},
-      h('code', {}, letter.event), h('span', { class: 'reason' }, letter.place ? `${letter.reason} at ${letter.place}` : letter.reason),
+    sync(list, all.slice(0, MOST), (letter) => `${letter.position} ${letter.reason}`, (letter) => h('li', {},
+      h('code', {}, eventText(letter.event)),
+      h('div', { class: 'reason' }, foldedReport(letter.report, letter.place ? `${letter.reason} at ${letter.place}` : letter.reason)),
       h('span', { class: 'buttons' },
         h('button', { type: 'button', onclick: () => trace(letter.position) }, 'Trace'),
         h('button', { type: 'button', onclick: () => act('retry', { positions: [letter.position] }) }, 'Retry'),
         carefulButton('Drop', 'Drop it?', () => act('drop', { positions: [letter.position] })))));
+    return all;
   }
 
   const buttons = h('span', { class: 'buttons' },

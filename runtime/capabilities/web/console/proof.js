@@ -3,12 +3,14 @@
 
 import { callText } from './calls.js';
 import { fill, h } from './dom.js';
+import { eventText } from './internal.js';
+import { wholeReport } from './report.js';
 
 /**
  * @typedef {{time: string, by: string, on?: string, call?: import('./calls.js').Call}} Writing
  * @typedef {{depth: number, kind: string, port: string, goal: string, file?: string, line?: number,
  *   position?: string, written?: Writing, cut?: boolean}} Step
- * @typedef {{result: string, reason?: string, index: number, steps: Step[], notes: string[]}} Explanation
+ * @typedef {{result: string, reason?: string, report?: string, index: number, steps: Step[], notes: string[]}} Explanation
  */
 
 /** A tree with at most so many steps is shown unfolded. */
@@ -31,13 +33,13 @@ export function proof() {
       fill(element);
     },
     /** @param {Explanation} explanation */
-    show({ steps, notes, result, reason }) {
+    show({ steps, notes, result, reason, report }) {
       element.hidden = false;
       fill(element,
         steps.some(({ depth }) => depth > 0) && h('div', { class: 'row' }, all('Unfold all', true), all('Fold all', false)),
         tree(steps),
         ...notes.map((note) => h('p', { class: 'muted' }, note)),
-        reason !== undefined && h('p', { class: 'throw' }, `${result}: ${reason}`));
+        reason !== undefined && h('div', { class: 'throw' }, wholeReport(report, `${result}: ${reason}`)));
     },
   };
 }
@@ -71,7 +73,7 @@ function line({ kind, port, goal, file, line: number, position, written, cut }) 
     !isClause && place,
     position && `written at ${position}`,
     position && !written && 'before this node’s log begins',
-    written && `${new Date(written.time).toLocaleString()}, by ${written.by}${written.on ? ` on ${written.on}` : ''}`,
+    written && `${new Date(written.time).toLocaleString()}, by ${written.by}${written.on ? ` on ${eventText(written.on)}` : ''}`,
     written?.call && callText(written.call),
     cut && 'steps left out',
   ];

@@ -22,7 +22,7 @@ export function patternOf(text) {
   return compound(name, Array(arity).fill('_'));
 }
 
-/** Splits at the commas outside of brackets and quotes. Returns null if those do not pair up. @param {string} text */
+/** Splits at the commas outside of brackets and quotes. Returns null if those do not pair up, or if Prolog might pair them otherwise. @param {string} text */
 export function split(text) {
   const parts = [];
   let [from, depth, quote] = [0, 0, ''];
@@ -30,16 +30,17 @@ export function split(text) {
     const char = text[at];
     if (quote) {
       // `\x41\` ends with a backslash that escapes nothing.
-      if (char === '\\') at = /[x0-7]/.test(text[at + 1] ?? '') ? text.indexOf('\\', at + 1) : at + 1;
+      if (char === '\\') at += /^(?:x[\da-fA-F]+\\|[0-7]+\\|[^x0-7])/.exec(text.slice(at + 1, at + 12))?.[0].length ?? text.length;
       else if (char === quote) quote = '';
-    } else if (char === '"' || char === "'") quote = char;
+    } else if (/^(?:[%`]|\/\*|\d')/.test(char + (text[at + 1] ?? ''))) return null;
+    else if (char === '"' || char === "'") quote = char;
     else if ('([{'.includes(char)) depth++;
     else if (')]}'.includes(char)) depth--;
     else if (char === ',' && depth === 0) {
       parts.push(text.slice(from, at).trim());
       from = at + 1;
     }
-    if (at < 0 || depth < 0) return null;
+    if (depth < 0) return null;
   }
   if (quote || depth > 0) return null;
   return text.trim() ? [...parts, text.slice(from).trim()] : [];

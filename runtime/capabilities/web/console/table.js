@@ -7,7 +7,7 @@ import { fill, h, sync } from './dom.js';
  * @template T
  * @param {string} title
  * @param {(item: T) => string} key
- * @param {Record<string, (item: T) => string>} columns what each shows
+ * @param {Record<string, (item: T) => string | HTMLElement>} columns what each shows
  */
 export function table(title, key, columns) {
   const body = h('tbody');
@@ -19,9 +19,9 @@ export function table(title, key, columns) {
     show(items) {
       element.hidden = items.length === 0;
       sync(body, items, key, () => h('tr'), (row, item) => {
-        const texts = Object.values(columns).map((column) => column(item));
+        const cells = Object.values(columns).map((column) => h('td', {}, column(item)));
         // Text that somebody has selected stays.
-        if (texts.join('\n') !== [...row.children].map((cell) => cell.textContent).join('\n')) fill(row, ...texts.map((text) => h('td', {}, text)));
+        if (cells.some((cell, i) => !cell.isEqualNode(row.children[i] ?? null))) fill(row, ...cells);
       });
     },
   };

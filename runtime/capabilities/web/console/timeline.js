@@ -1,31 +1,17 @@
 // @ts-check
 /** The commands of a log as a timeline, the newest on top. */
 
-import { callFilter, callText } from './calls.js';
+import { callFilter } from './calls.js';
+import { MOST_EFFECTS, commandItem, shortened } from './command.js';
 import { h, sync } from './dom.js';
-import { number, time } from './format.js';
-import { isInternal } from './whole.js';
+import { number } from './format.js';
 
 const PAGE = 50;
 /** So many are shown before the rest of the page is read, since commands can be large. */
 const NEWEST = 8;
-/** A command can have changed very many facts. */
-const MOST_EFFECTS = 12;
 const MOST_KEPT = 2000;
 
-/** @typedef {{n: number, what: string, functor: string, term: string}} Effect */
-/**
- * @typedef {object} Command
- * @property {number} index
- * @property {number} micros
- * @property {string} kind
- * @property {string} by
- * @property {string} [what]
- * @property {string[]} [triggers]
- * @property {Effect[]} [effects]
- * @property {import('./calls.js').Call[]} [calls]
- * @property {boolean} isCut whether it has more effects
- */
+/** @typedef {import('./command.js').Command} Command */
 
 /**
  * @param {import('./link.js').Link} api
@@ -191,7 +177,7 @@ export function timeline(api, chosen, failed, came) {
       [older.disabled, newer.disabled] = [skipped + PAGE >= found.length, skipped === 0];
     }
     const entry = commands.some(({ index }) => index === at) ? at : commands[0]?.index;
-    sync(list, commands, (command) => command.index, (command) => row(command, chosen), (element, command) => {
+    sync(list, commands, (command) => command.index, (command) => commandItem(command, chosen), (element, command) => {
       const isAt = command.index === at;
       element.classList.toggle('later', command.index > at);
       // Tab enters the list once; arrow keys go on from there.
@@ -250,39 +236,6 @@ export function timeline(api, chosen, failed, came) {
       unfollow = null;
     },
   };
-}
-
-/** @param {any} command @returns {Command} */
-function shortened(command) {
-  const effects = command.effects ?? [];
-  return { ...command, effects: effects.slice(0, MOST_EFFECTS), isCut: effects.length > MOST_EFFECTS };
-}
-
-/** Returns the effects of a command, each call after its own. @param {Command} command */
-function effectsOf({ effects = [], calls = [], isCut }) {
-  const last = isCut ? effects[effects.length - 1].n : Infinity;
-  const parts = [
-    ...effects.map(({ n, what, functor, term }) => ({ n, part: h('code', { class: what !== 'emit' && isInternal(functor) ? `${what} internal` : what }, term) })),
-    ...calls.filter(({ from }) => from <= last).map((call) => ({ n: call.to, part: h('span', { class: 'muted' }, callText(call)) })),
-  ];
-  return parts.sort((a, b) => a.n - b.n).map(({ part }) => part);
-}
-
-/**
- * @param {Command} command
- * @param {(index: number) => void} chosen
- */
-function row(command, chosen) {
-  const said = command.what ?? (command.kind === 'transaction' ? (command.triggers ?? []).join(', ') : '');
-  const kind = command.kind === 'transaction' ? '' : command.kind;
-  const effects = effectsOf(command);
-  const isQuiet = effects.length === 0;
-  const head = h('button', { type: 'button', onclick: () => chosen(command.index) },
-    h('b', {}, number(command.index)), h('time', {}, time(command.micros)), command.by && h('span', { class: 'by' }, command.by),
-    h('span', { class: 'muted' }, [kind, said].filter(Boolean).join(': ')));
-  const item = h('li', { class: isQuiet ? 'quiet' : '' }, head);
-  if (!isQuiet) item.append(h('div', { class: 'effects' }, ...effects, command.isCut && h('span', { class: 'muted' }, 'and more')));
-  return item;
 }
 
 /** @param {KeyboardEvent} event */

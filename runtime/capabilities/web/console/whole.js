@@ -1,6 +1,7 @@
 // @ts-check
 /** The agents of the node's spaces, wherever they run, and their predicates. */
 
+import { isInternal } from './internal.js';
 import { atom } from './syntax.js';
 
 /** @typedef {import('./link.js').Link} Link */
@@ -51,21 +52,18 @@ export function callable(agents) {
   return named;
 }
 
-/** Whether a predicate is one of Synod's own. @param {string} functor as Prolog writes it */
-export const isInternal = (functor) => /^'?\$/.test(functor);
-
 /**
  * Tells the replicated predicates of each agent as soon as it answers: one that is slow or gone hides no others.
  * @param {Link} api
  * @param {string} space
- * @param {(functors: string[]) => void} tell gets `name/arity` as Prolog writes it
+ * @param {(functors: string[], agent: Agent) => void} tell gets `name/arity` as Prolog writes it, but none of Synod's own
  * @param {number} [most] agents to ask
  */
 export async function predicates(api, space, tell, most) {
   const agents = callable(agentsIn(await api.ask(STATUS)).filter((it) => it.space === space));
-  await Promise.allSettled([...agents.keys()].slice(0, most).map(async (name) => {
+  await Promise.allSettled([...agents].slice(0, most).map(async ([name, agent]) => {
     /** @type {import('./complete.js').Predicate[]} */
     const all = await api.ask(`/v1/agents/${encodeURIComponent(name)}/predicates`);
-    tell(all.filter((it) => it.replicated).map((it) => `${atom(it.name)}/${it.arity}`));
+    tell(all.filter((it) => it.replicated).map((it) => `${atom(it.name)}/${it.arity}`).filter((it) => !isInternal(it)), agent);
   }));
 }

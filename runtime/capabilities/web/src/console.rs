@@ -31,22 +31,30 @@ const INDEX: &str = include_str!("../console/index.html");
 /// The other files, at `/console/NAME`.
 const FILES: &[(&str, &str)] = &[
     file!("acting.js"),
+    file!("address.js"),
     file!("answers.js"),
     file!("bar.js"),
+    file!("calls.js"),
     file!("cells.js"),
     file!("chart.js"),
     file!("cluster.js"),
+    file!("command.js"),
     file!("complete.js"),
     file!("console.css"),
     file!("deployments.js"),
+    file!("dialog.js"),
     file!("dom.js"),
     file!("event-form.js"),
     file!("export-calls.js"),
     file!("export-form.js"),
+    file!("fact-change.js"),
+    file!("fact-editor.js"),
     file!("facts.js"),
     file!("form.js"),
     file!("format.js"),
     file!("inputs.js"),
+    file!("insights.js"),
+    file!("internal.js"),
     file!("letters.js"),
     file!("lines.js"),
     file!("link.js"),
@@ -54,6 +62,9 @@ const FILES: &[(&str, &str)] = &[
     file!("parts.js"),
     file!("past.js"),
     file!("proof.js"),
+    file!("relations.js"),
+    file!("report.js"),
+    file!("rollback.js"),
     file!("roster.js"),
     file!("session.js"),
     file!("sheet.js"),
@@ -68,10 +79,13 @@ const FILES: &[(&str, &str)] = &[
     file!("tabs/log.js"),
     file!("tabs/overview.js"),
     file!("tabs/pending.js"),
-    file!("calls.js"),
+    file!("tabs/schema.js"),
+    file!("tabs/workflows.js"),
     file!("timeline.js"),
+    file!("values.js"),
     file!("whole.js"),
-    file!("workflows.js"),
+    file!("workflow-chart.js"),
+    file!("workflow.js"),
     file!("write.js"),
 ];
 
@@ -140,7 +154,7 @@ mod tests {
     #[test]
     fn every_module_that_is_imported_is_served_and_all_are_small() {
         let size: usize = FILES.iter().map(|(_, text)| text.len()).sum();
-        assert!(size + INDEX.len() <= 180 << 10, "{size}");
+        assert!(size + INDEX.len() <= 240 << 10, "{size}");
         let is_served = |name: &str| FILES.iter().any(|(known, _)| *known == name);
         for (name, text) in FILES.iter().filter(|(name, _)| name.ends_with(".js")) {
             let folder = Path::new(name).parent().unwrap();

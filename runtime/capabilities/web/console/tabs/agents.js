@@ -1,6 +1,7 @@
 // @ts-check
 /** The agents of all members, and of one of them the calls, the log, the letters and the deployments. */
 
+import { remember } from '../address.js';
 import { deployments } from '../deployments.js';
 import { fill, h, sync } from '../dom.js';
 import { exportCalls } from '../export-calls.js';
@@ -12,7 +13,7 @@ import { STATUS, agentsIn } from '../whole.js';
 
 /** @typedef {import('../whole.js').Agent} Agent */
 
-/** @param {Agent} agent */
+/** @param {{space?: string, name?: string}} agent */
 const keyOf = (agent) => `${agent.space} ${agent.name}`;
 
 /** @type {import('./list.js').TabModule['create']} */
@@ -71,6 +72,7 @@ export function create(panel, api) {
     if (current) open(current);
     sync(list, agents, keyOf, (agent) => row(agent, () => {
       chosen = keyOf(agent);
+      remember('agents', { space: agent.space, agent: agent.name });
       draw();
       void poll.now();
     }), (element, agent) => {
@@ -89,7 +91,13 @@ export function create(panel, api) {
       error.fail(why);
     }
   });
-  return poll;
+  return {
+    show({ space, agent }) {
+      if (agent) chosen = keyOf({ space, name: agent });
+      poll.show();
+    },
+    hide: poll.hide,
+  };
 }
 
 /**

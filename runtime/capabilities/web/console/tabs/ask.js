@@ -215,7 +215,8 @@ export function create(panel, api) {
     stop = api.follow({ path: '/v1/live', body: { goal, ...target() } }, {
       event(event) {
         if (event.event === 'error') {
-          error.fail(new Error(`The goal cannot be solved as the facts are now: ${event.message ?? ''}`));
+          const said = (/** @type {string} */ text) => `The goal cannot be solved as the facts are now: ${text}`;
+          error.fail(new SynodError({ code: event.code, message: said(event.message ?? ''), report: event.report && said(event.report) }));
           return;
         }
         error.clear();

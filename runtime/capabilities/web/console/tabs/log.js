@@ -1,12 +1,14 @@
 // @ts-check
 /** The log of a space, and its facts as of any place in it. */
 
+import { remember } from '../address.js';
 import { fill, h } from '../dom.js';
 import { facts } from '../facts.js';
 import { time } from '../format.js';
+import { isInternal } from '../internal.js';
 import { choice, notice, repeated } from '../parts.js';
 import { timeline } from '../timeline.js';
-import { isInternal, predicates } from '../whole.js';
+import { predicates } from '../whole.js';
 
 /** How long the slider rests until the facts are read. */
 const REST = 200;
@@ -87,6 +89,7 @@ export function create(panel, api) {
     if (state === drawn) return;
     const isSamePlace = drawn.startsWith(`${space} ${place} false `) && at !== null;
     drawn = state;
+    remember('log', { space, at: at?.toString() });
     try {
       await Promise.all([
         log.show({ space, first, last, at: place, isNow: at === null }).then(tell),
@@ -153,9 +156,11 @@ export function create(panel, api) {
         space = all.reduce((/** @type {any} */ a, /** @type {any} */ b) => (b.index > a.index ? b : a), all[0]).name;
         offer();
       }
-      spaces.offer(all.map((/** @type {any} */ it) => it.name), space);
+      spaces.offer([...new Set([...all.map((/** @type {any} */ it) => it.name), space])], space);
       const current = all.find((/** @type {any} */ it) => it.name === space);
-      [first, last] = [current?.first ?? 1, current?.index ?? 0];
+      if (!current) throw new Error(`This node has no space ${space}.`);
+      [first, last] = [current.first ?? 1, current.index ?? 0];
+      if (at !== null) at = at > last ? null : Math.max(first, at);
       mark();
       await draw();
     } catch (why) {
@@ -165,7 +170,13 @@ export function create(panel, api) {
 
   const poll = repeated(1000, refresh);
   return {
-    show() {
+    show(params) {
+      if (params.space && params.space !== space) {
+        space = params.space;
+        log.hide();
+        offer();
+      }
+      at = /^\d+$/.test(params.at ?? '') ? Number(params.at) : null;
       drawn = '';
       poll.show();
     },
