@@ -33,6 +33,7 @@ report(Title, Due, Id) :-
 
 % A page of issues. For the next one, pass the last id as `after`.
 issues(After, Limit, Id, Title, Due) :-
+    ( Limit =< 100 -> true ; refuse("a page has at most 100 issues") ),
     ascending(Id, issue(Id, _, Title, Due, _), [Id > After, limit(Limit)]).
 
 % The issues whose titles have all words of a text.

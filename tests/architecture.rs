@@ -20,7 +20,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
         "synod",
         "",
         "api backup bench bridge capability cli context control core erasure files gateway \
-         groups history introducer mesh net node offline pengines programs prolog space store \
+         groups history http introducer mesh net node offline pengines programs prolog space store \
          supervisor term tunnels udp-shim verbs web",
     ),
     ("synod-agenda", "runtime/agents/agenda", "agent-core api core programs prolog space term"),

@@ -49,6 +49,13 @@ groups:
           summary: "{{ $value }} events are put aside as letters of {{ $labels.agent }}"
           description: "synod agent letters {{ $labels.agent }}"
 
+      - alert: SynodWorkflowsParked
+        expr: synod_space_workflows{status="parked"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} workflows in {{ $labels.space }} are parked, and wait for an operator"
+          description: "synod workflow list names them, and synod workflow show says why."
+
       - alert: SynodAgentBehind
         expr: synod_agent_lag_seconds > 60
         labels: {severity: warning}

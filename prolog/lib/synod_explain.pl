@@ -62,7 +62,11 @@ perform(unseen, _, M) :-
     work(Trigger, Goal),
     ending(run_query(M, Goal), true, 0).
 perform(handler(Purpose), Given, Program) :-
-    (   Given = tested(Result, M:on(Trigger)) -> true ; host(trigger, [Trigger]), Result = Given, M = Program ),
+    (   Given = tested(Result, M:on(Trigger)) -> true
+    ;   Given = goal(Asked, _), Purpose == follow -> M = Program, Trigger = '$past_call'(Asked)
+    ;   Given = goal(Asked, _), Purpose = overrun(_) -> M = Program, Trigger = '$past_call'((call(Asked), fail))
+    ;   host(trigger, [Trigger]), Result = Given, M = Program
+    ),
     (   Purpose == failure ->
         assertz(handler(M, on(Trigger))),
         outcome(Result, true, First),
@@ -74,8 +78,34 @@ perform(handler(Purpose), Given, Program) :-
 
 work(Trigger, Goal) :-
     (   Trigger = '$past_call'(Call) -> Goal = Call
+    ;   Trigger = '$step'(Rest) -> step_goal(Rest, Goal)
     ;   synod:is_workflow_trigger(Trigger) -> Goal = synod:'$workflow'(Trigger)
     ;   Goal = on(Trigger)
+    ).
+
+% The step of a workflow has gone wrong before its next wait, so it can run as an ordinary goal. A frame stands for the rest of
+% a clause, from the line of its wait on.
+step_goal(Rest, Goal) :-
+    (   var(Rest) -> Goal = Rest
+    ;   Rest = '$in'(env(Module, Predicate, File, _), A) ->
+        step_goal(A, B),
+        ( Predicate = _/_, line_of_wait(A, Line) -> C = '$frame'(Predicate, File, Line, B) ; C = B ),
+        ( Module == '$main' -> Goal = C ; Goal = Module:C )
+    ;   ( Rest = '$at'(_, _, A) ; Rest = '$apart'(A) ) -> step_goal(A, Goal)
+    ;   Rest = '$lost'(_, _) -> Goal = fail
+    ;   Rest = '$apart'(Variables, Copies, A) -> step_goal((A, Variables = Copies), Goal)
+    ;   Rest = '$wait'(Outcome, Value) ->
+        ( Outcome = error(Ball) -> Goal = throw(Ball) ; Outcome = ok(Found) -> Goal = (Value = Found) ; Goal = '$no_outcome' )
+    ;   member(Rest-Goal, [(A, B)-(C, D), (A ; B)-(C ; D), (A -> B)-(C -> D), catch(A, E, B)-catch(C, E, D)]) ->
+        step_goal(A, C),
+        step_goal(B, D)
+    ;   Goal = Rest
+    ).
+
+line_of_wait(Rest, Line) :-
+    nonvar(Rest),
+    (   Rest = '$at'(_, Line, _) -> true
+    ;   member(Rest, [(A, _), (A ; _), (A -> _), catch(A, _, _), '$apart'(_, _, A), '$in'(_, A)]) -> line_of_wait(A, Line)
     ).
 
 % A goal may throw after some of its answers.
@@ -119,6 +149,8 @@ solve(Goal, M, P0, P) :-
     ;   Goal == ! -> ( P = P0 ; P = cut )
     ;   Goal = (A, B) -> solve(A, M, P0, P1), ( P1 == cut -> P = cut ; solve(B, M, P1, P) )
     ;   Goal = M1:A, atom(M1) -> solve(A, M1, P0, P)
+    ;   Goal = '$frame'(Predicate, File, Line, A) -> frame(Predicate, File, Line, A, M, P0, P)
+    ;   Goal == '$no_outcome' -> fail
     ;   shown_as(Goal, A) -> begin(P0, builtin, A, [], Call, _), native(Call, M, Goal), exit(Call, 0, A, [], P)
     ;   generated(M, Goal, A) -> opaque(A, M, P0, P)
     ;   Goal = (A ; B) -> either(A, B, M, P0, P)
@@ -140,6 +172,13 @@ solve(Goal, M, P0, P) :-
         ( member(Goal, [open(File, _, _), open(File, _, _, _), see(File)]) -> host_do(opens(File)) ; true ),
         leaf(builtin, Goal, M, P0, P)
     ).
+
+frame(Name/Arity, File, Line, Goal, M, P0, P) :-
+    functor(Head, Name, Arity),
+    begin(P0, rule, Head, [], Call, _),
+    host(step(enter(Call, File, Line)), P1),
+    opaque(Goal, M, P1, P2),
+    exit(Call, P2, Head, [], P).
 
 either(A, Else, M, P0, P) :-
     (   nonvar(A), ( A = (If -> Then) ; A = '*->'(If, Then) ) ->
@@ -203,7 +242,7 @@ remote(Goal, M, P0, P) :-
 
 native(Call, M, Goal) :-
     (   task(handler(overrun(Inferences))) -> limited(Inferences, M:Goal), noting_redo(Call)
-    ;   noting_errors(Call, M:Goal), ( task(handler(trace)) -> noting_redo(Call) ; true )
+    ;   noting_errors(Call, M:Goal), ( ( task(handler(trace)) ; task(handler(follow)) ) -> noting_redo(Call) ; true )
     ).
 
 noting_redo(Call) :-

@@ -235,6 +235,7 @@ handle_alone(Trigger, Failures, Ending) :-
 
 run_handler(Trigger, Failures, Ending) :-
     handler_goal(Trigger, Goal),
+    preview(Goal),
     (   catch(synod:transaction(Goal), Ball, Why = [threw(Ball), handling(Trigger)]) -> true
     ;   Why = [no_handler(Trigger)]
     ),
@@ -267,7 +268,7 @@ effect(Effect) :-
 
 %% expect(:Goal) is det.
 %
-% Calls Goal and keeps its bindings. If Goal fails, the test fails with a message.
+% Calls Goal and keeps its bindings. If Goal fails, the test fails and says what holds instead.
 expect(Goal) :-
     run_workflows,
     (   call(Goal) -> true
@@ -306,10 +307,16 @@ names(Names) :-
 
 % tested(+N, -Why): runs the Nth test. Why is empty if it has passed.
 tested(N, Why) :-
+    begin_case(N, Goal),
+    run_case(Goal, Why).
+
+begin_case(N, Goal) :-
     findall(Goal, case(_, Goal, _), Goals),
     nth1(N, Goals, Goal),
     set_value(synod_test_case, N),
-    set_value(synod_test_searches, 0-none),
+    set_value(synod_test_searches, 0-none).
+
+run_case(Goal, Why) :-
     catch(synod:transaction(synod_test:attempt(Goal)), Ball, true),
     (   nonvar(Ball), Ball = tested(Why0) -> Why = Why0
     ;   ball_chars(Ball, Why)
@@ -324,7 +331,7 @@ attempt(Goal) :-
         (   var(Ball) -> Why = []
         ;   failure_text(Ball, Why)
         )
-    ;   Why = "a goal of the test failed; wrap goals in expect(Goal) to see which one"
+    ;   Why = "a goal of the test failed"
     ),
     throw(tested(Why)).
 

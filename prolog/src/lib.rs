@@ -35,5 +35,5 @@ pub use source::{decoded as decoded_source, text_of as source_text};
 pub use spawn::{Spawned, spawn};
 use synod_engine_api::terms;
 pub use synod_engine_api::terms::errors::stored_secret;
-pub use synod_engine_api::{Death, activity, frame, invariant, reading, trigger_term};
+pub use synod_engine_api::{Death, activity, frame, invariant, mistakes, reading, trigger_term};
 pub use template::Template;

@@ -38,7 +38,7 @@ macro_rules! workflow {
 /// The text of `library(synod_test)`, in the same way.
 macro_rules! testing {
     ($machine:literal) => {
-        text!(".": "synod_test"; "test": "workflows" "explore" "actors" "orders" "steps" "report"; $machine: "synod_test")
+        text!(".": "synod_test"; "test": "workflows" "explore" "actors" "orders" "steps" "report" "examine"; $machine: "synod_test")
     };
 }
 
@@ -119,6 +119,7 @@ pub const AT_BOOT: &[(&str, &str)] = &[
     module!("scryer/check", "synod_writes"),
     module!("scryer/check", "synod_unknown"),
     module!("scryer/check", "synod_warnings"),
+    module!("scryer", "synod_trial"),
     module!("scryer", "synod_engine"),
     module!("scryer", "synod_names"),
     module!("scryer/workarounds", "synod_numbers"),

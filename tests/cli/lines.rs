@@ -349,5 +349,5 @@ fn a_mark_is_not_taken_for_that_of_another_session_with_its_number() {
         resumed.code == 2 && resumed.stderr.contains("does not have the session"),
         "{resumed:?}"
     );
-    assert!(!second.run_ok(["log", "show"]).contains("tick"));
+    assert!(!second.run_ok(["log", "show", "--all"]).contains("tick"));
 }

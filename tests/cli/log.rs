@@ -36,7 +36,7 @@ fn index_of(entries: &[Value], term: &str) -> u64 {
 fn a_log_reads_as_what_was_done_with_a_node_and_without() {
     let world = World::new();
     let last = shop(&world);
-    let shown = world.run_ok(["log", "show"]);
+    let shown = world.run_ok(["log", "show", "--all"]);
     let lines: Vec<&str> = shown.lines().collect();
     assert_eq!(lines.len() as u64, last);
     for expected in [
@@ -69,7 +69,7 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
         &["--since", &time],
         &["--until", &time, "--from", &at],
     ];
-    let show = |query: &[&str]| world.run_ok([&["log", "show"], query].concat());
+    let show = |query: &[&str]| world.run_ok([&["log", "show", "--all"], query].concat());
     let offline: Vec<String> = queries.iter().map(|query| show(query)).collect();
     assert!(offline[0].lines().all(|line| line.contains(" shop ")));
     assert_eq!((offline[1].lines().count(), offline[3].lines().count()), (3, 3));
@@ -78,14 +78,14 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
     let no = world.run(["log", "show", "--functor", "nothing/1"]);
     assert_eq!((no.code, no.stdout.as_str(), no.stderr.as_str()), (1, "", ""));
     let late = (last + 7).to_string();
-    let ahead = world.run(["log", "show", "--from", &late]);
+    let ahead = world.run(["log", "show", "--all", "--from", &late]);
     let expected =
         format!("synod: index {late} does not exist yet: the log ends at index {last}\n");
     assert_eq!((ahead.code, ahead.stderr.as_str()), (2, expected.as_str()));
     for (args, expected) in
         [(["--functor", "stock"], "NAME/ARITY"), (["--since", "some day"], "2025-01-31T09:30:00Z")]
     {
-        let wrong = world.run([&["log", "show"], &args[..]].concat());
+        let wrong = world.run([&["log", "show", "--all"], &args[..]].concat());
         assert!(wrong.code == 2 && wrong.stderr.contains(expected), "{wrong:?}");
     }
 
@@ -93,7 +93,7 @@ fn a_log_reads_as_what_was_done_with_a_node_and_without() {
     for (query, offline) in queries.iter().zip(&offline).take(4) {
         assert_eq!(&show(query), offline);
     }
-    let ahead = world.run(["log", "show", "--from", &(last + 70).to_string()]);
+    let ahead = world.run(["log", "show", "--all", "--from", &(last + 70).to_string()]);
     assert!(
         ahead.code == 2 && ahead.stderr.contains("does not exist yet: the log ends at"),
         "{ahead:?}"
@@ -106,7 +106,7 @@ fn a_tail_follows_resumes_and_ends_on_ctrl_c() {
     let world = World::new();
     let node = world.up(&[]);
     world.run_ok(["broadcast", "one"]);
-    let mut tail = Process::start(world.command(["log", "tail", "--from", "1"]), true);
+    let mut tail = Process::start(world.command(["log", "tail", "--all", "--from", "1"]), true);
     tail.until(" cli !one");
     world.run_ok(["broadcast", "two"]);
     let line = tail.until(" cli !two");
@@ -130,7 +130,7 @@ fn what_follows_does_not_keep_a_node_from_going_down() {
     let mut node = Process::start(world.command(["run", &path]), true);
     let line = node.until("[node] listening on ");
     assert!(line.contains("control.sock; agent shop runs in space local"), "{line}");
-    let mut tail = Process::start(world.command(["log", "tail", "--from", "1"]), true);
+    let mut tail = Process::start(world.command(["log", "tail", "--all", "--from", "1"]), true);
     tail.until(" shop claim");
     let begun = Instant::now();
     node.signal(rustix::process::Signal::INT);
@@ -140,7 +140,7 @@ fn what_follows_does_not_keep_a_node_from_going_down() {
     assert_eq!(tail.wait(), 2);
     let rest = tail.rest();
     assert!(rest.last().unwrap().contains("synod: the node"), "{rest:?}");
-    let alone = world.run(["log", "tail"]);
+    let alone = world.run(["log", "tail", "--all"]);
     assert!(alone.code == 2 && alone.stderr.contains("synod up --data"), "{alone:?}");
 }
 
@@ -149,7 +149,7 @@ fn a_folder_of_another_format_is_refused_without_a_node_too() {
     let world = World::new();
     shop(&world);
     std::fs::write(world.data.join("version"), "99\n").unwrap();
-    for args in [&["log", "verify"][..], &["log", "show"], &["replay"]] {
+    for args in [&["log", "verify"][..], &["log", "show", "--all"], &["replay"]] {
         let ran = world.run(args);
         assert!(ran.code != 0 && ran.stderr.contains("is of format 99, and"), "{args:?} {ran:?}");
     }
@@ -288,7 +288,7 @@ fn a_huge_file_is_refused_in_little_memory() {
 fn a_closed_pipe_ends_everything_quietly() {
     let world = World::new();
     shop(&world);
-    for args in [&["log", "show"][..], &["log", "export", "-"], &["replay"]] {
+    for args in [&["log", "show", "--all"][..], &["log", "export", "-"], &["replay"]] {
         let mut command = world.command(args);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         drop(child.stdout.take());

@@ -36,7 +36,7 @@ fn a_goal_is_of_its_agent_s_space() {
     assert_eq!(world.run_ok(past), "X = 1.\nX = 2.\n");
 
     // So do commands that report on an agent.
-    let shown = world.run_ok(["log", "show", "--agent", "loc"]);
+    let shown = world.run_ok(["log", "show", "--all", "--agent", "loc"]);
     assert!(shown.lines().all(|line| line.contains("loc")), "{shown}");
     let program = world.path().join("loc.pl");
     let replayed = world.run_ok(["replay", "--agent", program.to_str().unwrap()]);

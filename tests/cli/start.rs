@@ -75,9 +75,7 @@ fn at_a_toplevel_of_its_own_what_goals_change_lasts() {
                    once_seen(A) :-\n   seen(A).\n\ntrue.\ntrue.\nfalse.\ntrue.\nX = 7.\ntrue.\nX = 1.\ntrue.\n\
                    X = 2.\nmore(X) :-\n    is_list(X),\n    writeln(X).\n\ntrue.\ntrue.\nfalse.\nX = [97].\n";
     assert_eq!((&*ran.stdout, ran.stderr.lines().count(), ran.code), (answers, 1, 1), "{ran:?}");
-    assert!(
-        ran.stderr.contains("more.pl:1:12: warning: the call of is_list/1 imports library(swi)")
-    );
+    assert!(ran.stderr.contains("more.pl:1:12: note: the call of is_list/1 imports library(swi)"));
 }
 
 #[test]
@@ -125,10 +123,13 @@ fn an_event_that_no_agent_handles_is_said_to_be_so() {
     assert!(ran.stdout.starts_with("2 events committed, up to index "), "{ran:?}");
     node.wait_query("door", "seen(c)");
     let unknown = world.run(["query", "sen(X)"]);
-    assert!(unknown.stderr.ends_with("; did you mean seen/1?\n"), "{unknown:?}");
+    assert!(unknown.stderr.contains("predicate sen/1; did you mean seen/1?\n"), "{unknown:?}");
     assert_eq!(world.run_ok(["facts", "seen/1"]), "seen(a).\nseen(b).\nseen(c).\n");
     assert!(world.run(["facts", "sen(X)"]).stderr.contains("did you mean seen/1?"));
-    assert_eq!(world.run_ok(["log", "show", "--since", "2h ago", "-n", "2"]).lines().count(), 2);
+    assert_eq!(
+        world.run_ok(["log", "show", "--all", "--since", "2h ago", "-n", "2"]).lines().count(),
+        2
+    );
     // Text from a shell stays text.
     let name = "O'Hara\"), retractall(seen(_)), (\"";
     world.run_ok(["broadcast", "open(Who)", "--arg", &format!("Who={name}")]);
@@ -211,15 +212,17 @@ test(plunit, [throws(x)]) :- throw(x).
         "ok      effects",
         "ok      clears",
         "ok      undone",
-        "FAILED  wrong: expected stock(a,2)",
-        "FAILED  refused: no handler matches the event add(b,0), or the handler failed at ",
-        "FAILED  thrown: the handler of add(b,x) threw error(type_error(evaluable,x/0),",
-        "FAILED  failed: a goal of the test failed; wrap goals in expect(Goal) to see which one",
+        "FAILED  wrong: expected stock(a,2), but what holds is stock(a,1)",
+        "FAILED  refused: no handler matches the event add(b,0), or the handler failed",
+        "FAILED  thrown: the handler of add(b,x) threw an error: x is not a number",
+        "FAILED  failed: fail fails",
         "FAILED  misspelt: stok/2 is used in given/1, but is neither replicated nor dynamic",
         "FAILED  plunit: there is no plunit: write test(Name) :- Goal",
         "5 passed, 6 failed, in ",
     ];
-    let lines: Vec<_> = ran.stdout.lines().collect();
+    assert!(ran.stdout.contains("   = at 0>0 in on/1 (shop.pl:5)\n"), "{ran:?}");
+    let is_of_report = |line: &&str| line.starts_with(' ') || line.contains(" | ");
+    let lines: Vec<_> = ran.stdout.lines().filter(|it| !is_of_report(it)).collect();
     assert_eq!((ran.code, lines.len()), (1, wanted.len()), "{ran:?}");
     for (line, wanted) in lines.iter().zip(wanted) {
         assert!(line.starts_with(wanted), "{line}, not {wanted}");
@@ -290,7 +293,7 @@ test(named) :- expect((book(1, ann), fail)).
     let has_swi = crate::support::has_swi("an_export_that_writes");
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
         let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
-        let failed = "FAILED  unchecked: the test threw error(invariant_violated(twice(1))";
+        let failed = "FAILED  unchecked: the test threw an error: the invariant twice(1) is broken";
         assert!(ran.stdout.starts_with(failed), "{engine}: {ran:?}");
         let rest = "\nok      caught\nok      undone\nFAILED  named: expected book(1,ann),fail\n";
         assert!(ran.stdout.contains(rest), "{engine}: {ran:?}");
@@ -321,8 +324,9 @@ test(given) :- given([seat(5, ann), seat(5, bob)]), maplist(book(6), [ann]), eve
     for engine in ["scryer", "swi"].into_iter().filter(|it| *it != "swi" || has_swi) {
         let ran = here(&world, &["test", "seats.pl", "--engine", engine]);
         for (seat, name) in (1..).zip(["helper", "closure", "before_an_event", "before_given"]) {
-            let line =
-                format!("FAILED  {name}: the test threw error(invariant_violated(twice({seat}))");
+            let line = format!(
+                "FAILED  {name}: the test threw an error: the invariant twice({seat}) is broken"
+            );
             assert!(ran.stdout.contains(&line), "{engine}: {ran:?}");
         }
         assert!(ran.stdout.contains("\nok      given\n"), "{engine}: {ran:?}");

@@ -22,10 +22,6 @@ test('a workflow has an address and a timeline, and is signalled, resumed and ca
     '/v1/workflows/show'({ branches }) {
       for (const it of branches) if (it.parked) it.report = 'It has divided by zero.\njobs.pl:4';
     },
-    '/v1/log'(command) {
-      for (const it of command.effects ?? []) if (it.what === 'emit') it.told = 'mail for a job';
-      if (command.effects?.some((/** @type {any} */ it) => it.term.includes('-timeline'))) command.summary = 'a job has taken a step';
-    },
   });
   await card.getByText("in job/1 at jobs.pl:4 Name = '<i>'").waitFor();
   await card.getByRole('textbox', { name: 'Signal' }).fill('go');
@@ -50,7 +46,7 @@ test('a workflow has an address and a timeline, and is signalled, resumed and ca
 
   await goTo(page, 'Log');
   const log = page.getByRole('tabpanel');
-  for (const text of ['mail for a job', 'a job has taken a step', 'fixed']) await log.locator('.timeline').getByText(text, { exact: true }).first().waitFor();
+  for (const text of ["workflow '<b>1</b>': is started", "workflow '<b>1</b>': ends with", 'fixed']) await log.locator('.timeline').getByText(text).filter({ visible: true }).first().waitFor();
   await log.locator('.facts li').first().waitFor();
   assert.doesNotMatch(await log.innerText(), /\$|workflow:jobs/);
   await page.getByLabel('Internal').check();

@@ -140,7 +140,7 @@ on(activity(all, ok(findall(_, _, All)))) :- length(All, N), assertz(length(N)).
     transact("start_activity(all, findall(remind(N), between(1, 300, N), _), [])");
     node.wait_query("reminder", "length(300)");
     wait_for("an error", || pending(&world, "mail(_)")[0]["last_error"] == "muster");
-    wait_for("an event", || world.run_ok(["log", "show"]).contains("!remind(erika)"));
+    wait_for("an event", || world.run_ok(["log", "show", "--all"]).contains("!remind(erika)"));
     assert_eq!(pending(&world, "_").len(), 2);
     for text in ["erika", "muster"] {
         assert_eq!(
@@ -150,7 +150,7 @@ on(activity(all, ok(findall(_, _, All)))) :- length(All, N), assertz(length(N)).
     }
     world.run_ok(["forget", "erika"]);
     wait_for("their end", || world.run_ok(["pending"]).is_empty());
-    assert!(!world.run_ok(["log", "show"]).contains("muster"));
+    assert!(!world.run_ok(["log", "show", "--all"]).contains("muster"));
 }
 
 #[test]

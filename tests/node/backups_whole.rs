@@ -45,7 +45,7 @@ fn backups_and_imports_need_neither_flags_of_rename_nor_hard_links() {
     world.run_ok(["log", "export", export.to_str().unwrap()]);
     fresh.up(&[]).down();
     run_without(&fresh, "renameat2", &["log", "import", export.to_str().unwrap()]);
-    assert_eq!(fresh.run_ok(["log", "show"]), world.run_ok(["log", "show"]));
+    assert_eq!(fresh.run_ok(["log", "show", "--all"]), world.run_ok(["log", "show", "--all"]));
 }
 
 #[test]

@@ -20,13 +20,13 @@ fn a_log_whose_time_is_ahead_is_warned_of_where_times_are_asked_for() {
     for words in [
         &["status"][..],
         &["query", "p", "--as-of", "1s ago"],
-        &["log", "show", "--since", "5s ago"],
+        &["log", "show", "--all", "--since", "5s ago"],
     ] {
         let ran = world.run(words);
         let said = format!("{}{}", ran.stdout, ran.stderr);
         assert!(said.contains("s ahead of this node's clock"), "{words:?}: {ran:?}");
     }
-    assert!(!world.run(["log", "show"]).stderr.contains("ahead"));
+    assert!(!world.run(["log", "show", "--all"]).stderr.contains("ahead"));
     node.down();
 }
 
@@ -56,7 +56,7 @@ fn tickets_work_in_a_log_whose_time_is_ahead_and_an_operator_sets_it_back() {
     let time = synod_api::rfc3339::format(place["micros"].as_u64().unwrap());
     let check_questions = || {
         for (flag, wanted) in [("--until", [true, true, false]), ("--since", [false, true, true])] {
-            let log = world.run_ok(["log", "show", "--space", "s", flag, &time]);
+            let log = world.run_ok(["log", "show", "--all", "--space", "s", flag, &time]);
             assert_eq!(["early", "between", "late"].map(|it| log.contains(it)), wanted, "{log}");
         }
     };

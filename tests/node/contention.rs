@@ -124,7 +124,7 @@ fn without_handlers() -> String {
 }
 
 fn reserved(place: &Place) -> usize {
-    place.world.run(["log", "show", "--space", SPACE]).stdout.matches("a turn for").count()
+    place.world.run(["log", "show", "--all", "--space", SPACE]).stdout.matches("a turn for").count()
 }
 
 #[test]

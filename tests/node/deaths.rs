@@ -91,7 +91,8 @@ fn an_event_that_kills_three_engines_is_a_letter_and_nobody_else_notices() {
     assert_eq!(at, positions);
     assert_eq!(node.query("victim", "said(X)").len(), 8, "what stood beside them was handled");
     let printed = world.run_ok(["agent", "letters", "victim"]);
-    assert!(printed.lines().nth(3).unwrap().contains("  loop  three engines died"), "{printed}");
+    let last = printed.split_once("  loop  three engines died").unwrap().1;
+    assert!(last.contains("--> victim.pl:13:9") && last.contains("calls itself"), "{printed}");
     let counter = node.agent("counter");
     assert_eq!((&counter["deaths"], &counter["state"]), (&json!(0), &json!("running")));
     assert_eq!(ticks(&node), sent);

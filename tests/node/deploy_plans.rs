@@ -142,7 +142,7 @@ fn pending_work_without_a_clause_is_named_and_becomes_letters() {
             ":- use_module(library(synod)).\non(start) :- schedule_event(after(0), due(3)).";
         said(world, &["run", "--detach", &world.program("planner.pl", planner)]);
         wait_for("the event", || {
-            world.run_ok(["log", "show"]).contains("due(3)") && events(world).is_empty()
+            world.run_ok(["log", "show", "--all"]).contains("due(3)") && events(world).is_empty()
         });
         let warned = said(world, &["deploy", "rollback", "shop"]);
         for text in ["2 pending activities charge(_)", "1 scheduled event due(_)"] {
@@ -225,7 +225,7 @@ fn a_dry_run_shows_the_plan_and_changes_nothing() {
             || (node.space("local")["index"].clone(), files_below(&world.data.join("agents")));
         // The holder notes the switch after the verb has returned.
         wait_for("that note", || {
-            world.run_ok(["log", "show"]).matches("'$synod_deployed'").count() == 2
+            world.run_ok(["log", "show", "--all"]).matches("'$synod_deployed'").count() == 2
         });
         let before = state();
         let new = |rule: &str| {

@@ -299,6 +299,6 @@ fn log_show_names_the_damage_that_a_running_node_meets() {
     let middle = whole.iter().rposition(|byte| *byte != 0).unwrap() / 2;
     let opened = fs::OpenOptions::new().write(true).open(&log).unwrap();
     opened.write_all_at(&[!whole[middle]], middle as u64).unwrap();
-    let ran = world.run(["log", "show"]);
+    let ran = world.run(["log", "show", "--all"]);
     assert!(ran.code == 2 && ran.stderr.contains("is damaged at byte"), "{ran:?}");
 }

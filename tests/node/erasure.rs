@@ -468,7 +468,7 @@ fn a_write_that_waits_for_a_quorum_does_not_bring_a_forgotten_subject_back() {
     first.start();
     second.start();
     let releases = || {
-        let log = first.world.run_ok(["log", "show", "--space", SPACE]);
+        let log = first.world.run_ok(["log", "show", "--all", "--space", SPACE]);
         log.lines().filter(|line| line.contains("release")).count()
     };
     // The first is that of `agent stop`.
@@ -538,7 +538,7 @@ fn all_members_forget_and_a_node_that_is_away_does_when_it_is_back() {
     }
     let facts =
         |place: &Place| place.world.run(["facts", "person/3", "--space", SPACE, "--local"]).stdout;
-    let log = |place: &Place| place.world.run(["log", "show", "--space", SPACE]).stdout;
+    let log = |place: &Place| place.world.run(["log", "show", "--all", "--space", SPACE]).stdout;
     for place in group.running().chain([&watcher]) {
         wait_for("the facts", || facts(place).lines().count() == 2);
         assert!(facts(place).contains("'Erika Mustermann'"), "{}", place.name);

@@ -63,7 +63,7 @@ fn the_others_in_a_batch_reach_an_agent_that_is_behind() {
         node.run_agent(&world.program("registry.pl", &program), "registry", json!({}));
         node.wait_query("registry", "person(max, _)");
         assert_eq!(node.query("registry", "person(P, _)"), ["P = ann", "P = max"]);
-        let shown = world.run_ok(["log", "show"]);
+        let shown = world.run_ok(["log", "show", "--all"]);
         assert!(shown.contains("import([registered(ann,a),registered(max,m)])"), "{shown}");
         node.down();
     }
@@ -93,7 +93,7 @@ fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
     assert!(answer.contains(" 200 OK"), "{answer}");
     // The read waits until this node has come as far.
     other.node().post("/v1/facts", &json!({"pattern": "person(_, _)", "space": SPACE}));
-    let log = other.world.run_ok(["log", "show", "--space", SPACE]);
+    let log = other.world.run_ok(["log", "show", "--all", "--space", SPACE]);
     assert!(!log.contains("Musterfrau"), "{log}");
 }
 

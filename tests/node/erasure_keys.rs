@@ -64,7 +64,7 @@ fn an_envelope_that_stays_readable_is_named_and_shown() {
     let named: Vec<_> =
         ran.stderr.lines().filter(|line| line.contains("about it inside")).collect();
     assert!(matches!(*named, [line] if line.contains("1 events envelope/2")), "{ran:?}");
-    let shown = world.run_ok(["log", "show", "--from", &index, "--to", &index]);
+    let shown = world.run_ok(["log", "show", "--all", "--from", &index, "--to", &index]);
     assert!(shown.contains("envelope(mail(e1),forgotten)"), "{shown}");
     node.down();
 }

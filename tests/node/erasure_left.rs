@@ -25,7 +25,8 @@ fn a_forgotten_subject_cannot_be_read_in_a_folder_that_was_put_aside() {
     let (reader, aside) = (World::new(), left["aside"].as_str().unwrap());
     fs::create_dir_all(reader.data.join("spaces")).unwrap();
     std::os::unix::fs::symlink(aside, reader.data.join("spaces/old")).unwrap();
-    let is_readable = |subject| reader.run_ok(["log", "show"]).contains(&format!("p({subject})"));
+    let is_readable =
+        |subject| reader.run_ok(["log", "show", "--all"]).contains(&format!("p({subject})"));
     let half_written = format!("{aside}/subjects.new");
     fs::write(&half_written, &fs::read(format!("{aside}/subjects.keys")).unwrap()[..80]).unwrap();
 

@@ -44,7 +44,7 @@ fn a_write_that_waits_for_room_is_unknown_until_there_is_some() {
         let ran = world.run(["broadcast", "p(2)"]);
         assert!(ran.code == 2 && ran.stderr.contains("the disk is full"), "{ran:?}");
         assert_eq!(world.run_ok(["query", "X = 1"]), "X = 1.\n");
-        assert!(world.run_ok(["log", "show"]).contains("p(1)"));
+        assert!(world.run_ok(["log", "show", "--all"]).contains("p(1)"));
         let ran = world.run(["outcome", id]);
         assert!(ran.code == 1 && ran.stderr.contains("it can still be committed"), "{ran:?}");
         fs::remove_file(filler).unwrap();
@@ -105,7 +105,7 @@ fn a_node_runs_although_its_own_log_finds_no_room() {
         node.down();
         fill(&world, 0);
         world.run_ok(["up", "--detach"]);
-        let shown = world.run(["log", "show"]);
+        let shown = world.run(["log", "show", "--all"]);
         world.run_ok(["down"]);
         assert!(shown.stdout.contains("p(1)"), "{shown:?}");
         assert_eq!(fs::read(world.data.join("node.log")).unwrap(), b"", "no line found room");

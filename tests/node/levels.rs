@@ -33,7 +33,7 @@ fn folder_exports_and_backups_keep_their_versions_until_one_of_the_spaces_rises(
         check_versions(4, 3, 1);
         world.run_ok(words);
         check_versions(7, 4, 2);
-        assert!(world.run_ok(["log", "show", "--space", words[2]]).contains("level"));
+        assert!(world.run_ok(["log", "show", "--all", "--space", words[2]]).contains("level"));
         node.down();
     }
 }
@@ -63,7 +63,9 @@ fn a_log_of_a_higher_level_is_neither_opened_nor_read_nor_restored() {
         let said = format!("{}{}", ran.stdout, ran.stderr);
         assert!(ran.code != 0 && said.contains("feature level 99"), "{words:?}: {ran:?}");
     };
-    for words in [&["log", "show"][..], &["log", "verify"], &["replay"], &["up", "--detach"]] {
+    for words in
+        [&["log", "show", "--all"][..], &["log", "verify"], &["replay"], &["up", "--detach"]]
+    {
         refuses(&world, words);
     }
     assert!(segments() == before, "the log was changed");

@@ -190,7 +190,7 @@ fn agents_on_three_hosts_hear_what_all_send_in_one_order() {
 
     // The log shows them, and so does a replay.
     let world = &hosts.places[0].world;
-    let shown = world.run_ok(["log", "show", "--space", "bank"]);
+    let shown = world.run_ok(["log", "show", "--all", "--space", "bank"]);
     let line = "tunnel:t !datagram(t,n1,ip(239,0,0,2):20005,ip(127,";
     assert!(shown.contains(line), "{line} in {shown}");
     let file = world.path().join("bank.log").to_string_lossy().into_owned();

@@ -373,7 +373,8 @@ fn damaged_logs_are_repaired_from_a_member_that_is_behind_and_nothing_is_lost() 
     }
     wait_for("a quorum", || group.places[2].try_broadcast("next").0 == 200);
     let from = late.to_string();
-    let shown = group.places[2].world.run_ok(["log", "show", "--from", &from, "--to", &from]);
+    let shown =
+        group.places[2].world.run_ok(["log", "show", "--all", "--from", &from, "--to", &from]);
     assert!(shown.contains("late"), "{shown}");
     assert_eq!(id(&group.places[0]), before);
     group.places[1].start();

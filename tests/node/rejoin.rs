@@ -406,7 +406,7 @@ fn a_voter_that_has_lost_the_end_of_its_log_does_not_elect_one_that_never_had_it
     wait_rejoined(&group.places[victim], before);
     group.wait_whole();
     for place in &group.places {
-        let log = place.world.run_ok(["log", "show", "--space", SPACE]);
+        let log = place.world.run_ok(["log", "show", "--all", "--space", SPACE]);
         assert!(log.contains("event(kept)"), "{log}");
     }
 }
@@ -457,7 +457,7 @@ fn a_voter_with_another_history_than_its_leader_joins_anew() {
     let read = world.path().join("read");
     fs::create_dir_all(read.join("spaces")).unwrap();
     copy(&left, &read.join("spaces"));
-    assert!(World::of_folder(&read).run_ok(["log", "show"]).contains("event(lost)"));
+    assert!(World::of_folder(&read).run_ok(["log", "show", "--all"]).contains("event(lost)"));
     World::of_folder(&read).run_ok(["replay"]);
     fs::remove_dir_all(left).unwrap();
     assert!(!world.run_ok(["status"]).contains("data loss"));

@@ -67,7 +67,8 @@ fn refusals_make_no_letter_no_pause_and_without_a_wait_no_note() {
     }
     assert_eq!(node.wait_query("shop", "sold(X)"), ["X = tea"]);
     assert!(node.letters("shop").is_empty());
-    assert!(!world.run_ok(["log", "show"]).contains("level"), "the first level will do");
+    let log = world.run_ok(["log", "show", "--json"]);
+    assert!(!log.contains("notes"), "{log}");
     hears(&world, &["throws"], 1, "dead letter of shop: the handler did not succeed: oops(1)");
     hears(&world, &["--json", "fails"], 1, r#""letter":true"#);
     hears(&world, &["quiet"], 2, "shop is paused; the event stays committed");

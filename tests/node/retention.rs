@@ -267,7 +267,9 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     assert!(message.contains(&format!("ask from index {} on", to + 1)), "{message}");
     let file = world.path().join("past.cbor");
     let file = file.to_str().unwrap();
-    for args in [&["log", "show", "--from", "2"][..], &["log", "export", file, "--from", "2"]] {
+    for args in
+        [&["log", "show", "--all", "--from", "2"][..], &["log", "export", file, "--from", "2"]]
+    {
         let ran = world.run(args);
         assert_eq!(ran.code, 2, "{ran:?}");
         assert!(ran.stderr.contains("the log goes back to index"), "{ran:?}");
@@ -275,7 +277,7 @@ fn an_agent_that_fell_behind_is_told_of_the_gap_and_who_asks_what_there_is() {
     let shown = world.run_ok(["log", "verify"]);
     assert!(shown.contains("local: whole; index "), "a log that was cut is whole: {shown}");
     // Without a first index, the log is shown from where it begins, and an export fails.
-    let shown = world.run_ok(["log", "show"]);
+    let shown = world.run_ok(["log", "show", "--all"]);
     assert!(shown.lines().next().unwrap().contains(&format!(" {} ", to + 1)), "{:.200}", shown);
     assert_eq!(world.run(["log", "export", file]).code, 2);
     let past = world.run(["query", "last(X)", "--agent", "last", "--as-of", "2"]);
@@ -318,14 +320,15 @@ fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
             assert!(ran.code == 2 && ran.stderr.contains(why), "{ran:?}");
         }
         for fact in [&[][..], &["--fact", "last(_)"]] {
-            let ran = world.run([&["log", "show", "--to", "2"], fact].concat());
+            let ran = world.run([&["log", "show", "--all", "--to", "2"], fact].concat());
             assert!(ran.code == 2 && ran.stderr.contains("the log goes back to index"), "{ran:?}");
         }
         let ran = world.run(["log", "export", "--events", "-", "--term", "other(X)"]);
         assert!(ran.code == 0 && ran.stderr.contains("retention has removed them"), "{ran:?}");
         let ran = world.run(["log", "show", "--fact", "last(1)"]);
         assert!(ran.code == 1 && ran.stderr.contains("retention has removed them"), "{ran:?}");
-        let ran = world.run(["log", "show", "--since", "2999-01-01", "--until", "2999-01-01"]);
+        let ran =
+            world.run(["log", "show", "--all", "--since", "2999-01-01", "--until", "2999-01-01"]);
         assert!(ran.code == 1 && ran.stderr.contains("for a whole day"), "{ran:?}");
     };
     check();

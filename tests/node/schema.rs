@@ -39,7 +39,7 @@ fn a_declaration_binds_every_writer() {
         refused(
             &world,
             &["deploy", &shop],
-            "declaration of item/3: type(item(title=tea),string), unique(item(id=1))",
+            "declaration of item/3: a fact of item has title = tea, but that column takes a string; more than one item has id = 1",
         );
         world.run_ok(transact("clerk", "retract(item(_, _, tea))"));
         world.run_ok(["deploy", &shop]);

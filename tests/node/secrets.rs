@@ -58,7 +58,7 @@ fn found_at(world: &World) -> BTreeSet<String> {
     let path = |name: &str| world.path().join(name).display().to_string();
     world.run_ok(["log", "export", &path("export")]);
     world.run_ok(["backup", &path("backup")]);
-    let shown = ["log show --inputs", "log show --json", "pending"].map(str::to_owned);
+    let shown = ["log show --all --inputs", "log show --json", "pending"].map(str::to_owned);
     let of_agents = ["app", "near", "far"].map(|it| format!("agent logs {it}"));
     let printed = shown.iter().chain(&of_agents).map(|it| world.run(it.split(' ')).stdout);
     world.program("printed", &printed.collect::<String>());

@@ -10,7 +10,7 @@ fn an_export_says_how_far_voters_have_signed_it_and_a_forged_one_is_found() {
     // Voters sign a checkpoint when there are no writes.
     let place = &group.places[2];
     let checkpoint = || -> Option<String> {
-        let lines = place.world.run_ok(["log", "show", "--space", SPACE]);
+        let lines = place.world.run_ok(["log", "show", "--all", "--space", SPACE]);
         lines.lines().find(|line| line.contains(" checkpoint index ")).map(str::to_owned)
     };
     wait_for("a checkpoint", || checkpoint().is_some());

@@ -25,8 +25,8 @@ fn a_space_without_swi_prolog_has_only_normal_forms() {
     assert_eq!(facts(&node, "kept(_)"), [r#"kept(f("ab",[],1 rdiv 3))"#, r#"kept("c")"#]);
     let ran = world.run(["broadcast", "--lines", &world.program("wrong", "a\nkeep(f())\n")]);
     assert!(ran.code == 2 && ran.stderr.contains("line 2: dicts, f()"), "{ran:?}");
-    let log = world.run_ok(["log", "show"]);
-    assert!(log.contains(r#"keep("c")"#) && !log.contains("level"), "{log}");
+    let log = world.run_ok(["log", "show", "--all"]);
+    assert!(log.contains(r#"keep("c")"#), "{log}");
 }
 
 const TERMS: [&str; 12] = [

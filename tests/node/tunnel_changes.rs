@@ -16,7 +16,7 @@ fn a_change_keeps_the_rest_and_a_tunnel_keeps_to_its_space() {
         let run = |line: &str| world.run(line.split(' '));
         let run_ok = |line: &str| world.run_ok(line.split(' '));
         let sender = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let is_logged = |text: &str| run_ok("log show --space lab").contains(text);
+        let is_logged = |text: &str| run_ok("log show --all --space lab").contains(text);
         let appends = |text: &str, port: u16| {
             sender.send_to(text.as_bytes(), (*TO.ip(), port)).unwrap();
             wait_for(text, || is_logged(text));
@@ -94,7 +94,7 @@ fn a_stop_appends_a_backlog_that_takes_seconds() {
     let ran = hosts.places[1].world.run(["down"]);
     assert_eq!((ran.code, &*ran.stderr), (0, ""));
     assert_eq!(
-        hosts.places[0].world.run_ok(["log", "show"]).matches("bytes(\"backlog").count(),
+        hosts.places[0].world.run_ok(["log", "show", "--all"]).matches("bytes(\"backlog").count(),
         1000
     );
 }

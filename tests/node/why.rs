@@ -91,7 +91,7 @@ fn each_fact_has_the_writer_of_its_own_copy() {
     let at = transact(&node, "broadcast(add(1)), broadcast(add(2))");
     node.wait_query("till", "sum(3)");
     let on = fields(&told(&world, &["why", "sum(_)"]).1, "fact", "/written/on");
-    assert_eq!(on, [format!("one of 2 events, {at}.0 to {at}.1")]);
+    assert!(on[0].starts_with("add(2) from ") && on[0].ends_with(&format!(" at {at}.1")), "{on:?}");
     let new = world.program("new.pl", &TILL.replace("Old + N", "Old - N"));
     world.run_ok(["rebuild", "till", &new, "--swap", "--force"]);
     assert_eq!(writers(&["why", "sum(-3)"]), ["till.rebuild"]);
@@ -150,7 +150,7 @@ fn a_trace_sees_what_its_handler_saw_and_changes_nothing() {
     assert!(trace(saved.to_string()).0 != 0 && !file.exists());
     assert_eq!(world.run(["agent", "trace", "till", &format!("{at}.9")]).code, 2);
     assert_eq!(node.query("till", "sum(N)"), ["N = 1111"]);
-    assert_eq!(world.run_ok(["log", "show"]).matches("!added").count(), 3);
+    assert_eq!(world.run_ok(["log", "show", "--all"]).matches("!added").count(), 3);
     assert_eq!(node.letters("till").len(), 1);
 
     world.program("till.pl", &TILL.replace("Old + N", "Old - N"));

@@ -19,6 +19,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_printing)).
 :- use_module(library(synod_source)).
 :- use_module(library(synod_tables)).
+:- use_module(library(synod_trial)).
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 
@@ -209,18 +210,6 @@ handle(Event, Inferences, Word) :-
     (   Word == explain -> explain(Result)
     ;   true
     ).
-
-% Only in a copy of the engine, which ends with it. The program's operators must not change how the interpreter is read.
-explain(Given) :-
-    synod_operators:operators(Operators),
-    synod_program:program_ends(Standard, _),
-    synod_operators:set_operators(Standard),
-    Module = synod_explain,
-    synod_host:fetch_library(Module),
-    synod_operators:set_operators(Operators),
-    call(Module:explain(Given)).
-explain(_) :-
-    host_do(give_up).
 
 run(0, Event, Result) :-
     (   Event = '$past_call'(Goal) -> past_call(Goal, Result)

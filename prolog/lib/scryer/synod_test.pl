@@ -14,7 +14,7 @@ handler_module(Module) :-
 used_head(Trigger) :-
     synod_program:used_head(Trigger).
 
-:- use_module(library(iso_ext), [bb_get/2, bb_put/2]).
+:- use_module(library(iso_ext), [bb_get/2, bb_put/2, call_with_inference_limit/3]).
 
 begin_test :-
     host(store_changes, Changes),
@@ -48,8 +48,12 @@ clean_up :-
     ;   true
     ).
 
+briefly(Goal) :-
+    call_with_inference_limit(Goal, 200000, Result),
+    Result \== inference_limit_exceeded.
+
 explain(Given) :-
-    synod_engine:explain(Given).
+    synod_trial:explain(Given).
 
 % Without the modules and expansions that the loader has added.
 as_written(Expanded, Goal) :-

@@ -18,6 +18,11 @@ call_goal(Stored, Goal) :-
     Qualified = Module:Expanded,
     call(Qualified).
 
+locate_step(Key, Ending, Result, Trigger) :-
+    main_module(Module),
+    host(locate_step(Key, Ending), Word),
+    ( Word == explain -> synod_trial:explain(tested(Result, Module:on(Trigger))) ; true ).
+
 has_constraints(Term) :-
     \+ is_matched_by_host(Term).
 

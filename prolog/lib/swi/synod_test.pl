@@ -55,6 +55,10 @@ dynamic_clauses(Name/Arity, Clauses) :-
 
 clean_up.
 
+briefly(Goal) :-
+    call_with_inference_limit(Goal, 200000, Result),
+    Result \== inference_limit_exceeded.
+
 explain(Given) :-
     synod_goals:explain(Given).
 

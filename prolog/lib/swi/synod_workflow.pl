@@ -6,6 +6,11 @@ call_goal(Stored, Goal) :-
     ( Stored == '$main' -> main_module(Module) ; Module = Stored ),
     call(Module:Goal).
 
+locate_step(Key, Ending, Result, Trigger) :-
+    main_module(Module),
+    host(locate_step(Key, Ending), Word),
+    ( Word == explain -> synod_goals:explain(tested(Result, Module:on(Trigger))) ; true ).
+
 has_constraints(Term) :-
     \+ term_attvars(Term, []).
 

@@ -64,8 +64,7 @@ throw_parked(Key, Id, Outcome, Failures) :-
     (   Phase == ending -> Place = end, Trigger = workflow(Key, Answer)
     ;   parked_place(Phase, Wait, Where, Place),
         ( Outcome == bound -> true ; Hole = Outcome ),
-        plain_goal(Rest, Plain),
-        Trigger = '$past_call'(Plain)
+        Trigger = '$step'(Rest)
     ),
     handler_goal(Trigger, Goal),
     ( Outcome == repeat -> host(place, _) ; locate(Failures, Result, Goal) ),
@@ -75,20 +74,6 @@ parked_place(Phase, Wait, Where, Place) :-
     (   Where = place(_, File, Line) ->
         ( Phase-Wait == compensating-ready -> Place = compensation(File:Line) ; Place = after(File:Line) )
     ;   Place = start
-    ).
-
-% The step has gone wrong before its next wait, so the search for the place can run it as an ordinary goal.
-plain_goal(Rest, Goal) :-
-    (   var(Rest) -> Goal = Rest
-    ;   Rest = '$in'(env(Module, _, _, _), A) -> plain_goal(A, B), ( Module == '$main' -> Goal = B ; Goal = Module:B )
-    ;   ( Rest = '$at'(_, _, A) ; Rest = '$apart'(A) ) -> plain_goal(A, Goal)
-    ;   Rest = '$lost'(_, _) -> Goal = fail
-    ;   Rest = '$apart'(Variables, Copies, A) -> plain_goal((A, Variables = Copies), Goal)
-    ;   Rest = '$wait'(Outcome, Value) -> ( Outcome = error(Ball) -> Goal = throw(Ball) ; Goal = (Outcome = ok(Value)) )
-    ;   member(Rest-Goal, [(A, B)-(C, D), (A ; B)-(C ; D), (A -> B)-(C -> D), catch(A, E, B)-catch(C, E, D)]) ->
-        plain_goal(A, C),
-        plain_goal(B, D)
-    ;   Goal = Rest
     ).
 
 % shown(+What, +Due, ?Shown): an entry of the agenda as pending/1 has it.

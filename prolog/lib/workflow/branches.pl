@@ -78,6 +78,7 @@ take_step(At, Wait, Place, Outcome, Next) :-
     ;   host_do(workflow(undo(Level))),
         fresh_tables,
         storable_ending(Ending0, Ending),
+        locate_fault(At, Outcome, Next, Ending),
         (   must_park(At, Ending) -> park(At, Wait, Place, Outcome, Next, Ending)
         ;   give_back(Key, Wait, Outcome), branch_ended(At, Ending)
         )

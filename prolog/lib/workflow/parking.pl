@@ -26,6 +26,16 @@ is_fault(format(_)).
 is_fault(format(_, _)).
 is_fault(format_argument_type(_, _)).
 
+% Has the agent's log say where a step has failed, or has thrown an error that its wait has not brought.
+locate_fault(at(Key, _, _, Phase, _, _), Outcome, k(Answer, Hole, Rest), Ending) :-
+    (   Phase \== stopping,
+        ( Ending == failed -> Result = no ; Ending = error(Ball), nonvar(Ball), Ball = error(_, _), Outcome \= Ending, Result = threw(Ball) ),
+        host(workflow(locates), true) ->
+        ( Phase == ending -> Trigger = workflow(Key, Answer) ; Trigger = '$step'(Rest) ),
+        \+ \+ ( ( Hole = Outcome -> true ; true ), locate_step(Key, Ending, Result, Trigger) )
+    ;   true
+    ).
+
 % The limit of inferences is for the engine to handle. An error may have a stream in it.
 storable_ending(Ending0, Ending) :-
     (   Ending0 = error(Ball), ( Ball == inference_limit_exceeded ; Ball = inference_limit_exceeded(_) ) -> throw(Ball)

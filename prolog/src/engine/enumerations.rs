@@ -3,6 +3,7 @@
 //! A call sees the facts that there were when it was made, even if a commit changes the replica before it is continued. Few
 //! are, so this costs next to nothing until then: facts that the replica loses are noted, and a call passes over newer ones.
 
+use super::scans;
 use crate::terms::errors::{self, Ball};
 use std::collections::{BTreeMap, VecDeque};
 use synod_core::kb::{Indicator, Kb, Pattern};
@@ -31,6 +32,8 @@ pub(super) enum Source {
 pub(super) struct Enumeration {
     source: Source,
     pattern: Pattern,
+    /// As in [`scans::Count`].
+    given: u32,
     /// Facts that were found but not returned yet.
     ready: VecDeque<Found>,
     /// Whether the cursor is at its end.
@@ -177,10 +180,12 @@ impl Enumerations {
 
 impl Enumeration {
     pub(super) fn new(source: Source, goal: Term, page: usize) -> Self {
+        let given = scans::given_in(&goal);
         let (pattern, page) = (Pattern::new(goal), page.clamp(1, MAX_PAGE_FACTS));
         Self {
             source,
             pattern,
+            given,
             ready: VecDeque::new(),
             is_last: false,
             page,
@@ -226,17 +231,21 @@ impl Enumeration {
 
     fn fill(&mut self, kb: &Kb, view: &mut View, wanted: usize) {
         while self.ready.len() < wanted && !self.is_last {
-            let chunk = match &mut self.source {
+            let (lacks_key, chunk) = match &mut self.source {
                 Source::Clauses(cursor) => {
                     let mut chunk =
                         view.next(kb, cursor, wanted.max(FIRST_PAGE_FACTS), MAX_PAGE_BYTES);
                     chunk.facts.retain(|found| self.pattern.matches(&found.fact));
-                    chunk
+                    (cursor.lacks_key(), chunk)
                 }
                 Source::Range(cursor) => {
-                    view.next_in_range(kb, cursor, &self.pattern, wanted - self.ready.len())
+                    let chunk =
+                        view.next_in_range(kb, cursor, &self.pattern, wanted - self.ready.len());
+                    (false, chunk)
                 }
             };
+            let (scanned, matched) = (chunk.examined as u64, chunk.facts.len() as u64);
+            scans::note(self.predicate(), self.given, scans::Sums { scanned, matched, lacks_key });
             self.is_last = chunk.is_last;
             self.ready.extend(chunk.facts);
         }

@@ -18,9 +18,11 @@ mod callers;
 mod calls;
 mod cause;
 mod clock;
+mod costs;
 mod cron_warnings;
 mod current_goal;
 mod evaluated;
+mod examining;
 mod explaining;
 mod export_results;
 mod exported;
@@ -131,6 +133,8 @@ pub(crate) struct Host {
     pub(crate) evaluator: Option<Box<dyn Evaluator>>,
     /// Why Scryer runs the handler or goal, if the evaluator has given up, or else why there is no evaluator.
     fallbacks: Fallbacks,
+    costs: costs::Costs,
+    examining: examining::Examining,
     pub(crate) notation: Box<dyn Notation>,
     /// Whether the machine tells spellings apart.
     pub(crate) has_spellings: bool,
@@ -229,6 +233,8 @@ impl Host {
             renewal: RenewalPolicy::default(),
             evaluator: None,
             fallbacks: Fallbacks::default(),
+            costs: Default::default(),
+            examining: Default::default(),
             notation,
             loading: Loading::default(),
             files: ProgramFiles::default(),

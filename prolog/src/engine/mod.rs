@@ -40,6 +40,7 @@ mod renewal;
 mod replica;
 mod run;
 pub(crate) mod sandbox;
+mod scans;
 mod secrets;
 pub(crate) mod symbols;
 pub(crate) mod tables;

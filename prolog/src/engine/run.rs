@@ -81,6 +81,16 @@ pub(super) struct RunState {
     marks: Vec<Mark>,
     proposal: u64,
     backoff: Backoff,
+    pub(super) commits: Commits,
+}
+
+/// What the proposals have cost since somebody has last taken this.
+#[derive(Debug, Default)]
+pub(super) struct Commits {
+    pub(super) time: Duration,
+    pub(super) conflicts: u64,
+    /// What the last conflict was about.
+    pub(super) keys: Vec<String>,
 }
 
 /// The pauses between runs that have met conflicts.
@@ -256,6 +266,19 @@ impl RunState {
         watchdog: &Watchdog,
         run: Run,
     ) -> Proposed {
+        let began = Instant::now();
+        let proposed = self.exchange(facts, link, watchdog, run);
+        self.commits.time += began.elapsed();
+        proposed
+    }
+
+    fn exchange(
+        &mut self,
+        facts: &mut Facts,
+        link: &mut Link,
+        watchdog: &Watchdog,
+        run: Run,
+    ) -> Proposed {
         self.proposal += 1;
         let mut draft = Writer::new();
         let done = facts.finish();
@@ -294,8 +317,9 @@ impl RunState {
                 Proposed::Committed
             }
             Outcome::Conflict { keys } | Outcome::Reserved { keys } => {
-                let names = || super::conflict::names(facts.view(), &done.ops, keys);
-                self.backoff.after_conflict(is_reserved, names)
+                self.commits.conflicts += 1;
+                self.commits.keys = super::conflict::names(facts.view(), &done.ops, keys);
+                self.backoff.after_conflict(is_reserved, || self.commits.keys.clone())
             }
             // Sealing gives a draft without reads a newer version, which hides that it could not know of an invariant.
             Outcome::Refused { .. } if invariants != facts.replica.invariants() => {

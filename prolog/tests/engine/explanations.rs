@@ -73,6 +73,7 @@ fn run_case(program: &str, facts: &[String], kind: &str, goal: &str) -> Vec<Stri
             &mut node,
             "true",
             GoalKind::Trace {
+                only: Vec::new(),
                 triggers: events(),
                 later: vec![],
                 logged: None,

@@ -345,6 +345,8 @@ impl Node {
             self.conflicts = self.conflicts.saturating_sub(1);
             return Outcome::Conflict { keys: vec!["a key".into()] };
         }
+        // The space of these tests has the first level, and so takes no notes.
+        draft.ops.retain(|op| !matches!(op, Op::Note { note } if synod_core::causes::is_one(note)));
         self.drafts.push(draft.ops.clone());
         draft.ops.retain(|op| !matches!(op, Op::Note { note } if RunNote::is_one(note)));
         let is_report =

@@ -34,7 +34,7 @@ on(timer(clears)) :- ( retract(stock(_, _)), fail ; true ).
 %? time sleeps
 %  sleep(60) in on/1 (program.pl:14)
 %? inferences spins
-%  spin in spin/0 (program.pl:7)
+%  spin in spin/0 (program.pl:7), from on/1 (program.pl:15)
 %? trace take(fig,9) then take(fig,1) then take(fig,2)
 %  True
 %  Rule Call on(timer(take(fig,2)))

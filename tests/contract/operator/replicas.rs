@@ -99,11 +99,16 @@ impl Replicas {
         format!("127.0.0.1:{}", self.port(n))
     }
 
-    /// Starts a replica, and does not wait for it. Only the name and the ports differ between the replicas.
+    /// Starts a replica, and does not wait for it. All have the same settings, apart from names and ports.
     pub(super) fn start(&self, n: usize) {
         let Replica { place, process, .. } = &self.all[n];
         let mut command = place.up();
         command.args(["--config", &self.file("synod.toml"), "--web", &self.web_address(n)]);
+        // One replica notes the spans of its writes in the log, and exports none. Released versions ignore the variables.
+        if n == 0 {
+            let collector = format!("http://{}", self.web_address(n));
+            command.env("SYNOD_OTLP", collector).env("SYNOD_OTLP_SAMPLE", "0");
+        }
         let log = OpenOptions::new().create(true).append(true).open(place.world.path().join("log"));
         command.stderr(log.unwrap());
         *process.lock().unwrap() = Some(Process::with_streams(command));

@@ -53,7 +53,8 @@ fn what_an_administrator_does_as_a_user_is_logged_repeated_and_forgotten() {
         assert_eq!(world.run_ok(["facts", "item(_, _)"]), "item(15,tea-2).\n");
         assert!(!is_stored(&world.data, "Ann@"));
         world.run_ok(["forget", "Ann@example.com"]);
-        let logs = world.run_ok(["log", "show"]) + &world.run_ok(["agent", "logs", "shop"]);
+        let logs =
+            world.run_ok(["log", "show", "--all"]) + &world.run_ok(["agent", "logs", "shop"]);
         assert!(
             logs.contains("for forgotten by an administrator") && !logs.contains("Ann@"),
             "{logs}"

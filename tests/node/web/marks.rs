@@ -65,6 +65,7 @@ fn a_stream_that_a_proxy_cuts_between_two_events_is_not_taken_for_whole() {
     for verb in [
         "log export --events -",
         "log show",
+        "log show --all",
         "diff 0 now",
         "agent logs bank",
         "peer log --no-follow",
@@ -137,7 +138,7 @@ fn clients_learn_that_their_node_is_there_and_is_cut_off() {
         socket.send(&json!({"id": 1, "path": "/v1/changes"}));
         socket
     });
-    let mut tail = Process::start(door.world.command(["log", "tail"]), true);
+    let mut tail = Process::start(door.world.command(["log", "tail", "--all"]), true);
 
     places.iter_mut().for_each(Place::kill);
     // The first is run in a group, and the second alone.

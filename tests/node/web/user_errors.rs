@@ -23,6 +23,8 @@ late :- total(_).
 :- exported([login(+by:secret(integer)), join/0], [to(users), writes]).
 login(Pin) :- atom_length(pin(Pin), _).
 join :- broadcast(joined).
+:- exported(few(+of:integer, -n:integer), [to(users), answers(2)]).
+few(Of, N) :- ( N = 1 ; N = 2 ; N = 3 ), N =< Of.
 "#;
 
 /// Returns the id that a user was given in place of an error.
@@ -44,9 +46,9 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
     let bob = door.world.run_ok(["web", "jwt", "bob"]).trim().to_owned();
     let program = door.world.program("app.pl", PROGRAM);
     let logged = |agent: &str, id: &str| {
-        let log = door.world.run_ok(["agent", "logs", agent]);
-        let lines: Vec<_> = log.lines().filter(|it| it.contains(id)).collect();
-        assert_eq!(lines.len(), 1, "{log}");
+        let log = door.node.log(agent);
+        let lines: Vec<_> = log.iter().filter(|it| it.contains(id)).collect();
+        assert_eq!(lines.len(), 1, "{log:?}");
         lines[0].to_owned()
     };
     let thrown = |agent: &str, export: &str| {
@@ -84,6 +86,9 @@ fn a_user_gets_an_id_and_the_log_gets_the_error_with_its_place() {
             assert!(["secret", "bob", place].iter().all(|it| line.contains(it)), "{line}");
         }
         assert_eq!(door.node.query(engine, "pay(Who, _)"), ["Who = ada"]);
+        let few = |of| door.rpc(&bob, &format!("{engine}/few"), "", &format!(r#"{{"of":{of}}}"#)).1;
+        assert_eq!(few(3), r#"{"answers":[{"n":1},{"n":2}],"capped":true}"#);
+        assert_eq!(few(1), r#"{"answers":[{"n":1}]}"#);
         let token = door.token(&["--role", "ask"]);
         for (by, export, status, text) in [
             (&bob, "deny", 409, "Not now."),

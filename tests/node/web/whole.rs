@@ -157,7 +157,7 @@ fn a_restricted_member_writes_but_changes_no_membership() {
         let ran = guest.run(line);
         assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{line:?}: {ran:?}");
     }
-    let log = owner.run_ok(["log", "show"]);
+    let log = owner.run_ok(["log", "show", "--all"]);
     assert!(!log.contains("module") && !log.contains("deployed"), "{log}");
     let forger = ":- use_module(library(synod)).\n:- replicated(['$synod_module'/7, own/1]).";
     let ran = owner.run(["run", "--detach", &owner.program("forger.pl", forger)]);

@@ -203,7 +203,8 @@ fn a_workflow_is_encrypted_for_the_subject_of_its_key_and_forgotten_with_it() {
         let (copy, keyless) = (world.path().join("log.cbor"), World::new());
         world.run_ok(["log".as_ref(), "export".as_ref(), copy.as_os_str()]);
         keyless.run_ok(["log".as_ref(), "import".as_ref(), copy.as_os_str()]);
-        let (open, closed) = (world.run_ok(["log", "show"]), keyless.run_ok(["log", "show"]));
+        let (open, closed) =
+            (world.run_ok(["log", "show", "--all"]), keyless.run_ok(["log", "show", "--all"]));
         assert!(closed.contains("+'workflow:a'('$sealed'("), "{closed}");
         for secret in ["erika", "mustermann"] {
             assert!(open.contains(secret) && !closed.contains(secret), "{open}\n{closed}");
@@ -383,7 +384,7 @@ fn the_keys_of_activities_do_not_depend_on_when_signals_come() {
         "a",
         "forall(member(K, [early, late, one, other]), ( workflow_status(K, S), compound(S) ))",
     );
-    let log = world.run_ok(["log", "show"]);
+    let log = world.run_ok(["log", "show", "--all"]);
     let keys = |workflow: &str| -> BTreeSet<_> {
         log.split(&format!("{workflow},work("))
             .skip(1)

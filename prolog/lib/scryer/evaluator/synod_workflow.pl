@@ -3,6 +3,8 @@
 call_goal(Module, Goal) :-
     ( Module == '$main' -> call(Goal) ; '$beyond' ).
 
+locate_step(_, _, _, _) :- '$beyond'.
+
 has_constraints(_) :- fail.
 
 variables(Term, Variables) :- term_variables(Term, Variables).

@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// The most clauses that a place names, and the most calls among which they are looked for.
 const MAX_CLAUSES: usize = 5;
-const MAX_CALLS: usize = 200;
+const MAX_CALLS: usize = 4000;
 
 /// Returns the innermost call that has failed, along the clauses that got furthest. Of equals the last counts, since
 /// earlier ones tend to be special cases.
@@ -25,11 +25,16 @@ pub(crate) fn place(tree: &Tree, call: usize, start: &Start) -> Option<Place> {
     for inner in tree.ancestors(call).take(MAX_CALLS) {
         let attempt = tree.attempt_at(tree.calls[inner].at);
         let of = attempt.call.map(|it| &tree.calls[it]).filter(|it| it.kind == Kind::Rule);
-        clauses.extend(of.map(|it| (&it.predicate, &attempt.file, attempt.line)));
+        // A recursion has the same clauses again and again.
+        let clause = of.map(|it| (&it.predicate, &attempt.file, attempt.line));
+        let new = clause.filter(|it| !clauses.contains(it));
+        clauses.extend(new);
+        if clauses.len() == MAX_CLAUSES {
+            break;
+        }
     }
-    clauses.dedup();
     let folder = Path::new(&start.program).parent()?;
-    let named = clauses.into_iter().take(MAX_CLAUSES).map(|(predicate, file, line)| {
+    let named = clauses.into_iter().map(|(predicate, file, line)| {
         let file = Path::new(&**file);
         // The copies of published modules are in the data folder, which may be below the program's.
         let own = file.strip_prefix(folder).ok().filter(|_| !file.starts_with(&start.modules));

@@ -20,6 +20,9 @@ pub(super) const MAX_ANSWER_BYTES: usize = MAX_FRAME - 2 * MAX_OUTPUT_BYTES;
 #[derive(Debug, Default)]
 pub(super) struct AnswerStream {
     id: u64,
+    pub(super) has_thrown: bool,
+    /// How long it has waited for its caller to want more answers.
+    pub(super) paused: std::time::Duration,
     is_running: bool,
     chunk: u32,
     /// Whether answers that follow each other quickly share a frame, since another program takes them.
@@ -129,7 +132,9 @@ impl AnswerStream {
     pub(super) fn wait_for_more(&mut self, link: &mut Link, watchdog: &Watchdog) -> bool {
         watchdog.stop_timer();
         loop {
-            match link.receive() {
+            let (began, frame) = (std::time::Instant::now(), link.receive());
+            self.paused += began.elapsed();
+            match frame {
                 ToEngine::More { id, chunk } if id == self.id => {
                     self.chunk = chunk.max(1);
                     self.sent = 0;
@@ -201,7 +206,7 @@ impl AnswerStream {
     }
 
     pub(super) fn set_error(&mut self, text: String, term: Option<Vec<u8>>) {
-        self.end = Some(End::Error { text, term });
+        (self.end, self.has_thrown) = (Some(End::Error { text, term }), true);
     }
 
     /// Returns how the goal has ended without a (further) answer, given the problems in its text.

@@ -11,6 +11,7 @@
 mod turns;
 
 use super::callers::Turn;
+use super::costs::Ended;
 use super::fork_state::done_since;
 use super::handler::Handler;
 use super::lists::{
@@ -26,7 +27,7 @@ use crate::engine::{diagnostics, exit};
 use crate::frame::{Effect, End, FromEngine, MemberResult, Place, Start, ToEngine, Trigger};
 use crate::terms::errors::{self, Ball};
 use std::ops::ControlFlow;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_core::time::SLOW_COMMIT;
 
 /// The most bytes of the message about a failed handler.
@@ -125,7 +126,8 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
         Some(ControlFlow::Break(reply)) => return Ok(reply),
         found => found.and_then(ControlFlow::continue_value).flatten(),
     };
-    host.batch.end_handler();
+    let is_skipped = host.handler.is_skipped();
+    count_handler(host, failed.is_some(), is_skipped);
     let ends_list = has_passed_limit && failed.is_some();
     if let Some(text) = failed {
         add_failure(
@@ -150,6 +152,22 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     }
     start_handler(host);
     Ok(Reply::Done)
+}
+
+/// Goes on to the next handler of the list, and notes what this one has cost.
+fn count_handler(host: &mut Host, has_failed: bool, is_skipped: bool) {
+    let (place, since) =
+        (host.batch.place(), host.handler.mark().map(|it| it.savepoint).unwrap_or_default());
+    let is_measured = !is_skipped && !host.batch.repeats_runs(&host.start);
+    if let Some(trigger) = host.batch.handled_trigger().filter(|_| is_measured) {
+        let logged = trigger.position().map(|it| it.time);
+        host.costs.name_handler(trigger);
+        host.costs.end_run(&host.run, &Ended { place, logged, paused: Duration::ZERO, has_failed });
+        if !has_failed {
+            host.costs.note_span(&mut host.facts, place, since);
+        }
+    }
+    host.batch.end_handler(since);
 }
 
 /// Whether an error makes a letter of the running handler's trigger. Such a trigger is committed by itself, as one that
@@ -186,6 +204,7 @@ pub(super) fn handler_skipped(host: &mut Host) -> Result<Reply, Ball> {
     let failed = host.batch.why_unhandled();
     // As a handler that passes a limit, it becomes a letter whatever the program wants for its own errors.
     host.handler.note_limit(failed == Some(UNHANDLED_WORK));
+    host.handler.note_skipped();
     let reply = handler_ended(host, failed.map(str::to_owned));
     // A rollback may leave much work without a clause. Its letters must not make the agent pause.
     let is_skipped = failed.is_none_or(|it| it == UNHANDLED_WORK);
@@ -203,7 +222,12 @@ fn fetch_batch(host: &mut Host) -> ControlFlow<Reply> {
     }
     host.watchdog.stop_timer();
     host.link.send(&FromEngine::Next);
-    match host.link.receive() {
+    let mut frame = host.link.receive();
+    if let ToEngine::Arrivals { arrivals } = frame {
+        host.costs.receive(arrivals);
+        frame = host.link.receive();
+    }
+    match frame {
         ToEngine::Triggers { batch, changes, mut items, watched, is_fixed, locates } => {
             host.locating.set_wanted(locates);
             host.facts.watched.set_predicates(&watched);
@@ -243,6 +267,7 @@ fn violation(host: &mut Host) -> Option<Ball> {
 
 fn start_handler(host: &mut Host) {
     host.taking.begin(&host.start, &host.program, &host.batch);
+    host.costs.begin_run(&host.run);
     start_run(host);
 }
 
@@ -258,11 +283,13 @@ fn start_run(host: &mut Host) {
 fn commit_list(host: &mut Host) {
     host.batch.drop_idle_notes(&mut host.facts, &host.run, &host.program);
     host.batch.note_time(&mut host.facts, &host.run, &host.program);
+    host.batch.note_handlers(&mut host.facts, &host.start);
     host.facts.enumerations.clear();
     let must_commit = host.batch.must_commit();
     let run = host.batch.take_run(&mut host.renewal);
     if host.facts.is_read_only() && !must_commit {
         let effects = std::mem::take(&mut host.run.effects);
+        send_costs(host, false);
         host.link.send(&FromEngine::Effects { run, effects });
         host.batch.advance(&mut host.run);
         return;
@@ -275,6 +302,7 @@ fn commit_list(host: &mut Host) {
     host.batch
         .note_commit(matches!(proposed, Proposed::Committed) && sent.elapsed() >= SLOW_COMMIT);
     host.watchdog.start_timer();
+    send_costs(host, !matches!(proposed, Proposed::Committed));
     match proposed {
         Proposed::Committed => host.batch.advance(&mut host.run),
         Proposed::Conflict => host.batch.rerun_half(),
@@ -304,6 +332,11 @@ fn commit_list(host: &mut Host) {
             exit::fail(exit::SETUP, "it is not known whether a batch was committed");
         }
     }
+}
+
+fn send_costs(host: &mut Host, is_repeated: bool) {
+    let spent = host.costs.take_frame(&host.facts, &mut host.run, true, is_repeated);
+    spent.iter().for_each(|it| host.link.send_later(it));
 }
 
 /// Commits that the only handler of the list has failed, because its writes cannot be committed.

@@ -155,7 +155,9 @@ impl Goals {
         let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
         let Some(writer) = access.writer_among(called) else { return Ok(()) };
         // A proof discards its writes, which only an administrator may use to try an export.
-        if self.asker.caller().is_none() && matches!(self.to_explain, Some(GoalKind::Why { .. })) {
+        if self.asker.caller().is_none()
+            && matches!(self.to_explain, Some(GoalKind::Why { .. } | GoalKind::Trace { .. }))
+        {
             return Ok(());
         }
         if !self.is_transaction {

@@ -116,6 +116,7 @@ impl Host {
         };
         self.fallbacks.blame(why);
         self.goals.stream.repeat(sent);
+        self.costs.restart_run();
         self.taking.rewind(true);
         member::restart_goal(&mut self.facts, &mut self.run, &self.group);
         false

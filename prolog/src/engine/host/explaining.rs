@@ -1,7 +1,7 @@
 //! The engine's side of explanations: it has copies of itself run a goal or a handler ([`super::trial`]), and judges what they find.
 
-use super::trial::{self, Purpose, Trial};
-use super::{Host, Reply, answers, role};
+use super::trial::{self, Purpose, Shown, Trial};
+use super::{Host, Reply, answers, locating, role};
 use crate::engine::exit;
 use crate::engine::explain::copy::{self, Forked};
 use crate::engine::exports::{CallLimits, Exports};
@@ -18,18 +18,20 @@ use std::time::{Duration, Instant};
 use synod_term::Term;
 
 /// The time of an interpreted run, if it is not that of the program's own limit.
-const MAX_TIME: Duration = Duration::from_secs(5);
+pub(super) const MAX_TIME: Duration = Duration::from_secs(5);
+/// How long a goal runs again that has passed a limit. Whoever has asked it has waited for that limit already.
+const OVERRUN_TIME: Duration = Duration::from_secs(1);
 /// How often a run begins anew, each time leaving another heavy call to the machine.
 const MAX_TRIALS: usize = 8;
 
 /// What the last copy has found.
 #[derive(Default)]
-struct Found {
+pub(super) struct Found {
     ending: Option<(Verdict, String, String)>,
-    steps: Vec<Step>,
-    incomplete: Option<String>,
+    pub(super) steps: Vec<Step>,
+    pub(super) incomplete: Option<String>,
     differences: Vec<String>,
-    place: Option<Place>,
+    pub(super) place: Option<Place>,
     status: ExitStatus,
 }
 
@@ -49,11 +51,11 @@ impl Found {
 }
 
 /// In the copy, this breaks with the reply that has the machine start the interpreter.
-type InEngine<T> = ControlFlow<Reply, T>;
+pub(super) type InEngine<T> = ControlFlow<Reply, T>;
 
-fn try_out(host: &mut Host, purpose: &Purpose, time: Duration) -> InEngine<Found> {
+pub(super) fn try_out(host: &mut Host, purpose: &Purpose, time: Duration) -> InEngine<Found> {
     let (began, mut native, mut is_unsure) = (Instant::now(), Vec::new(), false);
-    let is_goal = !matches!(purpose, Purpose::Failure | Purpose::Overrun { .. });
+    let is_goal = !matches!(purpose, Purpose::Failure { .. } | Purpose::Overrun { .. });
     let shared = if is_goal { host.link.descriptors().to_vec() } else { Vec::new() };
     let mut found = Found::default();
     for _ in 0..MAX_TRIALS {
@@ -131,7 +133,10 @@ fn locate(host: &mut Host, purpose: &Purpose) -> InEngine<Option<Place>> {
     let began = Instant::now();
     let Some(left) = host.locating.time_left(began) else { return Continue(None) };
     let found = try_out(host, purpose, left.min(MAX_TIME))?;
-    host.locating.spend(began, began.elapsed());
+    // A goal that throws has a caller who waits for it, so goals cannot pile up as events do.
+    let least =
+        if matches!(purpose, Purpose::Thrown(_)) { Duration::ZERO } else { locating::MIN_COST };
+    host.locating.spend(began, began.elapsed().max(least));
     Continue(found.place)
 }
 
@@ -140,7 +145,12 @@ pub(super) fn locate_failure(host: &mut Host) -> InEngine<Option<Place>> {
     if !host.locating.is_wanted() {
         return Continue(None);
     }
-    let place = locate(host, &Purpose::Failure)?;
+    locate_again(host, false)
+}
+
+/// The same, or with `is_undone` for a part of the handler whose writes are rolled back already.
+pub(super) fn locate_again(host: &mut Host, is_undone: bool) -> InEngine<Option<Place>> {
+    let place = locate(host, &Purpose::Failure { is_undone })?;
     // The answers of another agent may be about the subjects of its space.
     let has_called = host.taking.has_called_agent();
     Continue(place.map(|it| Place { goal: it.goal.filter(|_| !has_called), ..it }))
@@ -148,7 +158,7 @@ pub(super) fn locate_failure(host: &mut Host) -> InEngine<Option<Place>> {
 
 /// The same for the handler that a test has just rolled back.
 pub(super) fn locate_tested(host: &mut Host) -> Reply {
-    let found = try_out(host, &Purpose::Failure, MAX_TIME);
+    let found = try_out(host, &Purpose::Failure { is_undone: true }, MAX_TIME);
     found
         .map_continue(|it| host.locating.keep_tested(it.place))
         .break_value()
@@ -160,53 +170,76 @@ pub(super) fn locate_overrun(host: &mut Host, trigger: Trigger, counts: bool) ->
     let (inferences, status) =
         if counts { (host.start.limits.inferences, exit::INFERENCES) } else { (0, exit::TIME) };
     let time = time_limit(&host.start, host.goals.limits()).unwrap_or(MAX_TIME);
-    let found = try_out(host, &Purpose::Overrun { trigger, inferences, time }, time + MAX_TIME)?;
-    let place = found.place.filter(|_| found.status.code() == Some(status));
+    let found = try_out(
+        host,
+        &Purpose::Overrun { trigger: Some(trigger), inferences, time },
+        time + MAX_TIME,
+    )?;
+    let has_passed = |code| code == status || !counts && code == exit::MEMORY;
+    let place = found.place.filter(|_| found.status.code().is_some_and(has_passed));
     host.link.send(&FromEngine::Located { place });
     Continue(())
 }
 
-/// Answers the running goal with the place at which it throws this encoded error.
+/// Returns where the goal that the machine is about to explain is after a short while, if it has not ended by then.
+pub(super) fn locate_long_run(host: &mut Host) -> InEngine<Option<Place>> {
+    let purpose = Purpose::Overrun { trigger: None, inferences: 0, time: OVERRUN_TIME };
+    let found = try_out(host, &purpose, OVERRUN_TIME + MAX_TIME)?;
+    Continue(found.place.filter(|_| matches!(found.status.code(), Some(exit::TIME | exit::MEMORY))))
+}
+
+/// Answers the running goal with the place at which it throws this encoded error, or else passes a limit.
 fn answer_with_place(host: &mut Host, thrown: &[u8]) -> Result<Reply, Ball> {
-    let thrown = Term::decode_spelled(thrown).map_err(|e| errors::system(e.to_string()))?;
-    let place = match locate(host, &Purpose::Thrown(role::native(host.has_spellings, thrown))) {
+    let found = if thrown.is_empty() {
+        locate_long_run(host)
+    } else {
+        let thrown = Term::decode_spelled(thrown).map_err(|e| errors::system(e.to_string()))?;
+        locate(host, &Purpose::Thrown(role::native(host.has_spellings, thrown)))
+    };
+    let place = match found {
         Break(reply) => return Ok(reply),
         Continue(place) => place,
     };
+    let residuals = place.iter().map(Place::to_string).collect();
     // The values of a second run may be others, and may be about subjects.
     let text = place.map(|it| Place { goal: None, ..it }.to_string()).unwrap_or_default();
     // The answer is not one of the typed export.
     host.goals.form.forget_types();
-    answers::send_answer(
-        host,
-        false,
-        Answer { text, bindings: Vec::new(), residuals: Vec::new(), term: None },
-    )
+    answers::send_answer(host, false, Answer { text, bindings: Vec::new(), residuals, term: None })
 }
 
 /// Answers the running goal with its proof, its trace, or the place of its error.
 pub(super) fn explain_goal(host: &mut Host) -> Result<Reply, Ball> {
     let most = |steps: u32| steps.clamp(1, Explanation::MAX_STEPS) as usize;
-    let mut residuals = Vec::new();
+    let (mut residuals, mut place) = (Vec::new(), None);
     let explained = match host.goals.take_explanation() {
         (_, Some(ball)) => Continue(Err(ball)),
         (Some(GoalKind::Why { max_steps }), _) => {
             let has_caller = host.goals.asker.caller().is_some();
             let reader = if has_caller { ProofReader::Visitor } else { ProofReader::Owner };
-            prove(host, most(max_steps), reader)
+            prove(host, most(max_steps), reader, &mut place)
         }
         (Some(GoalKind::Part { max_steps, reader }), _) => {
-            let proved = prove(host, most(max_steps), reader.clone());
+            let proved = prove(host, most(max_steps), reader.clone(), &mut None);
             proved.map_continue(|it| {
                 it.map(|proof| part_for(&host.start, &host.access, &reader, proof))
             })
         }
-        (Some(GoalKind::Trace { mut triggers, later, logged, time, max_steps }), _) => {
+        (Some(GoalKind::Trace { triggers, max_steps, only, .. }), _) if triggers.is_empty() => {
+            let purpose = Purpose::Follow(Shown { max_steps: most(max_steps), only });
+            trace(host, &purpose, &mut residuals, &mut place).map_continue(Ok)
+        }
+        (Some(GoalKind::Trace { mut triggers, later, logged, time, max_steps, only }), _) => {
             host.batch.set_time(time);
             // An engine for goals has run it after loading.
             triggers.retain(|it| *it != Trigger::Engine);
-            let purpose = Purpose::Trace { triggers, later, logged, max_steps: most(max_steps) };
-            trace(host, &purpose, &mut residuals).map_continue(Ok)
+            let purpose = Purpose::Trace {
+                triggers,
+                later,
+                logged,
+                shown: Shown { max_steps: most(max_steps), only },
+            };
+            trace(host, &purpose, &mut residuals, &mut place).map_continue(Ok)
         }
         (Some(GoalKind::Locate { thrown }), _) => return answer_with_place(host, &thrown),
         _ => return Err(errors::system("there is nothing to explain")),
@@ -214,7 +247,7 @@ pub(super) fn explain_goal(host: &mut Host) -> Result<Reply, Ball> {
     match explained {
         Break(reply) => Ok(reply),
         Continue(Ok(explanation)) => {
-            let (text, bindings) = Default::default();
+            let (text, bindings) = (place.map(|it| it.to_string()).unwrap_or_default(), Vec::new());
             answers::send_answer(
                 host,
                 false,
@@ -257,6 +290,7 @@ fn prove(
     host: &mut Host,
     max_steps: usize,
     reader: ProofReader,
+    place: &mut Option<Place>,
 ) -> InEngine<Result<Explanation, Ball>> {
     let time = time_limit(&host.start, host.goals.limits())
         .unwrap_or(Duration::from_secs(u32::MAX.into()));
@@ -277,6 +311,7 @@ fn prove(
         match &found.ending {
             Some((_, _, same)) if *same == essence && !found.steps.is_empty() => {
                 let Found { steps, incomplete, .. } = found;
+                *place = found.place;
                 return Continue(Ok(Explanation { verdict, steps, incomplete }));
             }
             Some(_) => "a second run, step by step, has ended otherwise".to_owned(),
@@ -298,6 +333,7 @@ fn trace(
     host: &mut Host,
     purpose: &Purpose,
     differences: &mut Vec<String>,
+    place: &mut Option<Place>,
 ) -> InEngine<Explanation> {
     let time = time_limit(&host.start, host.goals.limits()).unwrap_or(12 * MAX_TIME);
     let found = try_out(host, purpose, time + MAX_TIME)?;
@@ -306,6 +342,7 @@ fn trace(
         differences.push(format!("its writes were not compared with the log, because of a later handler of the same commit: {}", found.why_stopped()));
     }
     differences.extend(found.differences);
+    *place = found.place;
     let Found { ending, steps, incomplete, .. } = found;
     Continue(Explanation { verdict: ending.map_or(stopped, |it| it.0), steps, incomplete })
 }

@@ -212,6 +212,11 @@ impl Group {
         !self.round.results.iter().any(|it| matches!(it, MemberResult::Ended { .. }))
     }
 
+    /// Whether the running member is a user's own goal, and no explanation of one.
+    pub(super) fn is_measured(&self) -> bool {
+        self.members.get(self.round.results.len()).and_then(is_transaction).is_some()
+    }
+
     /// Returns the place of the member that runs, or is the next to run.
     pub(super) fn place(&self) -> u32 {
         self.round.results.len() as u32

@@ -21,6 +21,8 @@ pub(super) struct Handler {
     has_passed_limit: bool,
     /// Whether a call of the running handler has not reached its agent or predicate, or got no answer.
     has_lost_call: bool,
+    /// Whether `on/1` has no clause for its trigger.
+    is_skipped: bool,
     pub(super) callers: Callers,
     /// How many events of the running handler have got an origin.
     traced: u32,
@@ -35,6 +37,7 @@ impl Handler {
         self.mark = Some(mark);
         self.has_passed_limit = false;
         self.has_lost_call = false;
+        self.is_skipped = false;
         self.traced = 0;
         self.callers.begin_handler();
     }
@@ -82,6 +85,14 @@ impl Handler {
 
     pub(super) fn note_limit(&mut self, is_passed: bool) {
         self.has_passed_limit |= is_passed;
+    }
+
+    pub(super) fn note_skipped(&mut self) {
+        self.is_skipped = true;
+    }
+
+    pub(super) fn is_skipped(&self) -> bool {
+        self.is_skipped
     }
 
     pub(super) fn note_lost_call(&mut self, is_lost: bool) {

@@ -14,8 +14,10 @@ use crate::frame::{Effect, Failed, Place, Run, Start, Trigger};
 use bytes::Bytes;
 use std::ops::Range;
 use std::time::{Duration, Instant};
-use synod_core::agenda;
+use synod_core::kb::Position;
+use synod_core::runs::Work;
 use synod_core::transaction::Savepoint;
+use synod_core::{agenda, causes};
 use synod_term::Term;
 
 /// The most handlers that are committed together. The node decides how many it sends.
@@ -72,6 +74,8 @@ pub(super) struct Batch {
     has_called: bool,
     /// Up to where the list has written nothing but the notes of its handlers.
     end_of_only_notes: Savepoint,
+    /// Where the writes of each handler begin that has ended.
+    beginnings: Vec<Savepoint>,
 }
 
 impl Batch {
@@ -103,6 +107,7 @@ impl Batch {
         }
         (self.ended, self.in_machine) = (0, 0);
         self.failed.clear();
+        self.beginnings.clear();
         (self.has_called, self.end_of_only_notes) = Default::default();
     }
 
@@ -164,9 +169,31 @@ impl Batch {
         }
     }
 
-    /// Goes on to the next handler of the list.
-    pub(super) fn end_handler(&mut self) {
+    /// Goes on to the next handler of the list. The writes of this one begin at `since`.
+    pub(super) fn end_handler(&mut self, since: Savepoint) {
         self.ended += 1;
+        self.beginnings.push(since);
+    }
+
+    /// Notes in the command which handler has added each of its facts.
+    pub(super) fn note_handlers(&self, facts: &mut Facts, start: &Start) {
+        if facts.level < causes::LEVEL.0 || facts.is_read_only() || self.repeats_runs(start) {
+            return;
+        }
+        let mut others = 0..;
+        let handlers =
+            self.list().iter().map(|it| match it.position().filter(|_| it.has_position()) {
+                Some(at) => Work::At(Position { index: at.index, n: at.n }),
+                None => Work::Nth(others.next().unwrap_or_default()),
+            });
+        let note = causes::handlers_note(handlers.zip(facts.view().added_from(&self.beginnings)));
+        // The writes of a command that is full matter more.
+        drop(note.map(|it| facts.note(&it)));
+    }
+
+    /// Returns the place of the running handler's trigger in the batch.
+    pub(super) fn place(&self) -> usize {
+        self.first + self.ended
     }
 
     /// Notes that the handler that has just ended has failed.
@@ -469,9 +496,9 @@ mod tests {
         batch.start_list(Some(2), &Callers::default());
         batch.advance(&mut RunState::default());
         assert_eq!(next_len(&mut batch), 4);
-        batch.end_handler();
+        batch.end_handler(Savepoint::default());
         batch.note_skipped();
-        batch.end_handler();
+        batch.end_handler(Savepoint::default());
         batch.note_failure("failed".into(), false, None);
         batch.cut_list();
         let Run::Batch { first, done, failed, skipped, .. } =

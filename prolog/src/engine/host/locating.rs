@@ -9,8 +9,8 @@ use synod_term::Term;
 
 /// How long failed handlers or goals may be run again in a row. The node bears ten seconds of silence.
 const BURST: Duration = Duration::from_secs(8);
-/// What each such run counts for at least, and how many times as long it takes to earn that again.
-const MIN_COST: Duration = Duration::from_secs(1);
+/// What each such run of a handler counts for at least, and how many times as long it takes to earn that again.
+pub(super) const MIN_COST: Duration = Duration::from_secs(1);
 const REST: u32 = 20;
 
 /// What the engine knows of its searches for places.
@@ -40,7 +40,7 @@ impl Locating {
     }
 
     pub(super) fn spend(&mut self, began: Instant, taken: Duration) {
-        self.rested_at = Some(self.rested_from(began) + taken.max(MIN_COST) * REST);
+        self.rested_at = Some(self.rested_from(began) + taken * REST);
     }
 
     fn rested_from(&self, now: Instant) -> Instant {
@@ -67,7 +67,7 @@ mod tests {
         let (mut locating, now) = (Locating::default(), Instant::now());
         for _ in 0..BURST.as_secs() / MIN_COST.as_secs() {
             assert!(locating.time_left(now).is_some());
-            locating.spend(now, Duration::ZERO);
+            locating.spend(now, MIN_COST);
         }
         assert_eq!(locating.time_left(now), None);
         assert_eq!(locating.time_left(now + MIN_COST * REST), Some(MIN_COST));

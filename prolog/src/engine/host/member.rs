@@ -1,6 +1,7 @@
 //! The running member of a group, and what keeps it apart from the others: its writes and effects follow a savepoint, it
 //! may not act outside while others share its fate, and it has a slice of time.
 
+use super::costs::Ended;
 use super::fork_state::done_since;
 use super::group::{Group, MAX_MEMBER_BYTES, Running, size_of_result};
 use super::{Host, invariants, notes, role, versions};
@@ -27,6 +28,7 @@ pub(super) fn begin_member(host: &mut Host, member: &Member) {
     if host.group.is_shared() {
         host.watchdog.begin_member(host.group.place(), host.group.longest());
     }
+    host.costs.begin_run(&host.run);
     host.group.begin_member(host.run.mark(&host.facts), member.context.is_read_only);
 }
 
@@ -86,6 +88,10 @@ pub(super) fn end_member(host: &mut Host) {
         let told = done_since(&mut host.facts, &host.run, mark, result, host.goals.must_commit());
         host.fork.tell_parent(&mut host.facts, &host.watchdog, pipe, &told);
     }
+    let place = host.group.place() as usize;
+    if is_transactional && has_answer {
+        host.costs.note_span(&mut host.facts, place, mark.savepoint);
+    }
     if is_read_only
         && is_transactional
         && host.group.is_shared()
@@ -104,6 +110,11 @@ pub(super) fn end_member(host: &mut Host) {
         _ => host.run.roll_back_all(&mut host.facts, mark),
     }
     leave_member_transaction(&mut host.facts, &mut host.run);
+    if matches!(result, MemberResult::Ended { .. }) && host.group.is_measured() {
+        host.goals.note.called().into_iter().for_each(|it| host.costs.name_goal(it));
+        let (paused, has_failed) = (host.goals.stream.paused, host.goals.stream.has_thrown);
+        host.costs.end_run(&host.run, &Ended { place, logged: None, paused, has_failed });
+    }
     host.group.add_result(result, began);
 }
 

@@ -77,6 +77,8 @@ impl Kinds {
 pub(super) struct GoalNote {
     work: Option<(Work, Input)>,
     note_of_fork: Option<Note>,
+    /// The predicate of the program that the goal is a call of.
+    called: Option<Indicator>,
 }
 
 impl GoalNote {
@@ -90,7 +92,8 @@ impl GoalNote {
         name: &str,
         arity: u32,
     ) -> Reply {
-        let is_call = is_transactional && access.is_of_program(name, arity);
+        let is_own = access.is_of_program(name, arity);
+        let is_call = is_transactional && is_own;
         let input = match is_call && program.records_all() {
             false => Input::Absent,
             true if access.has_secret(name, arity) => Input::Secret,
@@ -99,8 +102,13 @@ impl GoalNote {
         };
         taking.set_recorded(input == Input::TooLarge);
         let of = Indicator::new(&name[..name.floor_char_boundary(MAX_NAME_BYTES)], arity);
+        self.called = is_own.then(|| of.clone());
         self.work = Some((if is_call { Work::Call(of) } else { Work::Goal(of) }, input));
         (taking.is_recorded() || access.has_any_secret()).into()
+    }
+
+    pub(super) fn called(&self) -> Option<(&str, usize)> {
+        self.called.as_ref().map(|it| (&*it.name, it.arity as usize))
     }
 
     /// Takes the whole goal, for a run that is recorded.

@@ -21,7 +21,15 @@ pub(crate) struct Problems {
 
 impl Problems {
     /// Adds a problem of the program, or of the running goal if it has no file.
-    pub(crate) fn add(&mut self, problem: Problem) {
+    pub(crate) fn add(&mut self, mut problem: Problem) {
+        let text = self.texts.text(&problem.file).filter(|_| self.has_room());
+        // A full stop that stands for a comma shows as a wrong head, or as variables that occur only once.
+        let may_be_mistake =
+            problem.severity == Severity::Error || problem.text.contains("singleton");
+        let advice = text
+            .filter(|_| may_be_mistake)
+            .and_then(|it| crate::mistakes::advice(it, problem.line, &problem.text));
+        problem.text.extend(advice.map(|it| format!("; {it}")));
         match problem.file.is_empty() {
             true => self.of_goal.push(problem),
             false if self.texts.is_ignored(&problem) => {}

@@ -146,6 +146,8 @@ impl Host {
             ("has_permissions", []) => Ok(role::has_permissions(&self.start).into()),
             ("acts", []) => Ok(member::may_act_itself(&self.start, &mut self.group).into()),
             ("locate", []) => Ok(explaining::locate_tested(self)),
+            ("examine", [request]) => super::examining::request(self, request),
+            ("locate_step", [key, ending]) => workflows::faults::locate(self, key, ending),
             ("place", []) => Ok(self.locating.tested_place()),
             ("explain", []) => explaining::explain_goal(self),
             ("permit", [called]) => self

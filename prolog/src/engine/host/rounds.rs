@@ -37,6 +37,7 @@ fn receive_group(host: &mut Host) {
             ToEngine::Group { members, is_fresh, slice_ms } if !members.is_empty() => {
                 break (members, is_fresh, slice_ms);
             }
+            ToEngine::Arrivals { arrivals } => host.costs.receive(arrivals),
             // These are about a goal that has ended meanwhile.
             ToEngine::Stop { .. } | ToEngine::More { .. } => {}
             other => unexpected("goals", &other),
@@ -68,6 +69,9 @@ fn end_round(host: &mut Host) -> bool {
     // The time until the outcome arrives is not the program's.
     host.watchdog.stop_timer();
     if !host.group.holds_results() {
+        // The last answers are sent already.
+        let spent = host.costs.take_frame(&host.facts, &mut host.run, false, false);
+        spent.iter().for_each(|it| host.link.send(it));
         return true;
     }
     let (mut results, done, must_commit) = host.group.take_round();
@@ -79,6 +83,12 @@ fn end_round(host: &mut Host) -> bool {
     } else {
         host.run.propose(&mut host.facts, &mut host.link, &host.watchdog, run)
     };
+    let is_repeated = matches!(proposed, Proposed::Conflict | Proposed::Reserved);
+    match host.costs.take_frame(&host.facts, &mut host.run, false, is_repeated) {
+        // A fork ends at a conflict, without another frame.
+        Some(spent) if host.fork.is_child() => host.link.send(&spent),
+        spent => spent.iter().for_each(|it| host.link.send_later(it)),
+    }
     // Output could give away the answer of an export with `writes`, or what another member has not committed.
     let keeps_output = !must_commit && !is_shared;
     match proposed {

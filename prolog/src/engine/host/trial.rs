@@ -41,18 +41,36 @@ pub(super) enum Purpose {
         triggers: Vec<Trigger>,
         later: Vec<Trigger>,
         logged: Option<Vec<PastWrite>>,
-        max_steps: usize,
+        shown: Shown,
     },
-    /// Where the handler that has just ended has failed or thrown.
-    Failure,
+    /// The trace of a goal, or of what a test is about to do.
+    Follow(Shown),
+    /// Where the handler that has just ended has failed or thrown, or a part of a handler or a test that is undone already.
+    Failure {
+        is_undone: bool,
+    },
     /// Where a goal throws this error.
     Thrown(Ball),
-    /// Where a handler is after this time, or these inferences if they are not 0.
+    /// Where a handler, or else a goal, is after this time, or these inferences if they are not 0.
     Overrun {
-        trigger: Trigger,
+        trigger: Option<Trigger>,
         inferences: u64,
         time: Duration,
     },
+}
+
+/// Which steps a trace has.
+#[derive(Clone, Debug)]
+pub(super) struct Shown {
+    pub(super) max_steps: usize,
+    /// Those of these predicates, each `name/arity` or a name; none for all.
+    pub(super) only: Vec<String>,
+}
+
+impl Purpose {
+    fn shown(&self) -> Option<&Shown> {
+        if let Self::Trace { shown, .. } | Self::Follow(shown) = self { Some(shown) } else { None }
+    }
 }
 
 /// Whether a request is answered from outside of the engine.
@@ -146,9 +164,7 @@ impl Trial {
     }
 
     fn is_tracing(&self) -> bool {
-        matches!(self.purpose, Purpose::Trace { .. })
-            && self.triggers.is_empty()
-            && self.root.is_none()
+        self.purpose.shown().is_some() && self.triggers.is_empty() && self.root.is_none()
     }
 
     fn request_of_program(
@@ -158,7 +174,8 @@ impl Trial {
         args: &mut [Term],
     ) -> Result<Reply, Ball> {
         let is_for_caller = matches!(self.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
-        let is_goal = is_for_caller || matches!(self.purpose, Purpose::Thrown(_));
+        let is_goal =
+            is_for_caller || matches!(self.purpose, Purpose::Thrown(_) | Purpose::Follow(_));
         match (name, &self.purpose) {
             // The node has brought the replica up to date, and both runs have to see the same.
             ("linearizable", _) if is_goal => return Ok(Reply::Done),
@@ -167,7 +184,9 @@ impl Trial {
             ("call_close", _) if !is_goal => return Ok(Reply::Done),
             ("other_outside", _) if !is_goal => return Ok(Reply::Done),
             _ if host.taking.is_on_tape(name, args) => {}
-            (_, Purpose::Failure | Purpose::Overrun { .. }) if is_outward(name) => exit::success(),
+            (_, Purpose::Failure { .. } | Purpose::Overrun { .. }) if is_outward(name) => {
+                exit::success()
+            }
             ("http" | "udp_request", _) => self.stop("call another system"),
             ("call" | "call_more" | "call_all", Purpose::Trace { .. }) => {
                 self.stop("call another agent")
@@ -230,7 +249,8 @@ impl Trial {
             (_, Some(_)) => exit::success(),
             (Purpose::Proof { .. }, _) => Term::atom("proof"),
             (Purpose::Trace { .. }, _) => handler(Term::atom("trace")),
-            (Purpose::Failure, _) => handler(Term::atom("failure")),
+            (Purpose::Follow(_), _) => handler(Term::atom("follow")),
+            (Purpose::Failure { .. }, _) => handler(Term::atom("failure")),
             (Purpose::Thrown(ball), _) => Term::structure("thrown", [ball.clone()]),
             // Loading the interpreter is not the program's time.
             (Purpose::Verdict { time }, _) => {
@@ -257,25 +277,27 @@ impl Trial {
             _ => Root::Failed,
         };
         let threw = |ball: Ball| Verdict::Threw { text: shortened(ball.to_string()) };
+        let is_as_first = self.first.0 == essence;
+        let has_place = match &self.purpose {
+            Purpose::Failure { .. } => {
+                let has_same_writes = self.first.1.is_none_or(|it| it == host.facts.savepoint());
+                is_as_first && has_same_writes && host.run.refusal.is_none()
+            }
+            Purpose::Thrown(_) => is_as_first && matches!(root, Root::Threw(_)),
+            Purpose::Proof { .. } => true,
+            _ => self.is_tracing(),
+        };
+        if has_place && !matches!(root, Root::Held(_)) {
+            let call =
+                if let Root::Threw(call) = root { Some(call) } else { failed_call(&self.tree) };
+            let place = call.and_then(|it| place(&self.tree, it, &host.start));
+            self.tell(&Finding::At { place });
+        }
         match (&self.purpose, host.run.refusal.take()) {
-            (Purpose::Failure, None)
-                if self.first.0 == essence
-                    && self.first.1.is_none_or(|it| it == host.facts.savepoint()) =>
-            {
-                let call =
-                    if let Root::Threw(call) = root { Some(call) } else { failed_call(&self.tree) };
-                let place = call.and_then(|it| place(&self.tree, it, &host.start));
-                self.tell(&Finding::At { place });
-            }
-            (Purpose::Thrown(_), _) => {
-                if let (Root::Threw(call), true) = (root, self.first.0 == essence) {
-                    let place = place(&self.tree, call, &host.start);
-                    self.tell(&Finding::At { place });
-                }
-                exit::success()
-            }
-            (Purpose::Failure | Purpose::Overrun { .. }, _) => exit::success(),
-            (Purpose::Trace { .. }, Some(why)) => {
+            (Purpose::Failure { .. }, None) if has_place => {}
+            (Purpose::Thrown(_), _) => exit::success(),
+            (Purpose::Failure { .. } | Purpose::Overrun { .. }, _) => exit::success(),
+            (Purpose::Trace { .. } | Purpose::Follow(_), Some(why)) => {
                 verdict = why
                     .map_or_else(threw, |it| Verdict::Refused { text: shortened(it.to_string()) });
             }
@@ -300,7 +322,7 @@ impl Trial {
                 Term::structure("output", [Term::string(String::from_utf8_lossy(&printed))]);
             self.trace.act(&self.tree, StepKind::Effect, shortened(output.to_string()));
         }
-        if self.is_tracing() {
+        if self.is_tracing() && matches!(self.purpose, Purpose::Trace { .. }) {
             self.end_traced(&host.facts, &mut host.taking);
         }
         self.root = Some(root);
@@ -310,19 +332,19 @@ impl Trial {
 
 pub(super) fn begin_trial(host: &mut Host, mut trial: Trial) {
     match &trial.purpose {
-        Purpose::Verdict { .. } | Purpose::Proof { .. } | Purpose::Thrown(_) => {
-            host.run.phase = Phase::Transaction
-        }
-        Purpose::Failure => {
-            trial.first.1 = host.run.recorded.is_none().then(|| host.facts.savepoint());
+        Purpose::Verdict { .. }
+        | Purpose::Proof { .. }
+        | Purpose::Thrown(_)
+        | Purpose::Follow(_)
+        | Purpose::Overrun { trigger: None, .. } => host.run.phase = Phase::Transaction,
+        Purpose::Failure { is_undone: true } => {}
+        Purpose::Failure { is_undone: false } => {
+            trial.first.1 = Some(host.facts.savepoint());
             trial.triggers.extend(host.batch.handled_trigger().cloned());
             host.handler.undo(&mut host.run, &mut host.facts);
-            // The tape of a test has all of its handlers.
-            if host.run.recorded.is_none() {
-                host.taking.rewind(false);
-            }
+            host.taking.rewind(false);
         }
-        Purpose::Overrun { trigger, .. } => {
+        Purpose::Overrun { trigger: Some(trigger), .. } => {
             trial.triggers.push_back(trigger.clone());
             host.facts.begin();
             host.run.phase = Phase::Handler;
@@ -335,6 +357,9 @@ pub(super) fn begin_trial(host: &mut Host, mut trial: Trial) {
         }
     }
     host.ids.make_up();
+    // A copy makes no copies.
+    host.locating.set_wanted(false);
+    host.examining = Default::default();
     host.trial = Some(Box::new(trial));
 }
 

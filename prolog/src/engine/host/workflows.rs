@@ -1,6 +1,7 @@
 //! The requests of the interpreter of workflows.
 
 mod alternatives;
+pub(super) mod faults;
 mod layout;
 mod loading;
 mod mail;
@@ -87,6 +88,7 @@ pub(super) fn request(host: &mut Host, request: Term) -> Result<Reply, Ball> {
         }
         // No program sees this time, so it is no reason for `explore/2` to try more orders.
         ("time", []) => cause::event_seconds(host)?,
+        ("locates", []) => return Ok(faults::is_wanted(host).into()),
         ("is_loaded", []) => return Ok(Reply::Done),
         ("may_start", [key, goal]) => {
             return host

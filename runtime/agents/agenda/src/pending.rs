@@ -1,10 +1,11 @@
-//! Lists and cancels pending schedules and activities, for clients. Those of workflows are left alone: a workflow would wait for
+//! Lists and cancels pending schedules and activities, and runs schedules early, for clients. Those of workflows are left alone: a workflow would wait for
 //! a cancelled schedule for ever.
 
 use super::writer::Writer;
 use bytes::Bytes;
-use synod_agent_core::agenda::{Activity, note};
+use synod_agent_core::agenda::{Activity, fire, note};
 use synod_api::json::text_of;
+use synod_api::report::{self, NO_SOURCES};
 use synod_api::stopping;
 use synod_api::{
     Code, ErrorBody, Pending, PendingEntry, PendingKind, PendingRequest, error, rfc3339,
@@ -94,6 +95,45 @@ pub async fn cancel(
     }
     let total = cancelled.len();
     described(space, cancelled, limit, total).await
+}
+
+/// Emits the events of the matching schedules at once, and returns these. One that recurs keeps its times.
+pub async fn run_now(
+    space: &Space,
+    request: PendingRequest,
+    pattern: Term,
+) -> Result<Pending, ErrorBody> {
+    let (limit, mut writer) = (limit_of(&request)?, Writer::default());
+    space.check_writes().map_err(|why| why.body())?;
+    let request = PendingRequest { kind: Some(PendingKind::Schedule), ..request };
+    let (found, total) = find(space, request, Some(pattern), 0).await?;
+    if total > writer.max {
+        let text = format!(
+            "{total} schedules match, and at most {} can run at once: narrow the pattern",
+            writer.max
+        );
+        return Err(error(Code::BadRequest, text));
+    }
+    let look = space.read_state(move |state| {
+        found.iter().filter_map(|it| current(state, it)).collect::<Vec<_>>()
+    });
+    let entries = look.await.ok_or_else(stopping)?;
+    let keys = space.subjects().has_keys().then(|| space.subjects().get());
+    let ops = entries.iter().flat_map(|entry| {
+        let mut ops = fire(&space.id(), vec![entry.clone()], space.time(), keys.as_deref());
+        if Entry::decode(&entry.1).is_some_and(|it| it.rule != Term::atom(ONCE)) {
+            ops.retain(|op| matches!(op, synod_core::command::Op::Emit { .. }));
+        }
+        ops
+    });
+    let ops: Vec<_> = ops.collect();
+    // It is not tried again, since a recurring schedule would then run twice if the first try was committed after all.
+    if !ops.is_empty() && !writer.commit(space, space.schedule_session(), ops).await {
+        let text = "the run was not confirmed: see in `synod log show` whether it has happened, and try again if not";
+        return Err(error(Code::Refused, text));
+    }
+    let total = entries.len();
+    described(space, entries.into_iter().map(|(_, stored)| stored).collect(), limit, total).await
 }
 
 /// Returns what has the key of an entry now: a retry or another occurrence has another number.
@@ -223,6 +263,7 @@ fn describe(Entry { owner, key, due, rule, work, progress }: Entry, stored: &[u8
         result_at: agenda::ended_in(stored).map(|it| it.at.to_string()),
         work: is_activity.then_some(work),
         attempts: progress.as_ref().map(|it| it.failed),
+        report: progress.as_ref().and_then(|it| report::of(&it.error, NO_SOURCES)),
         last_error: progress.map(|it| it.error).filter(|it| !it.is_empty()),
     }
 }

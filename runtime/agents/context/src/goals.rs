@@ -44,6 +44,8 @@ pub struct GoalState {
 
 /// Who waits for a goal.
 pub struct Client {
+    /// When it has asked, in microseconds since 1970.
+    pub since: u64,
     /// The agent whose program solves the goal.
     pub agent: AgentHandle,
     /// What the client has asked.

@@ -19,6 +19,8 @@ mod listeners;
 mod pacing;
 pub mod subscriptions;
 
+pub use synod_engine_client::log::insights::log_slow_runs;
+
 use crate::agent::conversations::Conversations;
 use crate::agent::echoes::Echoes;
 use crate::agent::mailbox::Mailbox;

@@ -11,6 +11,7 @@ pub mod effects;
 pub mod live;
 pub mod metering;
 pub mod peer_calls;
+mod places;
 mod refusals;
 mod replies;
 pub mod run_notes;

@@ -4,20 +4,21 @@
 //! gets only an id, and the agent's log gets the error with its place. Such a user can run nothing but typed calls, and each of
 //! these, live or not, on any member, ends in [`Thrown::report`]. The same holds for the sender of a webhook.
 
+use crate::places::{locate, place_of_export};
 use crate::refusals;
 use std::hash::{BuildHasher, RandomState};
-use std::path::Path;
 use std::sync::Arc;
 use synod_api::clock::unix_micros;
+use synod_api::report::{self, NO_SOURCES};
 use synod_api::{Code, ErrorBody, error};
 use synod_context::agent::meter::Sample;
 use synod_context::{AgentHandle, Context};
 use synod_core::subject::user_subject;
+use synod_engine_client::goal::Goal;
 use synod_engine_client::goal::frames::{argument, reason_of};
-use synod_engine_client::goal::{Goal, SideEvent};
 use synod_engine_client::log::{MAX_LINE_BYTES, Seal};
 use synod_programs::file_names::as_original;
-use synod_prolog::frame::{Caller, Export, GoalKind, GoalText, SourceFile};
+use synod_prolog::frame::{Caller, GoalText};
 use synod_prolog::stored_secret;
 use synod_term::Term;
 
@@ -49,9 +50,10 @@ impl Thrown {
         let hint = if reason.is_some() { NEEDS_WRITES } else { "" };
         let user = goal.context.caller.as_ref().filter(|_| self.is_hidden_from(goal));
         let (Some(user), GoalText::Typed { name, .. }) = (user, &goal.text) else {
-            return self
-                .refusal(goal)
-                .unwrap_or_else(|| error(Code::Threw, self.text + hint).because(reason));
+            return self.refusal(goal).unwrap_or_else(|| {
+                let body = error(Code::Threw, self.text + hint).because(reason);
+                ErrorBody { report: report::of(&body.message, NO_SOURCES).map(Into::into), ..body }
+            });
         };
         let id = format!("{:016x}", RandomState::new().hash_one(unix_micros()));
         let message = format!(
@@ -216,45 +218,6 @@ async fn place_of(
     let export = place_of_export(agent, &kind.0).map(|it| format!(" {it}"));
     let similar = places.get(&kind).map(|it| format!("; a similar error was at {it}"));
     export.into_iter().chain(similar).collect()
-}
-
-/// Says where an export is defined, for a failure whose own place is not known.
-pub(crate) fn place_of_export(agent: &AgentHandle, name: &str) -> Option<String> {
-    let files = agent.side_engines.accepted().unwrap_or_default();
-    definition(&files, name).map(|it| format!("in {name} ({it})"))
-}
-
-/// Has an engine run a call again, without effects. Returns the place at which it throws the same error.
-pub(crate) async fn locate(
-    context: &Arc<Context>,
-    agent: &AgentHandle,
-    call: Goal,
-    thrown: Vec<u8>,
-) -> Option<String> {
-    let mut again = Goal::call(Vec::new(), 1, call.context);
-    (again.kind, again.text, again.context.is_read_only) =
-        (GoalKind::Locate { thrown }, call.text, true);
-    // No caller waits for this run.
-    (again.context.deadline, again.context.depth) = (None, 0);
-    let mut events = agent.solve(context, again).ok()?;
-    loop {
-        if let SideEvent::End { mut answers, .. } = events.recv().await? {
-            return answers.pop().map(|it| it.text).filter(|it| !it.is_empty());
-        }
-    }
-}
-
-/// Returns `file:line` of an export's first clause, or of its signature if it has none.
-fn definition(files: &[SourceFile], name: &str) -> Option<String> {
-    let find = |line_in: &dyn Fn(&str) -> Option<usize>| {
-        files.iter().find_map(|file| {
-            let line = line_in(&String::from_utf8_lossy(&file.bytes))?;
-            Some(format!("{}:{}", Path::new(&file.path).file_name()?.display(), line + 1))
-        })
-    };
-    let signature = format!("{name}(");
-    find(&|text| Export::first_clause(text, name))
-        .or_else(|| find(&|text| text.lines().position(|line| line.contains(&signature))))
 }
 
 #[cfg(test)]

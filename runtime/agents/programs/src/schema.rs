@@ -44,11 +44,19 @@ fn info((agent, relation): (String, Relation)) -> RelationInfo {
         schema: it.schema(),
     };
     let names = |set: &Vec<usize>| set.iter().map(|n| columns[*n].name.clone()).collect();
+    let reference = |it: &synod_json::Reference| synod_api::ReferenceInfo {
+        columns: names(&it.columns),
+        target: it.target.clone(),
+        target_columns: it.target_columns.clone(),
+    };
     RelationInfo {
         name: relation.name().to_owned(),
         agent,
         declaration: relation.to_string(),
         columns: columns.iter().map(column).collect(),
         unique: relation.unique.iter().map(names).collect(),
+        references: relation.references.iter().map(reference).collect(),
+        keys: names(&relation.keys),
+        ordered: relation.ordered.iter().map(|n| names(&vec![*n])).collect(),
     }
 }

@@ -188,6 +188,7 @@ fn letter_info((position, letter): (&Position, &DeadLetter)) -> LetterInfo {
         reason: reason.to_owned(),
         place: place.map(str::to_owned),
         index: letter.index,
+        report: None,
     }
 }
 

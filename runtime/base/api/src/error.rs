@@ -25,6 +25,9 @@ pub struct ErrorBody {
     /// reason `refused`: the `text` and the `value` of that argument.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<Box<serde_json::Value>>,
+    /// An error of the program for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<Box<String>>,
 }
 
 /// Why a request has failed.
@@ -67,6 +70,7 @@ pub fn error(code: Code, message: impl Into<String>) -> ErrorBody {
         id: None,
         reason: None,
         data: None,
+        report: None,
     }
 }
 

@@ -1,5 +1,6 @@
 //! How the calls of exports have ended, and how long they took.
 
+use crate::Insight;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -18,6 +19,9 @@ pub struct CallReport {
     pub failures: Vec<CallFailure>,
     /// The members that have not answered, and whose calls are missing.
     pub missing: Vec<String>,
+    /// The exports and handlers that have run, the one with the most time first.
+    #[serde(default)]
+    pub insights: Vec<Insight>,
 }
 
 /// The calls of one export since its agent was started.
@@ -75,6 +79,9 @@ pub struct CallFailure {
     pub place: Option<String>,
     /// The id that the caller got, under which the agent's log has the error.
     pub id: Option<String>,
+    /// The message and the place for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// The answer to the sender of a webhook.
@@ -100,6 +107,14 @@ impl CallReport {
                 None => self.exports.push(more),
             }
         }
+        for more in other.insights {
+            match self.insights.iter_mut().find(|it| it.name == more.name && it.agent == more.agent)
+            {
+                Some(own) => own.add(more),
+                None => self.insights.push(more),
+            }
+        }
+        self.insights.sort_by(|a, b| b.seconds.total().total_cmp(&a.seconds.total()));
         self.failures.extend(other.failures);
         self.failures.sort_by_key(|it| std::cmp::Reverse(it.time));
         self.failures.truncate(MAX_FAILURES);

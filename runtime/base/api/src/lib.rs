@@ -18,9 +18,11 @@ mod goal;
 pub mod hex;
 pub mod histogram;
 mod import;
+mod insight;
 mod invariants;
 pub mod json;
 mod log;
+mod log_summary;
 pub mod mark;
 mod modules;
 pub mod moment;
@@ -32,6 +34,7 @@ mod pending;
 pub mod quorum;
 mod rebuild;
 mod reply;
+pub mod report;
 pub mod rfc3339;
 mod schema;
 mod scoped;
@@ -39,6 +42,7 @@ mod session;
 mod socket;
 mod solved;
 mod space;
+pub mod spans;
 mod visitor;
 mod why;
 pub mod workflows;
@@ -58,6 +62,7 @@ pub use export_calls::*;
 pub use facts::*;
 pub use goal::*;
 pub use import::*;
+pub use insight::*;
 pub use invariants::*;
 pub use log::*;
 pub use modules::*;
@@ -252,6 +257,9 @@ pub struct LetterInfo {
     pub place: Option<String>,
     /// The index of the command that created the letter.
     pub index: u64,
+    /// The reason and the place for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// A selection of an agent's letters: one of the two fields.
@@ -289,6 +297,9 @@ pub struct LogLine {
     pub level: String,
     /// The line, without the line break.
     pub text: String,
+    /// The error or the place in the text for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// The queries, transactions and calls of all agents of a node, and the engines that solve them.

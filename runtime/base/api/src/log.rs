@@ -59,6 +59,9 @@ pub struct LogEntry {
     /// If changes of facts were asked for: what ran the handler, if it was an agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handler: Option<Handler>,
+    /// On request: what has happened in the program's words, unless the command is only bookkeeping.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
 }
 
 /// One effect of a command.
@@ -74,6 +77,12 @@ pub struct LogEffect {
     pub functor: Option<String>,
     /// The fact or event as text.
     pub term: String,
+    /// A datagram, or a change of a workflow, for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub told: Option<String>,
+    /// The functor of the term in a datagram, `name/arity`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub carries: Option<String>,
 }
 
 /// A fact that exists at one of two points and not at the other.
@@ -151,21 +160,8 @@ impl LogEntry {
         if self.kind != "transaction" {
             add(&self.kind.replace('_', " "));
         }
-        // Each call follows its effects. Among several, one that is left out would give its effects to the next.
-        let names_calls = self.calls.iter().any(LogCall::is_notable);
-        let mut calls = self.calls.iter().filter(|_| names_calls).peekable();
-        for effect in &self.effects {
-            while let Some(call) = calls.next_if(|call| call.to < effect.n) {
-                add(&format!("({call})"));
-            }
-            let sign = match effect.what.as_str() {
-                "assert" => '+',
-                "retract" => '-',
-                _ => '!',
-            };
-            add(&format!("{sign}{}", effect.term));
-        }
-        calls.for_each(|call| add(&format!("({call})")));
+        let effects = self.effects.iter().map(|it| (it.n, format!("{}{}", it.sign(), it.term)));
+        self.with_calls(effects.collect()).iter().for_each(|word| add(word));
         self.notes.iter().for_each(|note| add(note));
         if let Some(what) = &self.what {
             add(what);
@@ -185,16 +181,47 @@ impl LogEntry {
             }
             (None, None) => {}
         }
+        self.occasion().iter().for_each(|it| add(it));
+        line
+    }
+
+    /// Returns the words for some effects, given with their numbers, and each call behind its own.
+    pub(crate) fn with_calls(&self, effects: Vec<(u32, String)>) -> Vec<String> {
+        // Among several, a call that is left out would give its effects to the next.
+        let names_calls = self.calls.iter().any(LogCall::is_notable);
+        let mut calls = self.calls.iter().filter(|_| names_calls).peekable();
+        let mut words = Vec::new();
+        for (n, word) in effects {
+            while let Some(call) = calls.next_if(|call| call.to < n) {
+                words.push(format!("({call})"));
+            }
+            words.push(word);
+        }
+        words.extend(calls.map(|call| format!("({call})")));
+        words
+    }
+
+    /// Names the events that it has handled, if these are known.
+    pub(crate) fn occasion(&self) -> Option<String> {
         let named = self.events.iter().take(MAX_NAMED);
         let named =
             named.map(|HandledEvent { at, by, term, .. }| format!("{term} from {by} at {at}"));
-        let named: Vec<String> = named.collect();
+        let named = named.collect::<Vec<_>>().join("; ");
         match self.events.len() {
-            0 => {}
-            1 => add(&format!("on {}", named.join(""))),
-            len @ 2..=MAX_NAMED => add(&format!("on {len} events: {}", named.join("; "))),
-            len => add(&format!("on {len} events: {}; …", named.join("; "))),
+            0 => None,
+            1 => Some(format!("on {named}")),
+            len @ 2..=MAX_NAMED => Some(format!("on {len} events: {named}")),
+            len => Some(format!("on {len} events: {named}; …")),
         }
-        line
+    }
+}
+
+impl LogEffect {
+    pub(crate) fn sign(&self) -> char {
+        match self.what.as_str() {
+            "assert" => '+',
+            "retract" => '-',
+            _ => '!',
+        }
     }
 }

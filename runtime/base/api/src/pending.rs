@@ -71,4 +71,7 @@ pub struct PendingEntry {
     /// Why the last of them has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
+    /// The last error for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }

@@ -16,6 +16,15 @@ pub struct RelationInfo {
     pub columns: Vec<ColumnInfo>,
     /// The sets of columns that are unique.
     pub unique: Vec<Vec<String>>,
+    /// The columns that refer to other facts.
+    #[serde(default)]
+    pub references: Vec<ReferenceInfo>,
+    /// The columns that are declared as keys.
+    #[serde(default)]
+    pub keys: Vec<String>,
+    /// The columns that are ordered, each as a list of one.
+    #[serde(default)]
+    pub ordered: Vec<Vec<String>>,
 }
 
 /// An argument of a replicated predicate.
@@ -28,4 +37,15 @@ pub struct ColumnInfo {
     pub kind: String,
     /// That as JSON Schema, with its default.
     pub schema: serde_json::Value,
+}
+
+/// Columns whose values must be those of another fact.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ReferenceInfo {
+    /// Their names.
+    pub columns: Vec<String>,
+    /// The name of that fact's predicate.
+    pub target: String,
+    /// The names of its columns.
+    pub target_columns: Vec<String>,
 }

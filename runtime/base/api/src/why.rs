@@ -33,12 +33,19 @@ pub struct WhyRequest {
     pub visitor: Option<Visitor>,
 }
 
-/// An event or a dead letter whose handler is to be traced.
+/// An event or a dead letter whose handler is to be traced, or a goal.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TraceRequest {
     /// `INDEX.N`, `INDEX-N`, or `INDEX` for `INDEX.0`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub position: String,
+    /// In place of a position: a goal as Prolog text, such as the call of an export.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub goal: Option<String>,
+    /// The predicates whose steps are shown, each `name/arity` or a name. The default is all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
     /// The index of the state to read, in place of the one that the handler saw.
     pub as_of: Option<u64>,
     /// The maximum number of calls, exits and failures: 500 by default, at most 10,000.
@@ -65,6 +72,9 @@ pub struct Explanation {
     /// Likewise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub agent_behind: bool,
+    /// The error, or the deepest goal that has failed, and where that is: for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// How a goal or a handler has ended.

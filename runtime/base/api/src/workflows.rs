@@ -213,6 +213,9 @@ pub struct WorkflowResult {
     /// The signals that no wait has taken.
     #[serde(default)]
     pub untaken_signals: Vec<String>,
+    /// Its error and where that was, for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// A step of a workflow that the agent could not take.
@@ -222,6 +225,9 @@ pub struct WorkflowLetter {
     pub position: String,
     /// Why it is one.
     pub reason: String,
+    /// The reason for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// A goal of a workflow that waits.
@@ -256,6 +262,9 @@ pub struct WorkflowBranch {
     pub decided: Option<String>,
     /// The clause that waits, and then its callers. One that is in its last call is not kept.
     pub clauses: Vec<WorkflowClause>,
+    /// Why it is parked and where, or its last error, for people, in several lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<String>,
 }
 
 /// A clause that has begun.

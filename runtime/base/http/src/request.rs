@@ -91,6 +91,13 @@ impl Request {
         self
     }
 
+    /// Adds the header of W3C Trace Context, unless it is empty or the request has its own.
+    #[must_use]
+    pub fn with_traceparent(mut self, value: String) -> Self {
+        self.suggest(HeaderName::from_static("traceparent"), value);
+        self
+    }
+
     /// Returns a number that its repeats share, within this process.
     pub fn fingerprint(&self) -> u64 {
         let key = self.headers.iter().find(|it| it.0 == "idempotency-key").map(|it| &it.1);

@@ -6,7 +6,7 @@ import { time } from './format.js';
 
 const MOST = 1000;
 
-/** @typedef {{time: number, level: string, text: string, from?: string}} Line */
+/** @typedef {{time: number, level: string, text: string, report?: string, from?: string}} Line */
 
 /** @param {string} title */
 export function lines(title) {
@@ -46,5 +46,5 @@ export function lines(title) {
 /** @param {Line} line */
 function row(line) {
   return h('div', { class: `log-line ${line.level}` },
-    h('time', {}, time(line.time)), line.from && h('b', {}, line.from), h('span', {}, line.text));
+    h('time', {}, time(line.time)), line.from && h('b', {}, line.from), h('span', {}, line.report ?? line.text));
 }

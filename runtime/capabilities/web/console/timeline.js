@@ -116,7 +116,7 @@ export function timeline(api, chosen, failed, came) {
   }
 
   /** @param {number} from */
-  const path = (from) => `/v1/log?space=${encodeURIComponent(space)}&from=${from}&effects=${MOST_EFFECTS + 1}`;
+  const path = (from) => `/v1/log?space=${encodeURIComponent(space)}&from=${from}&effects=${MOST_EFFECTS + 1}&summary=true`;
 
   /**
    * @param {number} from

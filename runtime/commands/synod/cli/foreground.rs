@@ -40,6 +40,13 @@ pub(crate) struct NodeArgs {
     #[arg(long, env = "SYNOD_LOG_JSON", hide_env = true, value_parser = units::switch())]
     #[arg(help_heading = "Node", hide_short_help = true)]
     pub(super) log_json: bool,
+    /// Log calls and handlers that take at least this long; 0s logs none
+    #[arg(long, env = "SYNOD_LOG_SLOW", value_name = "TIME", default_value = "1s",
+          value_parser = slow_time, hide_env = true)]
+    #[arg(help_heading = "Node", hide_short_help = true)]
+    log_slow: Duration,
+    #[command(flatten)]
+    traces: super::otlp::OtlpArgs,
     /// When started as root, run as this user, who must own the data folder (--data DIR)
     #[arg(long, env = "SYNOD_USER", value_name = "NAME", hide_env = true)]
     #[arg(help_heading = "Node", hide_short_help = true)]
@@ -214,6 +221,8 @@ impl NodeArgs {
         Self {
             config: None,
             log_json: false,
+            log_slow: Duration::ZERO,
+            traces: Default::default(),
             election_timeout: synod_space::ELECTION_TIMEOUT,
             drain: Duration::ZERO,
             goal_memory: None,
@@ -276,6 +285,8 @@ impl NodeArgs {
         args.push(format!("--election-timeout={}ms", self.election_timeout.as_millis()).into());
         args.push(format!("--drain={}ms", self.drain.as_millis()).into());
         args.extend(self.goal_memory.map(|it| OsString::from(format!("--goal-memory={it}"))));
+        args.push(format!("--log-slow={}ms", self.log_slow.as_millis()).into());
+        args.extend(self.traces.to_args());
         args.extend(self.cluster.to_args());
         let options = self.deployed_options.iter().flat_map(serde_json::to_string);
         args.extend(options.map(|it| format!("--deployed-options={it}").into()));
@@ -318,6 +329,15 @@ impl NodeArgs {
 }
 
 /// Leaders send a heartbeat every 200 ms, and a write waits ten seconds for one to be elected.
+fn slow_time(text: &str) -> Result<Duration, String> {
+    let is_zero = ["0", "0s", "0ms"].contains(&text);
+    if is_zero {
+        Ok(Duration::ZERO)
+    } else {
+        units::milliseconds_with_unit(text).map(Duration::from_millis)
+    }
+}
+
 fn election_timeout(text: &str) -> Result<Duration, String> {
     match units::milliseconds(text)? {
         millis @ 400..=5000 => Ok(Duration::from_millis(millis)),
@@ -364,6 +384,8 @@ impl Foreground {
         // Fails if the path is too long, before anything is written.
         socket_path(data).map_err(|error| Failure::error(error.to_string()))?;
         let signals = Signals::new()?;
+        synod_context::log_slow_runs(args.log_slow);
+        let traces = args.traces.clone();
         let NodeArgs { node: name, min_free, busy_poll, listen, accept, peer: peers, .. } = args;
         let NodeArgs { private, allow, no_mdns, restored, original, capabilities, .. } = args;
         let copied = match (restored, original) {
@@ -419,11 +441,12 @@ impl Foreground {
         };
         let data = &data;
         let node = Node::start(config).await.map_err(|error| Failure::error(error.to_string()))?;
-        let control = match Control::bind(data) {
+        let bind = |()| Control::bind(data).map_err(|error| Failure::error(error.to_string()));
+        let control = match traces.begin(&node.agents.context.node).and_then(bind) {
             Ok(control) => control,
-            Err(error) => {
+            Err(failure) => {
                 node.shutdown().await;
-                return Err(Failure::error(error.to_string()));
+                return Err(failure);
             }
         };
         let server = tokio::spawn(control.serve(node.clone()));
@@ -479,6 +502,7 @@ pub(crate) fn block_on<T>(
     let ended = runtime.block_on(verb);
     // Does not wait for threads that are blocked by a terminal or a disk.
     runtime.shutdown_background();
+    synod_api::spans::flush();
     ended
 }
 

@@ -127,7 +127,7 @@ async fn run_here(
     let reload = || async { node.agents.reload(&name).await.map_err(Failure::from) };
     let mut reloading = pin!(reload_if(watch, reload));
     loop {
-        match node.agents.logs(&name, MAX_EARLIER_LINES, true) {
+        match node.agents.logs(&name, MAX_EARLIER_LINES, true, true) {
             Ok(lines) => {
                 let mut printed = print_in_thread(global, lines, begins);
                 tokio::select! {

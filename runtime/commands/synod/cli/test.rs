@@ -2,6 +2,7 @@
 
 use super::detach;
 use super::foreground::NodeArgs;
+use super::test_report::{self, Examined, Wanted};
 use clap::Args;
 use serde_json::{Value, json};
 use std::convert::Infallible;
@@ -35,7 +36,7 @@ pub(super) static TEST: Verb = Verb {
 /// Run the tests of a program
 ///
 /// Tests are clauses of test(Name), in the program or in NAME_test.pl beside it. Each test starts without facts, and
-/// its writes are rolled back. Exits with 1 if a test fails.
+/// its writes are rolled back. A test that fails runs a second time, to find the line. Exits with 1 if a test fails.
 ///
 /// No other agent runs during a test: define the predicates that the program imports from other agents in NAME_test.pl.
 /// use_module(net(NAME)) loads NAME.pl from the program's folder.
@@ -69,6 +70,15 @@ pub(crate) struct Test {
     file: Option<PathBuf>,
     /// Run only the tests whose names contain this text
     name: Option<String>,
+    /// Print the calls and exits of these predicates in each test, each NAME/ARITY or NAME; _ stands for all
+    #[arg(
+        long,
+        env = "SYNOD_TRACE_ONLY",
+        value_name = "PREDICATE",
+        value_delimiter = ',',
+        hide_env = true
+    )]
+    trace: Vec<String>,
     #[command(flatten)]
     engine: EngineArg,
     #[command(flatten)]
@@ -176,17 +186,37 @@ impl Test {
             // Only plunit skips tests.
             let is_skipped = why == "skipped";
             *(if is_passed { &mut passed } else { &mut failed }) += usize::from(!is_skipped);
+            let is_overrun = synod_api::report::is_of_limit(&why);
+            let wanted = if is_overrun { Wanted::Overrun } else { Wanted::Places };
+            let report = match is_passed || is_skipped {
+                true => None,
+                // A search has said all that can be said, and would take as long again.
+                false if why.contains('\n') => Some(Examined::default()),
+                false => Some(examine(client, n, &wanted).await),
+            };
+            let files = [file.to_owned(), tests_beside(file)];
+            let report = report.map(|found| test_report::of(name, &why, (&wanted, found), &files));
+            let only = if self.trace == ["_"] { &[][..] } else { &self.trace };
+            let trace = match self.trace.is_empty() || is_overrun {
+                true => Vec::new(),
+                false => examine(client, n, &Wanted::Trace(only)).await.trace(file),
+            };
             if out.is_json() {
-                out.json(
-                    &json!({"test": name, "passed": is_passed, "why": why, "output": output}),
-                )?;
+                let mut line =
+                    json!({"test": name, "passed": is_passed, "why": why, "output": output});
+                report.into_iter().for_each(|it| line["report"] = it.into());
+                if !self.trace.is_empty() {
+                    line["trace"] = trace.into();
+                }
+                out.json(&line)?;
                 continue;
             }
+            trace.iter().try_for_each(|line| out.line(line))?;
             out.text(&output)?;
             match is_passed {
                 true => out.line(format_args!("ok      {name}"))?,
                 false if is_skipped => out.line(format_args!("skipped {name}"))?,
-                false => out.line(format_args!("FAILED  {name}: {why}"))?,
+                false => out.line(format_args!("FAILED  {name}: {}", report.unwrap_or(why)))?,
             }
         }
         if let (0, Some(part), Some(count @ 1..)) =
@@ -213,6 +243,13 @@ impl Test {
         }
         Ok(if failed == 0 { Verdict::Yes } else { Verdict::No })
     }
+}
+
+/// Runs a test again. Its verdict stands whatever becomes of that.
+async fn examine(client: &Client, n: usize, wanted: &Wanted<'_>) -> Examined {
+    let found = ask(client, wanted.goal(n)).await;
+    drop(ask(client, "synod_test:clean_up, X = done".to_owned()).await);
+    found.map(|(found, _)| Examined::of(&found)).unwrap_or_default()
 }
 
 /// Prints how far a long `explore/2` has got. The test does not depend on that, so errors are ignored.

@@ -29,8 +29,13 @@ pub static AGENT: Verb = Verb {
         ("agent letters", &["synod agent letters bank", "synod agent letters bank --retry --all"]),
         (
             "agent trace",
-            &["synod agent trace bank 12.0", "synod agent trace bank 12.0 --as-of now"],
+            &[
+                "synod agent trace bank 12.0",
+                "synod agent trace bank 12.0 --as-of now",
+                "synod agent trace bank 'transfer(ada, bob, 5)' --only debit/2",
+            ],
         ),
+        ("agent insights", &["synod agent insights bank"]),
         ("agent move", &["synod agent move bank beta"]),
     ],
 };
@@ -70,6 +75,7 @@ pub(crate) enum Agent {
     Logs(Logs),
     Letters(Letters),
     Trace(Trace),
+    Insights(super::insights::Insights),
     Invariants(Invariants),
 }
 
@@ -124,6 +130,7 @@ impl Agent {
             Self::Exports(Named { name }) => exports(&client, &name, global).await,
             Self::Invariants(it) => it.run(&client, global).await,
             Self::Trace(trace) => trace.run(&client, global).await,
+            Self::Insights(it) => it.run(&client, global).await,
             Self::Logs(logs) => logs.run(&client, global).await,
             Self::Letters(letters) => letters.run(&client, global).await,
         }

@@ -55,9 +55,10 @@ impl Letters {
             ))),
             (None, None) => {
                 let letters = client.get(&path).await.map_err(CallError::or_no)?;
-                print(&mut out, letters, |letter| match &letter.place {
-                    Some(place) => format!("{} at {place}", letter.reason),
-                    None => letter.reason.clone(),
+                print(&mut out, letters, |letter| match (&letter.report, &letter.place) {
+                    (Some(report), _) => report.clone(),
+                    (None, Some(place)) => format!("{} at {place}", letter.reason),
+                    (None, None) => letter.reason.clone(),
                 })
             }
         }

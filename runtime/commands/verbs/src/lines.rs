@@ -20,7 +20,8 @@ pub fn print_output(out: &mut Out, line: &LogLine, begins: u64) -> Result<(), Fa
             Ok(())
         }
         level => {
-            say(format_args!("[{level}] {}", line.text));
+            let text = line.report.as_ref().unwrap_or(&line.text);
+            text.split('\n').for_each(|part| say(format_args!("[{level}] {part}")));
             Ok(())
         }
     }
@@ -36,5 +37,10 @@ pub(crate) fn print_log(out: &mut Out, line: &LogLine) -> Result<(), Failure> {
     if out.is_json() {
         return out.json(line);
     }
-    out.line(format_args!("{} {:7} {}", rfc3339::format(line.time), line.level, line.text))
+    out.line(format_args!(
+        "{} {:7} {}",
+        rfc3339::format(line.time),
+        line.level,
+        line.report.as_ref().unwrap_or(&line.text)
+    ))
 }

@@ -43,6 +43,10 @@ pub(crate) struct Pending {
     #[arg(long, env = "SYNOD_CANCEL", hide_env = true, requires = "pattern", conflicts_with = "limit",
           value_parser = units::switch())]
     cancel: bool,
+    /// Emit the events of all schedules that match the pattern now; those that recur keep their times
+    #[arg(long, env = "SYNOD_RUN_NOW", hide_env = true, requires = "pattern", conflicts_with_all = ["limit", "cancel", "kind", "of"],
+          value_parser = units::switch())]
+    run_now: bool,
     /// Maximum number of items to print [default: 1000, and 100 workflows]
     #[arg(long, env = "SYNOD_LIMIT", value_name = "N", hide_env = true)]
     limit: Option<u64>,
@@ -50,11 +54,13 @@ pub(crate) struct Pending {
 
 impl Pending {
     pub(crate) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let Self { pattern, space, kind, of: agent, cancel, limit } = self;
+        let Self { pattern, space, kind, of: agent, cancel, run_now, limit } = self;
         let read =
             pattern.as_deref().and_then(|text| read_named_as_written(text, Dialect::Scryer).ok());
         let mut names = read.iter().flat_map(|read| &read.variables).map(|(name, _)| name);
-        if cancel && let Some(name) = names.find(|name| !name.starts_with('_')) {
+        if (cancel || run_now)
+            && let Some(name) = names.find(|name| !name.starts_with('_'))
+        {
             return Err(Failure::error(format!(
                 "{name} is a variable, which matches anything: write _ if that is meant, and put a name into quotes"
             )));
@@ -84,7 +90,11 @@ impl Pending {
         let kind = kind
             .map(|it| if it == "activity" { PendingKind::Activity } else { PendingKind::Schedule });
         let request = PendingRequest { space: space.space, pattern, kind, agent, limit };
-        let path = if cancel { "/v1/pending/cancel" } else { "/v1/pending" };
+        let path = match (cancel, run_now) {
+            (true, _) => "/v1/pending/cancel",
+            (_, true) => "/v1/pending/run",
+            _ => "/v1/pending",
+        };
         let found = global.client()?.post::<synod_api::Pending>(path, &request).await;
         let found = found.map_err(|e| e.in_text(request.pattern.as_deref().unwrap_or_default()))?;
         let mut out = global.out();
@@ -93,6 +103,10 @@ impl Pending {
         }
         match (found.entries.len() as u64, found.total) {
             (_, total) if cancel => say(format_args!("synod: {total} cancelled")),
+            (_, total) if run_now => {
+                say(format_args!("synod: {total} run"));
+                return Ok(if total > 0 { Verdict::Yes } else { Verdict::No });
+            }
             (shown, total) if shown < total => {
                 say(format_args!("synod: these are {shown} of {total}: give a pattern, or --limit"))
             }

@@ -105,6 +105,9 @@ impl Query {
         if as_of.is_none() {
             last_index.update_by_read(ended.index, ended.is_stale);
         }
+        if ended.verdict == Verdict::No {
+            super::no_answer::explain(global, &client, &request).await;
+        }
         Ok(ended.verdict)
     }
 }

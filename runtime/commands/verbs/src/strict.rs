@@ -132,7 +132,9 @@ pub(super) fn judge(name: &str, request: &DeployRequest, tried: &mut Deployed) {
         (!plan.workflows.is_empty(), "waiting workflows need what it removes"),
         (warnings.iter().any(|it| it.text == NO_EXPORTS), "it would open all of its predicates"),
         (
-            warnings.iter().any(|it| it.line > 0 && request.files.contains_key(&it.file)),
+            warnings.iter().any(|it| {
+                it.severity != "note" && it.line > 0 && request.files.contains_key(&it.file)
+            }),
             "it has warnings on the node",
         ),
     ];

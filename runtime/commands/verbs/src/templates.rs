@@ -161,15 +161,15 @@ pub static NEW: Verb = Verb {
     path: &["new"],
     command: || New::augment_args(clap::Command::new("new")),
     run: |given, global| Verb::parse::<New>(given)?.run(global),
-    examples: &[("new", &["synod new chat"])],
+    examples: &[("new", &["synod new chat/", "synod new todo --web"])],
 };
 
 /// Create a starter program with a test
 ///
-/// Writes the files to the current folder, and prints commands to try.
+/// Writes the files to the current folder, or with NAME/ to a new folder of that name, and prints commands to try.
 #[derive(Debug, Args)]
 pub(crate) struct New {
-    /// Name of the program and of its agent
+    /// Name of the program and of its agent; end it with / to create a folder
     name: String,
     /// Create a web application in a new folder instead: a live list in which users see only their own items
     #[arg(long, env = "SYNOD_NEW_WEB", hide_env = true, value_parser = units::switch())]
@@ -200,7 +200,8 @@ impl Example {
 
 impl New {
     pub(crate) fn run(self, global: &Global) -> Result<Verdict, Failure> {
-        let name = &self.name;
+        let (name, has_folder) =
+            self.name.strip_suffix('/').map_or((&*self.name, false), |it| (it, true));
         let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
         if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_plain) {
             return Err(Failure::error(format!(
@@ -211,6 +212,12 @@ impl New {
         if self.web {
             return write_web(name, global);
         }
+        if has_folder {
+            let failed = |e| {
+                Failure::error(format!("{name}: {e}; choose another name, or go to another folder"))
+            };
+            create_dir(name).and_then(|()| std::env::set_current_dir(name)).map_err(failed)?;
+        }
         let (program, tests) = (format!("{name}.pl"), format!("{name}_test.pl"));
         write_new(&program, &PROGRAM.replace("@NAME@", name))?;
         write_new(&tests, &TESTS.replace("@NAME@", name))?;
@@ -220,8 +227,14 @@ impl New {
                 "synod: synod.toml stays as it is: its `strict` also applies to {program}, and its `program` names the default file"
             )),
         }
+        let written = match has_folder {
+            true => format!("{name}/\n\n  cd {name}"),
+            false => format!(
+                "{program}, {tests} (in this folder: `synod new {name}/` makes a new one)\n"
+            ),
+        };
         global.out().line(format_args!(
-            "{program}, {tests}\n\n  synod test {program}\n  synod run {program}\n\nand from another terminal:\n\n  \
+            "{written}\n  synod test {program}\n  synod run {program}\n\nand from another terminal:\n\n  \
              synod broadcast 'said(\"Ada\", \"hello\")'\n  synod query 'message(N, Who, Text)' --agent {name}"
         ))?;
         Ok(Verdict::Yes)

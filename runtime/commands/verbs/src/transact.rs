@@ -165,6 +165,9 @@ impl Transact {
                 "synod: --as has only named the sender, since the program exports nothing to(users)"
             ));
         }
+        if ended.verdict == Verdict::No {
+            super::no_answer::explain(global, &client, &request).await;
+        }
         last_index.update(ended.index);
         Ok(ended.verdict)
     }

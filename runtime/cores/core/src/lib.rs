@@ -3,6 +3,7 @@
 
 pub mod agenda;
 pub mod apply;
+pub mod causes;
 mod change;
 pub mod command;
 pub mod datagrams;

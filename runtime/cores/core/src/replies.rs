@@ -17,7 +17,7 @@ pub fn awaited() -> Term {
 
 /// Whether the sender of a change's event waits.
 pub fn is_awaited(change: &Change) -> bool {
-    matches!(&*change.effects, [_, (_, Effect::Noted { note })] if shape::predicate(note) == Some((AWAITED, 1)))
+    matches!(&*change.effects, [_, (_, Effect::Noted { note }), ..] if shape::predicate(note) == Some((AWAITED, 1)))
 }
 
 /// How a handler has ended.

@@ -9,6 +9,7 @@ pub mod activity;
 pub mod death;
 pub mod frame;
 pub mod invariant;
+pub mod mistakes;
 pub mod reading;
 pub mod terms;
 

@@ -246,9 +246,9 @@ impl Client {
     fn call_error(&self, error: ConnectError) -> CallError {
         CallError::NoNode(match (error, &self.0) {
             (ConnectError::NoNode, Target::Folder(data)) => {
-                let data = data.display();
+                let (data, config) = (data.display(), config_of_project());
                 Failure::error(format!(
-                    "no node runs on {data}; start one with: synod up --data {data}"
+                    "no node runs on {data}; start one with: synod up{config} --data {data}"
                 ))
             }
             (ConnectError::NoNode, Target::Remote(_)) => Failure::error("the node does not answer"),
@@ -481,6 +481,13 @@ pub fn encode(name: &str) -> String {
         }
     }
     encoded
+}
+
+/// Returns the flag without which a node would lack the settings of the project that the current folder is in.
+fn config_of_project() -> String {
+    let depth = std::env::current_dir().map_or(0, |it| it.components().count());
+    let mut files = (0..depth).map(|up| format!("{}synod.toml", "../".repeat(up)));
+    files.find(|it| Path::new(it).is_file()).map(|it| format!(" --config {it}")).unwrap_or_default()
 }
 
 #[cfg(test)]

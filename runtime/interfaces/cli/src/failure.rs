@@ -54,7 +54,7 @@ impl Failure {
     /// Returns an error of the node about a text from the command line, with an excerpt that shows the place.
     pub fn in_text(error: ErrorBody, text: &str) -> Self {
         // These are in the program that was to solve the text.
-        if error.problems.iter().any(|problem| !problem.file.is_empty()) {
+        if error.report.is_some() || error.problems.iter().any(|problem| !problem.file.is_empty()) {
             return error.into();
         }
         let line = match error.problems.first() {
@@ -109,6 +109,10 @@ impl Failure {
 impl From<ErrorBody> for Failure {
     /// Converts an error of the node.
     fn from(error: ErrorBody) -> Self {
+        if let Some(report) = error.report.as_ref().filter(|_| error.id.is_none()) {
+            let mut lines = report.lines().map(str::to_owned);
+            return Self::detailed(lines.next().unwrap_or_default(), lines.collect());
+        }
         let details = match error.problems.as_slice() {
             // The message is that of the only problem.
             [only] if only.severity == "error" => Vec::new(),

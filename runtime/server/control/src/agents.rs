@@ -99,8 +99,14 @@ async fn reload_agent(State(node): State<Node>, AgentName(name): AgentName) -> R
     Ok(Json(node.agents.reload(&name).await?))
 }
 
-async fn letters(State(node): State<Node>, AgentName(name): AgentName) -> Reply<Vec<LetterInfo>> {
-    Ok(Json(node.agents.letters.list(&name).await?))
+async fn letters(
+    State(node): State<Node>,
+    by: By,
+    AgentName(name): AgentName,
+) -> Reply<Vec<LetterInfo>> {
+    let mut letters = node.agents.letters.list(&name).await?;
+    super::reports::add_to_letters(&node, &by, &name, &mut letters);
+    Ok(Json(letters))
 }
 
 async fn retry_letters(
@@ -133,13 +139,19 @@ struct LogsQuery {
 
 async fn logs(
     State(node): State<Node>,
+    by: By,
     headers: HeaderMap,
     AgentName(name): AgentName,
     lines: InQuery<LogsQuery>,
 ) -> Result<Response, ApiError> {
     let Query(LogsQuery { tail, follow, .. }) = lines?;
     // An answer that ends may be held in memory.
-    let lines = node.agents.logs(&name, if follow { tail } else { tail.min(MAX_TAIL) }, follow)?;
+    let lines = node.agents.logs(
+        &name,
+        if follow { tail } else { tail.min(MAX_TAIL) },
+        follow,
+        by.is_none(),
+    )?;
     let followed = Followed::agent(&node.agents, &name)?;
     let response = lines_response(&headers, lines).await?;
     Ok(if follow { following(Some(followed), mark_listening(response)) } else { response })

@@ -63,6 +63,9 @@ struct LogQuery {
     /// Whether calls are told with their recorded inputs. That takes the role `admin`.
     #[serde(default)]
     inputs: bool,
+    /// Whether entries get their summaries.
+    #[serde(default)]
+    summary: bool,
     /// How many effects of each command are told.
     effects: Option<usize>,
     #[serde(default)]
@@ -83,7 +86,15 @@ impl LogQuery {
         let functor = functor.map_err(|why| ApiError::new(Code::BadRequest, why))?;
         let (agent, fact, effects) = (self.agent.clone(), self.fact.clone(), self.effects);
         let calls = CallFilter { call: self.call.clone(), caller: self.caller.clone() };
-        Ok(Filter { agent, functor, fact, effects, calls, inputs: self.inputs })
+        Ok(Filter {
+            agent,
+            functor,
+            fact,
+            effects,
+            calls,
+            inputs: self.inputs,
+            summary: self.summary,
+        })
     }
 }
 

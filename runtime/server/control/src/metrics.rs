@@ -259,6 +259,7 @@ fn exports(out: &mut Metrics, node: &Node) {
         .values()
         .map(|it| (it.name(), synod_goals::metering::calls(&node.agents.context, it, None, None)))
         .collect();
+    insights(out, &reports);
     let mut all = Vec::new();
     for (space, report) in &reports {
         let exports = report.exports.iter();
@@ -282,6 +283,35 @@ fn exports(out: &mut Metrics, node: &Node) {
     out.head(name, Kind::Histogram, "Time of the calls that were not rejected.");
     for (labels, calls) in &all {
         out.histogram(name, labels, &calls.up_to, calls.timed, calls.seconds);
+    }
+}
+
+/// Adds where the time of exports and handlers goes.
+fn insights(out: &mut Metrics, reports: &[(&str, synod_api::CallReport)]) {
+    type Series = (&'static str, &'static str, fn(&synod_api::Insight) -> f64);
+    const SERIES: [Series; 7] = [
+        ("synod_runs_total", "Runs of exports and handlers.", |it| it.runs as f64),
+        ("synod_run_queue_seconds_total", "Their waits for an engine.", |it| it.seconds.queue),
+        ("synod_run_engine_seconds_total", "Their time in it.", |it| it.seconds.engine),
+        ("synod_run_commit_seconds_total", "Their waits for commits.", |it| it.seconds.commit),
+        ("synod_run_scanned_facts_total", "Facts that they have looked at.", |it| {
+            it.scanned as f64
+        }),
+        ("synod_run_used_facts_total", "Those that have matched.", |it| it.used as f64),
+        ("synod_run_conflicts_total", "Runs that were repeated after a conflict.", |it| {
+            it.conflicts as f64
+        }),
+    ];
+    let all = reports
+        .iter()
+        .flat_map(|(space, report)| report.insights.iter().map(move |it| (*space, it)));
+    for (name, help, value) in SERIES.iter().filter(|_| all.clone().next().is_some()) {
+        out.head(name, Kind::Counter, help);
+        for (space, it) in all.clone() {
+            let labels =
+                [("space", space), ("agent", &*it.agent), ("kind", &*it.kind), ("name", &*it.name)];
+            out.value(name, &labels, value(it));
+        }
     }
 }
 

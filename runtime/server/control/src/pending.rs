@@ -10,11 +10,10 @@ use synod_capability::{JsonInSpace, Routes, read_text};
 use synod_node::Node;
 
 pub(super) fn router() -> Routes<Node> {
-    Routes::new().post("/v1/pending", Read.in_space(), list).post(
-        "/v1/pending/cancel",
-        Write.in_space(),
-        cancel,
-    )
+    Routes::new()
+        .post("/v1/pending", Read.in_space(), list)
+        .post("/v1/pending/cancel", Write.in_space(), cancel)
+        .post("/v1/pending/run", Write.in_space(), run)
 }
 
 async fn list(
@@ -30,13 +29,28 @@ async fn cancel(
     State(node): State<Node>,
     JsonInSpace(request): JsonInSpace<PendingRequest>,
 ) -> Reply<Pending> {
-    let missing = || {
-        error(
-            Code::BadRequest,
-            "`pattern` is missing: give a pattern for what to cancel, or _ for everything",
-        )
-    };
-    let pattern = read_text(request.pattern.as_deref().ok_or_else(missing)?, true)?;
+    let pattern = required_pattern(&request, "cancel")?;
     let space = node.spaces.get(request.space.as_deref())?;
     Ok(Json(pending::cancel(&space, request, pattern).await?))
+}
+
+async fn run(
+    State(node): State<Node>,
+    JsonInSpace(request): JsonInSpace<PendingRequest>,
+) -> Reply<Pending> {
+    let pattern = required_pattern(&request, "run")?;
+    let space = node.spaces.get(request.space.as_deref())?;
+    Ok(Json(pending::run_now(&space, request, pattern).await?))
+}
+
+fn required_pattern(
+    request: &PendingRequest,
+    verb: &str,
+) -> Result<synod_term::Term, synod_capability::ApiError> {
+    let missing = || {
+        let text =
+            format!("`pattern` is missing: give a pattern for what to {verb}, or _ for everything");
+        error(Code::BadRequest, text)
+    };
+    read_text(request.pattern.as_deref().ok_or_else(missing)?, true)
 }

@@ -110,7 +110,14 @@ async fn around<F: Future<Output = Response>>(
 ) -> Response {
     let (wants_cbor, is_of_visitor) =
         (cbor::is_wanted(request.headers()), request.extensions().get::<Visitor>().is_some());
+    let span = super::spans::begin(&request);
     let answered = pin!(run(linger(request)));
+    let answered = pin!(async {
+        match span {
+            Some(span) => super::spans::serve(span, answered).await,
+            None => answered.await,
+        }
+    });
     let response = match is_of_visitor {
         // To join the network would open ports.
         true => network::without_joining(answered).await,

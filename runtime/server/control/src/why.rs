@@ -51,5 +51,12 @@ async fn with_writers(
     for step in &mut explanation.steps {
         step.written = position(step).and_then(|at| writers.get(&at).cloned());
     }
+    let is_missing = |step: &&ProofStep| step.kind == "fact" && step.port == "fail";
+    if explanation.steps.iter().any(|it| is_missing(&it)) {
+        let relations = synod_programs::schema::list(&space).await?;
+        let mut missing = explanation.steps.iter().filter(is_missing);
+        let mismatch = missing.find_map(|it| synod_api::report::mismatch(&it.goal, &relations));
+        explanation.notes.extend(mismatch);
+    }
     Ok(explanation)
 }

@@ -39,6 +39,7 @@ async fn list(
 
 async fn show(
     State(node): State<Node>,
+    by: super::handler::By,
     Extension(slot): Extension<Slot>,
     JsonInSpace(request): JsonInSpace<WorkflowRequest>,
 ) -> Reply<WorkflowInfo> {
@@ -47,7 +48,11 @@ async fn show(
         slot.listen()?;
     }
     tokio::select! {
-        shown = workflows::show(&space, request, &key) => Ok(Json(shown?)),
+        shown = workflows::show(&space, request, &key) => {
+            let mut shown = shown?;
+            super::reports::add_to_workflow(&node, &by, space.name(), &mut shown).await;
+            Ok(Json(shown))
+        }
         () = stopping(&node) => Err(ApiError::new(Code::Stopping, "the node is going down: ask again when it is up")),
     }
 }

@@ -50,6 +50,7 @@ mod session;
 mod setting;
 mod shared;
 mod sharing;
+pub mod spans;
 mod spellings;
 mod subjects;
 mod syncs;

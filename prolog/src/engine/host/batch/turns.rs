@@ -1,6 +1,6 @@
 //! The evaluator and the machine take turns with the handlers of a list.
 
-use super::{end_record, handler_ended, start_handler, start_run, violation};
+use super::{count_handler, end_record, handler_ended, start_handler, start_run, violation};
 use crate::engine::evaluator::{Beyond, Evaluator, Handled};
 use crate::engine::host::callers::Turn;
 use crate::engine::host::fallback::Fallback;
@@ -54,6 +54,7 @@ pub(super) fn evaluate_list(host: &mut Host) {
             host.run.refusal = None;
             host.handler.undo(&mut host.run, &mut host.facts);
             host.taking.rewind(true);
+            host.costs.restart_run();
             start_run(host);
             break;
         }
@@ -72,7 +73,7 @@ pub(super) fn evaluate_list(host: &mut Host) {
             host.batch.end_list();
             break;
         }
-        host.batch.end_handler();
+        count_handler(host, false, handled == Ok(Handled::Skipped));
         end_record(&mut host.facts, &mut host.run, &mut host.batch, &mut host.taking, note);
         if handled == Ok(Handled::Skipped) {
             host.batch.note_skipped();

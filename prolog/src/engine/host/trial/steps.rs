@@ -1,6 +1,6 @@
 //! The interpreter's steps, and which calls it is to leave to the machine.
 
-use super::{Purpose, Trial};
+use super::{Purpose, Shown, Trial};
 use crate::engine::exit;
 use crate::engine::explain::copy;
 use crate::engine::explain::parts::Parts;
@@ -8,7 +8,7 @@ use crate::engine::explain::place::place;
 use crate::engine::explain::text::shortened;
 use crate::engine::explain::tree::{Attempt, Exit, Kind};
 use crate::engine::facts::Facts;
-use crate::frame::{Explanation, Finding, Start, StepKind};
+use crate::frame::{Explanation, Finding, Start, Step, StepKind};
 use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
 use crate::terms::errors::Ball;
 use std::time::{Duration, Instant};
@@ -106,8 +106,7 @@ impl Trial {
         call.tabled = goal.and_then(|it| self.tables.number(it));
         let count = self.counts.entry(call.predicate.clone()).or_default();
         *count += 1;
-        let is_full =
-            matches!(self.purpose, Purpose::Trace { max_steps, .. } if self.traced[1] > max_steps);
+        let is_full = self.purpose.shown().is_some_and(|it| self.traced[1] > it.max_steps);
         call.is_native |= match call.kind {
             Kind::Tabled => {
                 !(self.tables.is_deriving && self.tables.interpreted.contains(&call.predicate))
@@ -180,8 +179,14 @@ impl Trial {
 
     /// Sends the new steps of a trace. Writes and effects have a limit of their own, so that no computation crowds them out.
     pub(super) fn send_trace(&mut self) {
-        let Purpose::Trace { max_steps, .. } = self.purpose else { return };
-        for step in std::mem::take(&mut self.trace.steps) {
+        let Some(Shown { max_steps, only }) = self.purpose.shown() else { return };
+        let is_wanted = |step: &Step| {
+            let name = step.predicate.rsplit_once('/').unwrap_or_default().0;
+            only.is_empty() || only.iter().any(|it| *it == step.predicate || it == name)
+        };
+        let (mut steps, max_steps) = (std::mem::take(&mut self.trace.steps), *max_steps);
+        steps.retain(is_wanted);
+        for step in steps {
             let (count, most, what) = match step.kind {
                 StepKind::Write | StepKind::Effect => {
                     (&mut self.traced[0], Explanation::MAX_STEPS as usize, "writes and effects")

@@ -3,6 +3,7 @@
 use super::stored::{Reader, Run, item_of, parts, runs_of};
 use super::words::{self, short, whole};
 use std::sync::Arc;
+use synod_api::report::{self, NO_SOURCES};
 use synod_api::stopping;
 use synod_api::workflows::{
     WorkflowBranch, WorkflowInfo, WorkflowLetter, WorkflowResult, WorkflowStatus, WorkflowStep,
@@ -41,9 +42,11 @@ pub(super) async fn read(
     });
     let letter = |(at, reason): (Position, String)| {
         let reason = space.subjects().open_text(&reason).unwrap_or_default();
+        let (why, place) = synod_agent_core::reason_and_place(&reason);
         WorkflowLetter {
             position: at.to_string(),
-            reason: synod_agent_core::reason_and_place(&reason).0.to_owned(),
+            reason: why.to_owned(),
+            report: report::at(why, place, NO_SOURCES),
         }
     };
     Ok(look.await.ok_or_else(stopping)?.map(|(info, letters)| WorkflowInfo {
@@ -76,6 +79,11 @@ pub(super) fn outline(agent: &str, run: &Run, index: u64) -> WorkflowInfo {
                     value,
                     time,
                     untaken_signals: Vec::new(),
+                    report: result
+                        .parts()
+                        .next()
+                        .filter(|_| !ok)
+                        .and_then(|it| report::of(&short(it), NO_SOURCES)),
                 }),
             )
         }
@@ -229,6 +237,8 @@ impl View<'_> {
             }
             _ => {}
         }
+        let fault = branch.parked.as_ref().or(branch.last_error.as_ref());
+        branch.report = fault.and_then(|it| report::of(it, NO_SOURCES));
         Some(branch)
     }
 

@@ -128,7 +128,7 @@ fn check(invariants: &[Definition], in_force: &[Bytes], kb: &mut Kb) -> Result<(
             false => faults.push(fault),
         }
     }
-    let text = format!("{}; correct the facts or the invariant", faults.join("; "));
+    let text = format!("{}; correct the facts, or what the program declares", faults.join("; "));
     if faults.is_empty() { Ok(()) } else { Err(error(Code::Refused, text)) }
 }
 
@@ -137,11 +137,19 @@ fn fault_of(invariant: &Definition, kb: &mut Kb) -> Option<String> {
     match checker.and_then(|it| it.violations(kb, MAX_LISTED + 1).map_err(|e| e.to_string())) {
         Ok(found) if found.is_empty() => None,
         Ok(found) => {
-            let listed = found.iter().take(MAX_LISTED).map(|it| format!("{:.200}", it.to_string()));
+            let is_of_columns = relation::of(invariant).is_some();
+            let told = |it| {
+                if is_of_columns {
+                    synod_api::report::violation(it)
+                } else {
+                    format!("{:.200}", it.to_string())
+                }
+            };
+            let listed = found.iter().take(MAX_LISTED).map(told);
             let more = (found.len() > MAX_LISTED).then(|| "and more".to_owned());
-            let listed = listed.chain(more).collect::<Vec<_>>().join(", ");
-            let kind =
-                if relation::of(invariant).is_some() { "declaration of" } else { "invariant" };
+            let (kind, separator) =
+                if is_of_columns { ("declaration of", "; ") } else { ("invariant", ", ") };
+            let listed = listed.chain(more).collect::<Vec<_>>().join(separator);
             Some(format!("the facts break the {kind} {label}: {listed}"))
         }
         Err(why) => Some(format!("the invariant {label} cannot be checked: {why:.1000}")),

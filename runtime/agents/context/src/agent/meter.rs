@@ -67,7 +67,7 @@ const WAYS: [&str; 5] = ["route", "webhook", "goal", "agent", "live"];
 #[derive(Debug, Default)]
 pub struct Meter {
     /// `name/arity`.
-    pub(crate) predicate: String,
+    pub predicate: String,
     /// The name without the arity.
     pub name: String,
     pub(crate) arity: usize,
@@ -229,6 +229,7 @@ impl Meter {
                     .unwrap_or_else(|| it.outline.clone()),
                 place,
                 id,
+                report: None,
             }
         };
         self.failures.lock().iter_mut().map(told).collect()
@@ -259,6 +260,11 @@ impl Call {
     pub fn new(meters: Vec<Arc<Meter>>, via: Via, destroyed: u64, began: Instant) -> Self {
         let (first_answers, has_ended) = Default::default();
         Self { meters, via, destroyed, began, first_answers, has_ended }
+    }
+
+    /// Returns the time since it has begun.
+    pub fn elapsed(&self) -> Duration {
+        self.began.elapsed()
     }
 
     /// Notes the time of its first answers.

@@ -1,6 +1,7 @@
 //! The node's side of an engine: its process, its frames, and the changes for its replica.
 
 pub(crate) mod contention;
+pub mod measuring;
 pub mod outside_lock;
 pub mod sealed;
 pub mod side_engines;
@@ -12,6 +13,7 @@ use crate::log::AgentLog;
 use crate::outside_calls::{CallUnderWay, Caller, OutsideCalls};
 use bytes::Bytes;
 use contention::Contention;
+use measuring::Measurements;
 use outside_lock::OutsideLock;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,6 +74,8 @@ pub struct Engine {
     /// What works on the reply that it waits for, and the part of that reply which is not written yet.
     later: JoinSet<ToEngine>,
     unsent: Bytes,
+    /// What precedes the next triggers or goals. An agent's engine needs that once, unless the node traces.
+    pub arrivals: Option<Vec<frame::Arrival>>,
     /// The predicates in its replica: all, until the program has declared its own.
     declared: Option<BTreeSet<Indicator>>,
     /// The version of its replica.
@@ -144,7 +148,8 @@ impl Engine {
         socket.set_nonblocking(true)?;
         let (reading, writing) = tokio::net::UnixStream::from_std(socket)?.into_split();
         let (sender, frames) = mpsc::channel(MAX_QUEUED_FRAMES);
-        tokio::spawn(read_frames(pid, reading, sender, Arc::clone(log)));
+        let measurements = Measurements::new(&start, &space, log);
+        tokio::spawn(read_frames(pid, reading, sender, Arc::clone(log), measurements));
         let mut engine = Self {
             contention: Contention::new(space.clone()),
             outside: Vec::new(),
@@ -164,6 +169,7 @@ impl Engine {
             socket: writing,
             later: JoinSet::new(),
             unsent: Bytes::new(),
+            arrivals: Some(Vec::new()),
             declared: None,
             version: 0,
             base: start.base.as_ref().map(PathBuf::from),
@@ -288,7 +294,23 @@ impl Engine {
     /// Sends a frame. If that fails, it waits for the end of the process, and says why that has ended.
     pub async fn send(&mut self, frame: &ToEngine) -> Result<(), EngineError> {
         self.contention.sent(frame);
-        let sent = match frame.encode() {
+        let arrivals = match frame {
+            ToEngine::Triggers { items, .. } => {
+                let traced =
+                    Some(measuring::arrivals(&self.space, items)).filter(|it| !it.is_empty());
+                traced.or(self.arrivals.take())
+            }
+            ToEngine::Group { .. } => self.arrivals.take(),
+            _ => None,
+        };
+        // One write for both frames wakes the engine once.
+        let encoded = match arrivals {
+            Some(arrivals) => ToEngine::Arrivals { arrivals }
+                .encode()
+                .and_then(|mut bytes| frame.write_to(&mut bytes).map(|()| bytes)),
+            None => frame.encode(),
+        };
+        let sent = match encoded {
             Ok(bytes) => {
                 self.socket.write_all_buf(&mut self.unsent).await.is_ok()
                     && self.socket.write_all(&bytes).await.is_ok()
@@ -499,6 +521,7 @@ async fn read_frames(
     socket: OwnedReadHalf,
     frames: mpsc::Sender<FromEngine>,
     log: Arc<AgentLog>,
+    measurements: Measurements,
 ) {
     let mut socket = BufReader::new(socket);
     loop {
@@ -515,6 +538,7 @@ async fn read_frames(
         }
         match FromEngine::decode(&bytes) {
             Ok(FromEngine::Fallback { reason }) => log.fallbacks().count(&reason),
+            Ok(FromEngine::Spent { spent }) => measurements.take(&spent),
             Ok(frame) => {
                 if frames.send(frame).await.is_err() {
                     return;

@@ -76,6 +76,13 @@ impl SideEngines {
         self.accepted_program().map(|(files, _)| files)
     }
 
+    /// Returns the text of one of them, by the end of its path.
+    pub fn source(&self, name: &str) -> Option<String> {
+        let files = self.accepted()?;
+        let named = files.iter().filter(|it| std::path::Path::new(&it.path).ends_with(name));
+        Some(synod_prolog::source_text(&named.min_by_key(|it| it.path.len())?.bytes))
+    }
+
     /// Returns those files with the program's hash.
     pub fn accepted_program(&self) -> Option<Accepted> {
         self.accepted.lock().clone()

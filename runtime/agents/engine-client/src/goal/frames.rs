@@ -13,6 +13,7 @@ use synod_term::Term;
 pub fn problems(found: Vec<frame::Problem>) -> Vec<Problem> {
     let problem = |p: frame::Problem| Problem {
         severity: match p.severity {
+            Severity::Warning if p.kind == frame::ProblemKind::Note => "note".to_owned(),
             Severity::Warning => "warning".to_owned(),
             Severity::Error => "error".to_owned(),
         },

@@ -15,6 +15,7 @@ use std::sync::atomic::AtomicBool;
 use step::Step;
 use synod_agent_core::agenda::Activity;
 pub use synod_agent_core::goals::SideEvent;
+use synod_api::spans::SpanId;
 use synod_api::{Credential, Once, Scope, Visitor};
 use synod_core::receipt::Receipt;
 use synod_net::Rights;
@@ -51,6 +52,8 @@ pub struct Goal {
     pub step: Option<Arc<Step>>,
     /// The activity whose work it is.
     pub activity: Option<Arc<Activity>>,
+    /// The span of the request or the attempt that has asked, if the node traces.
+    pub span: Option<SpanId>,
 }
 
 /// What goes back along a chain of calls beside the answers, as the [`GoalContext`] goes down it.
@@ -78,6 +81,7 @@ impl Goal {
             has_written: Arc::default(),
             step: None,
             activity: None,
+            span: synod_space::spans::current(),
         }
     }
 

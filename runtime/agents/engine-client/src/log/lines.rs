@@ -91,7 +91,12 @@ impl Reader {
                 "{} lines were skipped, because the agent logged faster than they were read",
                 lines.first - next
             );
-            return Some(LogLine { time: unix_micros(), level: "warning".to_owned(), text });
+            return Some(LogLine {
+                report: None,
+                time: unix_micros(),
+                level: "warning".to_owned(),
+                text,
+            });
         }
         let line = lines.lines.get(next - lines.first)?.clone();
         self.next += 1;
@@ -105,7 +110,8 @@ mod tests {
 
     #[tokio::test]
     async fn lines_that_find_no_room_are_told_of_and_old_ones_go_without_a_word() {
-        let line = |time| LogLine { time, level: String::new(), text: "x".repeat(4000) };
+        let line =
+            |time| LogLine { report: None, time, level: String::new(), text: "x".repeat(4000) };
         let lines = watch::Sender::new(Lines::of(vec![line(0); 9000]));
         let first =
             async || Reader::new(lines.subscribe(), usize::MAX, false).next().await.unwrap();

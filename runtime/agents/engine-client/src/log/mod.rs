@@ -2,9 +2,11 @@
 //! memory, more in a file.
 
 mod fallbacks;
+pub mod insights;
 mod lines;
 
 use fallbacks::Fallbacks;
+use insights::Insights;
 pub(crate) use lines::Reader;
 use lines::{KEPT_LINES, Lines};
 use parking_lot::{Mutex, MutexGuard};
@@ -46,6 +48,7 @@ pub struct AgentLog {
     is_misordered: AtomicBool,
     /// What all its engines have reported since then.
     fallbacks: Mutex<Fallbacks>,
+    insights: Mutex<Insights>,
 }
 
 struct Inner {
@@ -104,6 +107,7 @@ impl AgentLog {
             trunk: None,
             is_misordered: AtomicBool::new(false),
             fallbacks: Mutex::default(),
+            insights: Mutex::default(),
         }
     }
 
@@ -112,13 +116,18 @@ impl AgentLog {
         let (partial, path, file, seal, last_seal) = Default::default();
         let kept = watch::Sender::new(Lines::of(Default::default()));
         let inner = Mutex::new(Inner { kept, partial, path, file, written: 0, seal, last_seal });
-        let (is_misordered, fallbacks) = Default::default();
-        Self { inner, trunk: Some(Arc::clone(self)), is_misordered, fallbacks }
+        let (is_misordered, fallbacks, insights) = Default::default();
+        Self { inner, trunk: Some(Arc::clone(self)), is_misordered, fallbacks, insights }
     }
 
     /// Locks the counts of what has sent handlers and goals from the evaluator to Scryer.
     pub fn fallbacks(&self) -> MutexGuard<'_, Fallbacks> {
         self.trunk.as_deref().unwrap_or(self).fallbacks.lock()
+    }
+
+    /// Locks the figures of what its exports and handlers have cost.
+    pub fn insights(&self) -> MutexGuard<'_, Insights> {
+        self.trunk.as_deref().unwrap_or(self).insights.lock()
     }
 
     /// Notes whether the engine has warned of the order of the program's clauses.
@@ -185,7 +194,7 @@ impl AgentLog {
             Some(seal) => seal(text),
             None => text.to_owned(),
         };
-        let line = LogLine { time: unix_micros(), level: level.to_owned(), text };
+        let line = LogLine { time: unix_micros(), level: level.to_owned(), text, report: None };
         let mut trunk = self.trunk.as_ref().map(|it| it.lock());
         let inner = trunk.as_deref_mut().unwrap_or(inner);
         inner.write(&line);
@@ -257,6 +266,7 @@ fn parse_line(line: &str) -> Option<LogLine> {
         time,
         level,
         text: parts.next().unwrap_or_default().to_owned(),
+        report: None,
     })
 }
 

@@ -3,9 +3,11 @@
 use super::MAX_QUEUED_EVENTS;
 use super::choice::agent_for_goal;
 use super::choice::is_in;
+use crate::places::Examined;
 use crate::{acting, live};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use synod_api::report::{self, NO_SOURCES};
 use synod_api::{Answer, Code, ErrorBody, GoalEvent, GoalRequest, Reason, error};
 use synod_api::{LiveEvent, LiveRequest, Visitor};
 use synod_context::subscriptions::goal::Asked;
@@ -117,7 +119,7 @@ impl Goals {
         let own_step = goal.step.is_none().then(|| Arc::clone(goal.step.insert(Arc::default())));
         let circumstances = Circumstances::of(&goal, None, wants_terms);
         let events = remote::solve(&self.context.peers, found, RemoteGoal { agent, space, goal });
-        Ok(forward(events, own_step, circumstances))
+        Ok(forward(events, own_step, circumstances, None))
     }
 
     async fn solve_locally(
@@ -134,7 +136,8 @@ impl Goals {
             SolveKind::Transact => None,
         };
         let circumstances = Circumstances::of(&goal, read, wants_terms);
-        Ok(forward(agent.solve(&self.context, goal)?, None, circumstances))
+        let examined = Examined::of(&self.context, agent, &goal).map(Box::new);
+        Ok(forward(agent.solve(&self.context, goal)?, None, circumstances, examined))
     }
 
     /// Turns a client's request into a goal.
@@ -206,6 +209,7 @@ fn forward(
     mut events: mpsc::Receiver<SideEvent>,
     own_step: Option<Arc<Step>>,
     circumstances: Circumstances,
+    examined: Option<Box<Examined>>,
 ) -> mpsc::Receiver<GoalEvent> {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
     tokio::spawn(async move {
@@ -219,7 +223,21 @@ fn forward(
                 step.resume();
                 continue;
             }
-            for event in goal_events(event, &circumstances) {
+            let mut thrown =
+                if let SideEvent::Threw { term, .. } = &event { term.clone() } else { None };
+            for mut event in goal_events(event, &circumstances) {
+                if let GoalEvent::Error(why) = &mut event {
+                    // A second run would find what the first has written.
+                    let again = examined
+                        .as_ref()
+                        .filter(|_| !circumstances.has_written.load(Ordering::Relaxed));
+                    let placed = match again {
+                        Some(it) => Box::pin(it.report(why, thrown.take())).await,
+                        None => None,
+                    };
+                    why.report =
+                        placed.or_else(|| report::of(&why.message, NO_SOURCES)).map(Into::into);
+                }
                 if sender.send(event).await.is_err() {
                     return;
                 }

@@ -44,6 +44,8 @@ pub struct RpcRoute {
 /// Why a call has ended before its last answer.
 enum Unanswered {
     Threw(Thrown, Box<Goal>),
+    /// Its engine has ended at a limit.
+    Overran(ErrorBody, Box<Goal>),
     Failed(ErrorBody),
 }
 
@@ -56,7 +58,7 @@ impl From<ErrorBody> for Unanswered {
 impl Unanswered {
     /// Whether clients take it for a reason to try again.
     fn is_passing(&self) -> bool {
-        matches!(self, Self::Failed(why) if why.code.status() >= 500)
+        matches!(self, Self::Failed(why) | Self::Overran(why, _) if why.code.status() >= 500)
     }
 }
 
@@ -92,6 +94,10 @@ impl Calls {
             }
             Err(Unanswered::Failed(why)) => {
                 metering::failed(agent, &call, &why);
+                Err(why)
+            }
+            Err(Unanswered::Overran(why, goal)) => {
+                metering::overran(&self.context, agent, &goal, &call, &why);
                 Err(why)
             }
             Err(Unanswered::Threw(thrown, goal)) => {
@@ -138,7 +144,10 @@ impl Calls {
             other => other,
         };
         // A copy of it may have been committed meanwhile, and be the reason.
-        replayed(&agent.space, receipt.as_ref()).await.map_or(ended, |earlier| Ok(earlier?))
+        match replayed(&agent.space, receipt.as_ref()).await {
+            Some(earlier) => Ok(earlier?),
+            None => ended,
+        }
     }
 
     /// Returns the answers of a call, and then how they change. The text of each is its JSON.
@@ -271,6 +280,9 @@ async fn collect(
                 SideEvent::Threw { text, term } => {
                     return Err(Unanswered::Threw(Thrown { text, term }, Box::new(goal.clone())));
                 }
+                SideEvent::Failed(why) if crate::places::is_of_limit(&why) => {
+                    return Err(Unanswered::Overran(why, Box::new(goal.clone())));
+                }
                 SideEvent::Failed(why) => return Err(Unanswered::Failed(why)),
             };
         bytes += answers.iter().map(|it| it.text.len() + 1).sum::<usize>();
@@ -282,7 +294,9 @@ async fn collect(
         }
         all.answers.extend(answers.into_iter().map(|it| it.text));
         if let Some(index) = end {
-            return Ok(Answered { index, ..all });
+            let is_capped = matches!(&goal.text, GoalText::Typed { name, .. }
+                if goal.context.caller.is_some() && agent.status.routes().stops_at(name, all.answers.len()));
+            return Ok(Answered { index, is_capped, ..all });
         }
     }
 }

@@ -3,8 +3,8 @@
 use super::call::Calls;
 use super::call::{Answered, Rpc};
 use crate::metering;
+use crate::places::place_of_export;
 use crate::side::{swapped, switch};
-use crate::thrown::place_of_export;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde_json::{Map, json};

@@ -5,11 +5,12 @@
 
 mod named;
 
-use crate::thrown::{Thrown, locate, one_line, place_of_export};
+use crate::places::{SECOND_RUN, first_line, is_of_limit, locate, place_of_export};
+use crate::thrown::{Thrown, one_line};
 use std::sync::Arc;
 use std::time::Instant;
 use synod_api::clock::unix_micros;
-use synod_api::{CallReport, Code, Credential, ErrorBody, Visitor};
+use synod_api::{CallFailure, CallReport, Code, Credential, ErrorBody, Insight, Visitor, report};
 use synod_context::agent::meter::{Call, Meter, Outcome, Sample, Via};
 use synod_context::{AgentHandle, Context};
 use synod_engine_client::goal::{Goal, SideEvent};
@@ -19,6 +20,7 @@ use synod_space::Space;
 
 /// The most failures of an agent that wait for their places to be found. Further ones get that of their export.
 const MAX_UNLOCATED: usize = 16;
+const ENGINE_ENDED: &str = "the engine has ended or reached a limit";
 
 /// Begins to measure a goal, if it calls exports and has not come by their routes.
 pub(crate) fn begin(agent: &AgentHandle, goal: &Goal) -> Option<Call> {
@@ -58,6 +60,7 @@ pub(crate) fn observe(
         SideEvent::Answers(_) | SideEvent::Output(_) | SideEvent::More => {}
         SideEvent::End { succeeded: true, .. } => call.end(Outcome::Ok),
         SideEvent::End { .. } => call.end(Outcome::NoAnswer),
+        SideEvent::Failed(why) if is_of_limit(why) => overran(context, agent, goal, call, why),
         SideEvent::Failed(why) => failed(agent, call, why),
         SideEvent::Threw { text, term } => {
             threw(context, agent, goal, call, &Thrown { text: text.clone(), term: term.clone() });
@@ -74,7 +77,7 @@ pub(crate) fn failed(agent: &AgentHandle, call: &Call, why: &ErrorBody) {
         Code::Forbidden | Code::NotFound => (Outcome::Rejected, "the caller may not do that"),
         // The call was committed before, and only its answer is lost.
         Code::Exists => return call.end(Outcome::Ok),
-        Code::Engine | Code::Halted => (Outcome::Error, "the engine has ended or reached a limit"),
+        Code::Engine | Code::Halted => (Outcome::Error, ENGINE_ENDED),
         _ if why.code.status() >= 500 => (Outcome::Unavailable, why.code.as_str()),
         _ => (Outcome::Error, why.code.as_str()),
     };
@@ -83,6 +86,34 @@ pub(crate) fn failed(agent: &AgentHandle, call: &Call, why: &ErrorBody) {
             (outcome == Outcome::Error).then(|| place_of_export(agent, &meter.name)).flatten();
         meter.set_sample(outline, Sample { place, ..sample(agent, call, meter, &why.message) });
     }
+}
+
+/// Ends a call that has passed the limit of time or of memory. Its place is looked for in the background.
+pub(crate) fn overran(
+    context: &Arc<Context>,
+    agent: &AgentHandle,
+    goal: &Goal,
+    call: &Call,
+    why: &ErrorBody,
+) {
+    for meter in &call.meters {
+        agent.log.insights().add_overrun(&meter.predicate, call.elapsed());
+    }
+    let Some(meter) = list(call, Outcome::Error, ENGINE_ENDED) else { return };
+    let (sample, meter) = (sample(agent, call, meter, &why.message), Arc::clone(meter));
+    meter.set_sample(
+        ENGINE_ENDED,
+        Sample { place: place_of_export(agent, &meter.name), ..sample.clone() },
+    );
+    let (context, agent, goal) = (Arc::clone(context), agent.clone(), goal.clone());
+    tokio::spawn(async move {
+        let exports = agent.status.routes();
+        let Ok(_turn) = exports.sampling.try_lock() else { return };
+        let Some(place) = locate(&context, &agent, goal, Vec::new()).await else { return };
+        let (place, message) =
+            (as_original(&format!("at {place}")), sample.message.map(|it| it + SECOND_RUN));
+        meter.set_sample(ENGINE_ENDED, Sample { place: Some(place), message, ..sample });
+    });
 }
 
 /// Ends a call whose export has failed, where that is an error.
@@ -170,14 +201,34 @@ pub fn calls(
     let sees_inputs = by.is_none_or(|it| matches!(it.credential, Credential::Member(_)));
     for agent in context.agents().iter().filter(|it| it.space.is(space)) {
         let (name, exports) = (&agent.definition.name, agent.status.routes());
-        let meters = exports.meters.iter().filter(|_| only.is_none_or(|it| it == name));
+        if only.is_some_and(|it| it != name) {
+            continue;
+        }
+        let meters = exports.meters.iter();
+        let failures =
+            meters.clone().flat_map(|it| it.failures(name, &context.node, destroyed, sees_inputs));
+        let sources = |file: &str| by.is_none().then(|| agent.side_engines.source(file))?;
+        let explained = |it: CallFailure| CallFailure {
+            report: report::at(&it.message, it.place.as_deref(), &sources),
+            ..it
+        };
+        // A key is a value of the program, which may be a secret input or about somebody who is forgotten.
+        let shows_keys = sees_inputs && destroyed == Some(0) && !exports.has_secret(None);
+        let mut insights = agent.log.insights().of(name, shows_keys);
+        insights.iter_mut().for_each(|it| it.place = place_of(agent, it));
         all.add(CallReport {
-            exports: meters.clone().map(|it| it.calls(name, all.time)).collect(),
-            failures: meters
-                .flat_map(|it| it.failures(name, &context.node, destroyed, sees_inputs))
-                .collect(),
+            exports: meters.map(|it| it.calls(name, all.time)).collect(),
+            failures: failures.map(explained).collect(),
+            insights,
             ..CallReport::default()
         });
     }
     all
+}
+
+/// Returns `file:line` of the first clause of an export or a handler.
+fn place_of(agent: &AgentHandle, Insight { name, kind, .. }: &Insight) -> Option<String> {
+    let word = name.rsplit(' ').next()?.split('/').next()?;
+    let (head, word) = if kind == "export" { (word, "") } else { ("on", word) };
+    first_line(agent, |text| report::clause_line(text, head, word))
 }

@@ -11,7 +11,7 @@ use synod_core::command::OnCommit;
 use synod_core::transaction::Draft;
 use synod_engine_client::goal::Goal;
 use synod_engine_client::goal::activity::add_result;
-use synod_prolog::frame::Answer;
+use synod_prolog::frame::{Answer, GoalKind};
 use synod_space::{Committed, commit_or_find, proposal_error, unknown_outcome};
 
 /// What a draft was made with.
@@ -50,6 +50,9 @@ pub(super) async fn commit(
     for activity in goals.iter().flat_map(|goal| &goal.activity) {
         add_result(activity, &mut draft.ops, space);
     }
+    // The engine notes the spans of transactions, which share their commits.
+    let alone = goals.first().filter(|it| !matches!(it.kind, GoalKind::Transact));
+    draft.ops.extend(synod_space::spans::note(space, alone.and_then(|it| it.span)));
     seal_goals(context, space, &mut draft.ops, making.destroyed).await;
     let on_commit = OnCommit { answers, ends: making.reservation };
     match commit_or_find(space, &senders.numbers, draft.clone(), on_commit).await {

@@ -51,7 +51,7 @@ async fn attend(
     goal: Goal,
     events: mpsc::Sender<SideEvent>,
 ) {
-    let call = metering::begin(&agent, &goal);
+    let (call, since) = (metering::begin(&agent, &goal), synod_api::clock::unix_micros());
     let label = tokio::select! {
         biased;
         reached = reach_index(&mut agent, &context, &goal) => reached,
@@ -66,7 +66,7 @@ async fn attend(
     };
     let (asked, (watched, closed)) =
         (described(&context, &agent, &goal, label), oneshot::channel());
-    let client = Client { agent, goal, call, events: events.clone(), _watched: watched };
+    let client = Client { since, agent, goal, call, events: events.clone(), _watched: watched };
     let id = driver::submit(&context, client, asked);
     tokio::select! {
         biased;

@@ -9,11 +9,12 @@ use std::sync::atomic::Ordering::SeqCst;
 use synod_agent_core::goals::{
     EngineId, GoalId, Input, Interruption, Progress, Proposal, Reply, Response, Run, RunId, Step,
 };
+use synod_api::spans::{self, SpanId};
 use synod_api::{Code, ErrorBody, error};
 use synod_context::goals::{Client, EngineProcess};
 use synod_context::{AgentHandle, Context};
 use synod_core::transaction::Reading;
-use synod_engine_client::engine::{Engine, EngineError};
+use synod_engine_client::engine::{Engine, EngineError, measuring};
 use synod_engine_client::goal::frames::{past_error, problems, read_only_error, reading};
 use synod_engine_client::goal::reads::Sources;
 use synod_engine_client::goal::{Goal, SideEvent};
@@ -21,7 +22,7 @@ use synod_engines::ask;
 use synod_net::Rights;
 use synod_programs::errors::resource_error;
 use synod_prolog::Death;
-use synod_prolog::frame::{Outcome, Reads, ToEngine};
+use synod_prolog::frame::{Arrival, GoalKind, GoalText, Outcome, Reads, ToEngine};
 use synod_term::Term;
 use tokio::sync::watch;
 
@@ -72,6 +73,10 @@ impl Runner {
                 Step::End => break,
                 step => step,
             };
+            if let (Step::Send(ToEngine::Group { .. }), Some(engine)) = (&step, &mut self.engine) {
+                let of = |id| self.clients.get(&id).map(|it| arrival_of(it)).unwrap_or_default();
+                engine.arrivals = Some(run.goals().map(of).collect());
+            }
             let interrupted = async {
                 let is_due = |why: &Option<Interruption>| why.is_some_and(|why| run.yields_to(why));
                 let why = interruptions.wait_for(is_due).await.ok().and_then(|why| *why);
@@ -168,7 +173,14 @@ impl Runner {
             }
             Step::Tell(id, event) => tell(context, self.clients.get(&id), event).await,
             Step::TellProblems(id, found) => {
-                let problems = problems(found);
+                let mut problems = problems(found);
+                if let Some(GoalText::Text { text }) = self.clients.get(&id).map(|it| &it.goal.text)
+                {
+                    for it in &mut problems {
+                        let advice = synod_prolog::mistakes::advice(text, it.line, &it.text);
+                        it.text.extend(advice.map(|advice| format!("; {advice}")));
+                    }
+                }
                 let message = match problems.first() {
                     Some(p) => format!("{}:{}: {}", p.line, p.column, p.text),
                     None => "the goal cannot be read".to_owned(),
@@ -265,6 +277,16 @@ impl Runner {
         }
         (self.report)(&self.context, Input::Progress(engines.id, self.run, progress));
     }
+}
+
+/// Each transaction has a span, or its writes would count for the next one of its commit.
+fn arrival_of(Client { since, goal, .. }: &Client) -> Arrival {
+    let parent = match goal.kind {
+        GoalKind::Live => None,
+        GoalKind::Transact => goal.span.or_else(|| spans::are_wanted().then(SpanId::new_trace)),
+        _ => goal.span,
+    };
+    measuring::arrival(*since, parent)
 }
 
 /// Until its engine tells better, a call for a live goal counts as having read all facts of the program: an answer may reach

@@ -1,7 +1,7 @@
 //! Has a side engine explain a goal, or trace the handler of a past event.
 
 mod recorded;
-mod steps;
+pub mod steps;
 pub mod trace;
 
 pub use trace::trace;
@@ -9,14 +9,15 @@ pub use trace::trace;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use synod_api::stopping;
 use synod_api::{
     Code, Conclusion, ErrorBody, Explanation, GoalRequest, ProofStep, WhyRequest, error,
 };
+use synod_api::{report, stopping};
 use synod_context::AgentHandle;
 use synod_engine_client::goal::{SideEvent, scope_of};
 use synod_goals::clients::choice::agent_for_goal;
 use synod_goals::{SolveKind, acting};
+use synod_programs::file_names::as_original;
 use synod_prolog::frame::{self, GoalKind, Verdict};
 use synod_space::Space;
 use synod_supervisor::Agents;
@@ -80,6 +81,8 @@ async fn explain(
     let told = answers.first().and_then(|it| frame::Explanation::decode(it.term.as_ref()?).ok());
     let told = told.ok_or_else(|| error(Code::Engine, "the engine returned no explanation"))?;
     let (mut steps, mut notes) = (told.steps, Vec::from_iter(told.incomplete));
+    let place =
+        answers.first().map(|it| as_original(&it.text)).filter(|it| !it.is_empty() && !is_visitor);
     notes.extend(answers.into_iter().flat_map(|it| it.residuals));
     if is_visitor {
         frame::Step::hide_rules(&mut steps);
@@ -92,12 +95,20 @@ async fn explain(
         Verdict::Refused { text } => (Conclusion::Refused, Some(text)),
         Verdict::Stopped { why } => (Conclusion::Stopped, Some(why)),
     };
+    let headline = match result {
+        Conclusion::Failed => place.as_ref().map(|_| "this is the deepest goal that has failed"),
+        Conclusion::Threw => reason.as_deref(),
+        _ => None,
+    };
+    let report = headline
+        .and_then(|it| report::at(it, place.as_deref(), &|file| agent.side_engines.source(file)));
     let modules = agents.context.folders.of(&agent.definition.name).join("modules");
     let program = agents.context.file_of(agent);
     let convert = |step| steps::convert(step, &program, &modules);
     Ok(Explanation {
         result,
         reason,
+        report,
         index,
         steps: steps.into_iter().map(convert).collect(),
         notes,

@@ -6,7 +6,7 @@ use synod_core::kb::Position;
 use synod_prolog::frame::{Port, Step, StepKind, StoredFact};
 
 /// Converts a step of a program whose published modules are in the folder `modules`.
-pub(super) fn convert(step: Step, program: &Path, modules: &Path) -> ProofStep {
+pub fn convert(step: Step, program: &Path, modules: &Path) -> ProofStep {
     let kind = match step.kind {
         StepKind::Rule => "rule",
         StepKind::Clause => "clause",

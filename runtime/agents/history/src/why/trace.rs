@@ -19,15 +19,27 @@ use synod_supervisor::Agents;
 use synod_supervisor::letters::opened;
 use synod_term::Term;
 
-/// Runs the handler of a past event or a letter again, or a recorded call, without effects. Also returns the agent's space.
+/// Runs the handler of a past event or a letter again, or a recorded call or a goal, without effects. Also returns the agent's space.
 pub async fn trace(
     agents: &Agents,
     name: &str,
     request: TraceRequest,
 ) -> Result<(Explanation, Space), ErrorBody> {
-    let (at, max_steps) = (position(&request.position)?, checked(request.max_steps)?);
+    let TraceRequest { position: at, goal, as_of, max_steps, only } = request;
+    let max_steps = checked(max_steps)?;
     let agent = agents.context.find_in_open_space(name);
     let agent = agent.map_err(|unknown| elsewhere(agents, name).unwrap_or(unknown))?;
+    if let Some(goal) = goal {
+        if !at.is_empty() {
+            return Err(error(Code::BadRequest, "give a position or a goal, not both"));
+        }
+        let (triggers, later, logged, time) = Default::default();
+        let kind = GoalKind::Trace { triggers, later, logged, time, max_steps, only };
+        let min_index = if as_of.is_some() { 0 } else { agent.space.feed().applied() };
+        let request = GoalRequest { goal, as_of, min_index, ..GoalRequest::default() };
+        return Ok((explain(agents, &agent, kind, request).await?, agent.space.clone()));
+    }
+    let at = position(&at)?;
     let (space, sealed) = (agent.space.clone(), agent.space.subjects().declared());
     space.subjects().check_readable(sealed.all().map(|(of, _)| of)).map_err(|why| why.body())?;
     let names = [
@@ -38,7 +50,7 @@ pub async fn trace(
     let scene =
         Scene { agent: agent.clone(), now: now.ok_or_else(stopping)?, at, notes: Vec::new() };
     let past = space.past().await.map_err(|e| e.body())?;
-    let set_up = tokio::task::spawn_blocking(move || scene.set_up(&past, request.as_of, max_steps));
+    let set_up = tokio::task::spawn_blocking(move || scene.set_up(&past, as_of, max_steps, only));
     let (kind, index, notes) = set_up.await.map_err(|_| stopping())??;
     let goal =
         GoalRequest { goal: "true".to_owned(), as_of: Some(index), ..GoalRequest::default() };
@@ -117,6 +129,7 @@ impl Scene {
         past: &Past,
         as_of: Option<u64>,
         max_steps: u32,
+        only: Vec<String>,
     ) -> Result<(GoalKind, u64, Vec<String>), ErrorBody> {
         let (name, watches) = (&self.now.name, self.agent.status.watches().clone());
         let entry =
@@ -133,7 +146,7 @@ impl Scene {
             self.notes
                 .push("a subject was forgotten since: its facts and events are missing".to_owned());
         }
-        Ok((GoalKind::Trace { triggers, later, logged, time, max_steps }, index, self.notes))
+        Ok((GoalKind::Trace { triggers, later, logged, time, max_steps, only }, index, self.notes))
     }
 
     /// Returns the script, the index and the time of the call that has written the position, unless that is a trigger's.

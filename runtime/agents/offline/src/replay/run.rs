@@ -6,6 +6,7 @@ use synod_api::LineMark;
 use synod_api::json::text_of;
 use synod_core::agenda::{Entry, is_bookkeeping, time_in, workflow_in};
 use synod_core::apply::Effect;
+use synod_core::causes;
 use synod_core::command::Op;
 use synod_core::command::RangeRead;
 use synod_core::invariant::checked_in;
@@ -93,7 +94,8 @@ impl Line {
             let asked = Entry { progress: Term::EMPTY, ..entry }.note();
             return Some(Self(text(&asked.encode().ok()?)));
         }
-        let is_own = RangeRead::is_one(note) || is_bookkeeping(note) || RunNote::is_one(note);
+        let own = [RangeRead::is_one, is_bookkeeping, RunNote::is_one, causes::is_one];
+        let is_own = own.iter().any(|is_one| is_one(note));
         (time_in(note).or(checked_in(note)).is_none() && !is_own).then(|| Self(text(note)))
     }
 

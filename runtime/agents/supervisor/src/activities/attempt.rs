@@ -1,5 +1,6 @@
 //! One attempt of an activity: an HTTP request, or a goal in a side engine.
 
+use super::span::AttemptSpan;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,6 +18,7 @@ use synod_http::{Answer, Failure, Request};
 use synod_net::Rights;
 use synod_programs::errors::system_error;
 use synod_prolog::activity::{Commit, MAX_GOALS, attempt_goal, exceeds_transaction, http_in};
+use synod_space::spans;
 use synod_term::{Term, shape};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
@@ -49,35 +51,20 @@ impl Attempts {
         is_inherited: bool,
         withdrawal: &Notify,
     ) -> (Vec<Op>, Option<CallUnderWay>) {
-        let (activity, options) = (Arc::new(activity), &self.agent.definition.options);
-        let request =
-            http_in(&activity.entry.work).map(|(url, options)| Request::read(url, options));
-        let not_begun =
-            || (ops_after(&activity, Err(Failed::not_begun()), &self.agent.space), None);
-        let (outcome, call) = match request {
-            // It may be left over from the session of somebody else, and a toplevel has no sandbox.
-            _ if options.toplevel => {
-                let why = "a toplevel runs no activities: use `synod run`".to_owned();
-                (Err(Failed::permanent(system_error(why))), None)
-            }
-            Some(Err(why)) => (Err(Failed::permanent(why)), None),
-            Some(Ok(request)) => {
-                match unless(withdrawal, self.wait_for_host(&activity, &request)).await {
-                    Some(()) => self.request(&activity, request, is_inherited).await,
-                    None => return not_begun(),
-                }
-            }
-            None => {
-                let Entry { owner, key, .. } = &activity.entry;
-                let queue = format!(
-                    "{owner} {:?}",
-                    of_workflow(key).map_or(key, |(_, what)| what).functor()
-                );
-                let turn = self.wait_for_rate(&activity, queue, self.goals.acquire());
-                let Some(_turn) = unless(withdrawal, turn).await else { return not_begun() };
-                self.attempt(&activity, self.solve(&activity)).await
-            }
+        let (activity, space) = (Arc::new(activity), &self.agent.space);
+        let span = AttemptSpan::begin(&self.agent, &activity).await;
+        let id = span.as_ref().map(AttemptSpan::id);
+        let tried = self.try_once(&activity, is_inherited, withdrawal);
+        let tried = match id {
+            Some(id) => Box::pin(spans::CURRENT.scope(id, tried)).await,
+            None => tried.await,
         };
+        let Some((outcome, call)) = tried else {
+            return (ops_after(&activity, Err(Failed::not_begun()), space), None);
+        };
+        if let Some(span) = span {
+            span.end(outcome.is_err());
+        }
         if let Err(failed) = &outcome {
             // The node has broken it off, which must not count as the work's failure.
             if self.context.is_stopping() {
@@ -85,7 +72,43 @@ impl Attempts {
             }
             self.report(&activity, failed);
         }
-        (ops_after(&activity, outcome, &self.agent.space), call)
+        let mut ops = ops_after(&activity, outcome, space);
+        ops.extend(spans::note(space, id));
+        (ops, call)
+    }
+
+    /// Returns `None` if the activity is withdrawn before its turn.
+    async fn try_once(
+        &self,
+        activity: &Arc<Activity>,
+        is_inherited: bool,
+        withdrawal: &Notify,
+    ) -> Option<(Result<Term, Failed>, Option<CallUnderWay>)> {
+        let options = &self.agent.definition.options;
+        let request =
+            http_in(&activity.entry.work).map(|(url, options)| Request::read(url, options));
+        Some(match request {
+            // It may be left over from the session of somebody else, and a toplevel has no sandbox.
+            _ if options.toplevel => {
+                let why = "a toplevel runs no activities: use `synod run`".to_owned();
+                (Err(Failed::permanent(system_error(why))), None)
+            }
+            Some(Err(why)) => (Err(Failed::permanent(why)), None),
+            Some(Ok(request)) => {
+                unless(withdrawal, self.wait_for_host(activity, &request)).await?;
+                self.request(activity, request, is_inherited).await
+            }
+            None => {
+                let Entry { owner, key, .. } = &activity.entry;
+                let queue = format!(
+                    "{owner} {:?}",
+                    of_workflow(key).map_or(key, |(_, what)| what).functor()
+                );
+                let turn = self.wait_for_rate(activity, queue, self.goals.acquire());
+                let _turn = unless(withdrawal, turn).await?;
+                self.attempt(activity, self.solve(activity)).await
+            }
+        })
     }
 
     /// Waits until an activity keeps its `rate` among those of the lane with this name, and then for `also`.
@@ -124,6 +147,8 @@ impl Attempts {
         is_inherited: bool,
     ) -> (Result<Term, Failed>, Option<CallUnderWay>) {
         let request = request.with_idempotency_key(&format!("{:032x}", activity.id()));
+        let request =
+            request.with_traceparent(spans::current().map(|it| it.to_string()).unwrap_or_default());
         let may_run = self.answered.lock().may_run(activity, is_inherited);
         let mut pauses = activity.conflict_pauses().filter(|_| may_run);
         loop {

@@ -5,3 +5,4 @@ pub(crate) mod conditions;
 pub(crate) mod holder;
 pub(crate) mod program_change;
 pub(crate) mod running;
+mod span;

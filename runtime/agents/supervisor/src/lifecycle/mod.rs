@@ -326,15 +326,23 @@ impl Agents {
         name: &str,
         tail: usize,
         follow: bool,
+        shows_source: bool,
     ) -> Result<mpsc::Receiver<LogLine>, ErrorBody> {
         let agent = self.context.find(name)?;
         let mut lines = agent.log.read(tail, follow);
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_EVENTS);
         let subjects = Arc::clone(agent.space.subjects());
+        let engines = Arc::downgrade(&agent.side_engines);
         let opened = move |line: LogLine| {
             let text = subjects.open_text(&line.text);
             let text = text.unwrap_or_else(|| "(about a forgotten subject)".to_owned());
-            LogLine { text, ..line }
+            let sources = |file: &str| engines.upgrade().filter(|_| shows_source)?.source(file);
+            let is_fault = matches!(&*line.level, "error" | "warning");
+            LogLine {
+                report: is_fault.then(|| synod_api::report::of(&text, &sources)).flatten(),
+                text,
+                ..line
+            }
         };
         // The handle would keep the log open for ever.
         drop(agent);

@@ -74,6 +74,7 @@ impl Task {
             Note::Changed(epoch) => {
                 self.handle.log.set_misordered(false);
                 self.handle.log.fallbacks().0.clear();
+                *self.handle.log.insights() = Default::default();
                 self.log("info", "the program has changed, so the agent continues in a new epoch");
                 tracing::info!(
                     "agent {name}: the program has changed, so the agent continues in epoch \

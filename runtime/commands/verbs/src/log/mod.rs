@@ -8,6 +8,7 @@ mod import;
 mod repair;
 mod show;
 mod source;
+mod style;
 mod tail;
 mod target;
 mod verify;

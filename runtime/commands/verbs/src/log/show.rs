@@ -3,16 +3,18 @@
 use super::super::space_arg::SpaceArg;
 use super::entries::Entries;
 use super::source::{FilterArgs, Source, SpanArgs};
+use super::style::Style;
 use clap::Args;
 use std::collections::VecDeque;
 use synod_api::LogEntry;
 use synod_cli::{Failure, Global, Out, Progress, Verdict};
 use synod_store::past::{Filter, filter};
 
-/// Print the entries of a space's log, one per line
+/// Print what has happened in a space, one line for each commit
 ///
 /// Each line shows the time, the index, the writer and the changes: +fact was asserted, -fact was retracted, and !event
-/// was emitted. The changes of a call are followed by its predicate and its caller: (in add/2 for user(ann)).
+/// was emitted. The changes of a call are followed by its predicate and its caller: (in add/2 for user(ann)). Deployments,
+/// activities and the steps of workflows are in brackets. --all and --json also show Synod's own bookkeeping.
 /// Exits with 1 if no entry matches. Works whether or not the node is running.
 #[derive(Debug, Args)]
 pub(crate) struct Show {
@@ -39,7 +41,12 @@ impl Show {
     pub(super) async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let span = self.span.span();
         let filter = Filter { fact: self.fact, ..self.filter.filter() };
-        let mut printer = Printer { out: global.out(), limit: self.limit, last: VecDeque::new() };
+        let mut printer = Printer {
+            style: self.filter.style(&filter),
+            out: global.out(),
+            limit: self.limit,
+            last: VecDeque::new(),
+        };
         let mut verdict = Verdict::No;
         let mut progress = Progress::new("looking");
         let client = global.client()?;
@@ -68,6 +75,7 @@ impl Show {
 
 /// Prints entries as they come, or the last ones at the end.
 struct Printer {
+    style: Style,
     out: Out,
     limit: Option<u32>,
     last: VecDeque<LogEntry>,
@@ -75,7 +83,10 @@ struct Printer {
 
 impl Printer {
     fn entry(&mut self, entry: LogEntry) -> Result<(), Failure> {
-        let Some(limit) = self.limit else { return print(&mut self.out, &entry) };
+        let Some(limit) = self.limit else { return self.style.print(&mut self.out, &entry) };
+        if !self.out.is_json() && self.style.line(&entry).is_none() {
+            return Ok(());
+        }
         if self.last.len() >= limit as usize {
             self.last.pop_front();
         }
@@ -84,11 +95,6 @@ impl Printer {
     }
 
     fn finish(&mut self) -> Result<(), Failure> {
-        self.last.drain(..).try_for_each(|entry| print(&mut self.out, &entry))
+        self.last.drain(..).try_for_each(|entry| self.style.print(&mut self.out, &entry))
     }
-}
-
-/// Prints a command.
-pub(super) fn print(out: &mut Out, entry: &LogEntry) -> Result<(), Failure> {
-    if out.is_json() { out.json(entry) } else { out.line(entry.line()) }
 }

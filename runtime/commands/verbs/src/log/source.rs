@@ -2,6 +2,7 @@
 
 use super::super::call_args::CallArgs;
 use super::super::space_arg::SpaceArg;
+use super::style::Style;
 use bytes::{Buf, Bytes};
 use clap::Args;
 use http_body_util::BodyExt;
@@ -185,7 +186,7 @@ pub(super) struct FilterArgs {
     /// Show only entries written by this agent
     #[arg(long, env = "SYNOD_AGENT", value_name = "NAME", hide_env = true)]
     agent: Option<String>,
-    /// Show only entries with facts or events of this name and arity
+    /// Show only entries with facts, events or terms in datagrams of this name and arity
     #[arg(long, env = "SYNOD_FUNCTOR", value_name = "NAME/ARITY", value_parser = filter::functor,
           hide_env = true)]
     functor: Option<String>,
@@ -194,9 +195,21 @@ pub(super) struct FilterArgs {
     /// Also show the recorded inputs of calls
     #[arg(long, env = "SYNOD_INPUTS", hide_env = true)]
     inputs: bool,
+    /// Show every entry whole, with Synod's own facts and notes, and those that are only bookkeeping
+    #[arg(long, env = "SYNOD_LOG_ALL", hide_env = true)]
+    all: bool,
 }
 
 impl FilterArgs {
+    pub(super) fn style(&self, filter: &Filter) -> Style {
+        let is_of_synod = filter.functor.iter().chain(&filter.fact).any(|it| it.starts_with('\''));
+        match filter.functor.is_some() || filter.fact.is_some() {
+            _ if self.all || is_of_synod => Style::Whole,
+            true => Style::Asked,
+            false => Style::Words,
+        }
+    }
+
     pub(super) fn filter(&self) -> Filter {
         Filter {
             agent: self.agent.clone(),

@@ -1,7 +1,6 @@
 //! `synod log tail`.
 
 use super::super::space_arg::SpaceArg;
-use super::show::print;
 use super::source::{FilterArgs, path};
 use clap::Args;
 use synod_api::LogEntry;
@@ -43,7 +42,7 @@ impl Tail {
         let follow = async {
             let mut events: Events<LogEntry> = client.get_events(&path).await?;
             while let Some(entry) = events.next().await? {
-                print(&mut out, &entry)?;
+                self.filter.style(&filter).print(&mut out, &entry)?;
             }
             Err(Failure::error(
                 "the connection to the node was lost; see whether the node still runs: synod \

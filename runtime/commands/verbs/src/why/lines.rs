@@ -39,7 +39,7 @@ pub(super) fn of_proof(steps: &[ProofStep]) -> Vec<String> {
 }
 
 /// Lists the steps of a trace, each after its port.
-pub(super) fn of_trace(steps: &[ProofStep]) -> Vec<String> {
+pub fn of_trace(steps: &[ProofStep]) -> Vec<String> {
     let line = |step: &ProofStep| {
         let port = match (&*step.kind, &*step.port) {
             ("clause", "call") => "try",

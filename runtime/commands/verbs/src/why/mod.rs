@@ -1,6 +1,6 @@
 //! `synod why GOAL` and `synod agent trace NAME POSITION`.
 
-mod lines;
+pub mod lines;
 
 use super::answers::say_warnings;
 use super::call_args::CallArgs;
@@ -13,7 +13,7 @@ use synod_api::{
     CallFilter, Code, Conclusion, Explanation, GoalEvent, ProofStep, TraceRequest, WhyRequest,
 };
 use synod_cli::client::block_on;
-use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, encode, units};
+use synod_cli::{CallError, Client, Failure, Global, Verb, Verdict, encode, say, units};
 use synod_store::past::At;
 
 /// The verb `why`.
@@ -51,18 +51,27 @@ pub(crate) struct Why {
     user: UserArgs,
 }
 
-/// Trace a past event, recorded call or dead letter, and print its calls and writes
+/// Trace a goal, or a past event, call or dead letter, and print its calls and writes
 ///
 /// Runs the agent's current program on the facts that the run saw, with what the log has recorded of it, and says if its
-/// writes differ from the log. The trace changes nothing and makes no outside calls. Exits with 0 if the run succeeds, with
+/// writes differ from the log. A goal runs on the present facts. The trace changes nothing and makes no outside calls. Exits with 0 if the run succeeds, with
 /// 1 if it fails, throws or refuses, and with 2 if it cannot be run to the end.
 #[derive(Debug, Args)]
 pub(crate) struct Trace {
     /// Name of the agent
     #[arg(value_parser = units::agent)]
     name: String,
-    /// Position of the event, the letter or a write of the call, such as 12.0 or 12-0, or its log index, such as 12
+    /// Position of the event, the letter or a write of the call, such as 12.0 or 12-0, or its log index, such as 12; or a goal
     position: String,
+    /// Show only the calls and exits of these predicates, each NAME/ARITY or NAME; may be repeated
+    #[arg(
+        long,
+        env = "SYNOD_TRACE_ONLY",
+        value_name = "PREDICATE",
+        value_delimiter = ',',
+        hide_env = true
+    )]
+    only: Vec<String>,
     #[command(flatten)]
     options: Options,
 }
@@ -116,15 +125,21 @@ impl Why {
 
 impl Trace {
     pub(crate) async fn run(self, client: &Client, global: &Global) -> Result<Verdict, Failure> {
-        let Self { name, position, options: Options { as_of, max_steps } } = self;
+        let Self { name, position, only, options: Options { as_of, max_steps } } = self;
         let (space, _) = SpaceArg { space: None }.for_goal(client, Some(&name)).await?;
-        let request =
-            TraceRequest { position, as_of: space.as_of(client, as_of).await?, max_steps };
+        let is_goal = position.contains(['(', ' ']) || position.starts_with(char::is_alphabetic);
+        let (position, goal) =
+            if is_goal { (String::new(), Some(position)) } else { (position, None) };
+        let as_of = space.as_of(client, as_of).await?;
+        let request = TraceRequest { position, goal, only, as_of, max_steps };
         let told: Explanation =
             client.post(&format!("/v1/agents/{}/trace", encode(&name)), &request).await?;
         let reason = told.reason.as_deref().unwrap_or_default();
-        let is_call = told.steps.first().is_some_and(|it| !it.goal.starts_with("on("));
-        let run = if is_call { "call" } else { "handler" };
+        let run = match told.steps.first() {
+            _ if is_goal => "goal",
+            Some(it) if it.depth == 0 && !it.goal.starts_with("on(") => "call",
+            _ => "handler",
+        };
         let end = match told.result {
             Conclusion::Succeeded => Some(format!("The {run} succeeds.")),
             Conclusion::Failed => Some(format!("The {run} fails, so its writes do not count.")),
@@ -177,14 +192,17 @@ fn print(
         let mut all = lines(&told.steps).into_iter().chain(notes).chain(end.map(str::to_owned));
         all.try_for_each(|line| out.line(line))?;
     }
-    let Explanation { result, reason, index, stale_ms, agent_behind, .. } = told;
+    let Explanation { result, reason, report, index, stale_ms, agent_behind, .. } = told;
     let (succeeded, more, has_written) = (result == Conclusion::Succeeded, false, false);
     say_warnings(&GoalEvent::End { succeeded, more, index, stale_ms, agent_behind, has_written });
+    if let Some(report) = report.as_ref().filter(|_| end.is_some() && !out.is_json()) {
+        say(format_args!("synod: {report}"));
+    }
     match end {
         Some(_) => Ok(if succeeded { Verdict::Yes } else { Verdict::No }),
         None if result == Conclusion::Stopped => {
             Err(Failure::error(format!("the trace stops here: {}", reason.unwrap_or_default())))
         }
-        None => Err(Failure::error(reason.unwrap_or_default())),
+        None => Err(Failure::error(report.or(reason).unwrap_or_default())),
     }
 }

@@ -44,6 +44,7 @@ pub(crate) fn details(it: &WorkflowInfo) -> String {
         format!("goal: {}", it.goal),
     ];
     lines.extend(it.result.iter().map(|it| format!("result: {} at {}", it.text, it.time)));
+    lines.extend(report(it.result.as_ref().and_then(|it| it.report.as_ref()), ""));
     lines.extend(it.compensates_for.iter().map(|why| format!("compensates after: {why}")));
     for letter in &it.dead_letters {
         lines.push(format!(
@@ -54,6 +55,7 @@ pub(crate) fn details(it: &WorkflowInfo) -> String {
     for branch in &it.branches {
         let indent = "  ".repeat(branch.depth as usize);
         lines.push(format!("{indent}{}", wait(branch)));
+        lines.extend(report(branch.report.as_ref(), &indent));
         for clause in &branch.clauses {
             let bindings: Vec<_> =
                 clause.bindings.iter().map(|(name, it)| format!("{name} = {it}")).collect();
@@ -81,6 +83,10 @@ pub(crate) fn details(it: &WorkflowInfo) -> String {
     }
     lines.extend(it.is_cut.then(|| "(long lists are cut short)".to_owned()));
     lines.join("\n  ")
+}
+
+fn report(report: Option<&String>, indent: &str) -> Vec<String> {
+    report.iter().flat_map(|it| it.lines()).map(|line| format!("{indent}  {line}")).collect()
 }
 
 /// Says so if a list lacks workflows.

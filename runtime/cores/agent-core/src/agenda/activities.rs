@@ -139,6 +139,11 @@ pub struct Activity {
 }
 
 impl Activity {
+    /// Returns the number of its entry in the agenda.
+    pub fn number(&self) -> i64 {
+        self.number
+    }
+
     /// Opens an entry. The error ends one about a subject that is forgotten.
     pub fn open(number: i64, stored: &Bytes, keys: Option<Arc<Subjects>>) -> Result<Self, Vec<Op>> {
         let opened = keys.as_ref().map_or(Some(stored.clone()), |it| it.open(stored).of(stored));

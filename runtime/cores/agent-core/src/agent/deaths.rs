@@ -18,7 +18,7 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(20), Duration::fro
 /// The least time between two searches for where a handler passes a limit, unless they are for letters.
 const LOCATE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A trigger whose handler has passed the limit of time or of inferences. The next engine finds where.
+/// A trigger whose handler has passed the limit of time, memory or inferences. The next engine finds where.
 struct Overrun {
     trigger: Trigger,
     death: Death,

@@ -20,7 +20,7 @@ impl<C: Clone> Agent<C> {
         match death {
             Death::Memory if is_used => self.out.note(Note::Died(death.to_string())),
             Death::Spent => {}
-            Death::Time | Death::Inferences => {
+            Death::Time | Death::Inferences | Death::Memory => {
                 let place = self.deaths.note_overrun(&self.queue.batch, death, self.now);
                 let place = place.map(|it| storable(&it, view.subjects().is_some()));
                 return self.engine_died_at(&death.to_string(), place);

@@ -174,6 +174,7 @@ impl Predicate {
                 reads = lookup;
             }
         }
+        let lacks_key = lookup.is_some() && reads.is_none();
         let keys = |(_, index, argument): (Binding, &ArgumentIndex, &[u8])| {
             (index.argument(), index.keyer().read(argument))
         };
@@ -187,7 +188,7 @@ impl Predicate {
             Some((index, keys)) if index.argument() == 1 => Reads::Keys(self.whole, keys),
             Some((index, keys)) => Reads::Keys(self.whole, keys.and(index.keyer().declared())),
         };
-        Plan { lookup, reads }
+        Plan { lookup, reads, lacks_key }
     }
 
     /// Like [`Predicate::plan`], for a call that is made: it builds the indexes that the plan needs.
@@ -405,6 +406,8 @@ pub struct Plan {
     lookup: Option<(u32, key::Keys)>,
     /// The keys that the call reads.
     pub reads: Reads,
+    /// Whether only an index that scans have led to serves the call.
+    pub(crate) lacks_key: bool,
 }
 
 impl Plan {

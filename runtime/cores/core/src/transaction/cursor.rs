@@ -48,6 +48,8 @@ pub struct Chunk {
     pub facts: Vec<Found>,
     /// Whether these are the last facts of the call.
     pub is_last: bool,
+    /// How many facts were looked at to find them.
+    pub examined: usize,
 }
 
 impl Cursor {
@@ -79,6 +81,11 @@ impl Cursor {
         &self.indicator
     }
 
+    /// Whether it uses an index that scans have led to, for want of a declared key.
+    pub fn lacks_key(&self) -> bool {
+        self.plan.lacks_key
+    }
+
     /// Has it still find a fact that the replica has lost since the call was made. Newer facts it passes over by itself.
     pub fn keep(&mut self, lost: &Found) {
         if Some(lost.order) > self.reached && self.filter.may_match(&lost.fact) {
@@ -94,7 +101,7 @@ impl Cursor {
         max_bytes: usize,
     ) -> Chunk {
         let mut facts: Vec<Found> = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut examined) = (0, 0);
         // One more fact than requested shows whether the chunk is the last.
         let mut ahead = max_facts.saturating_add(1).clamp(2, View::LOOKAHEAD);
         loop {
@@ -102,22 +109,22 @@ impl Cursor {
                 let is_full = facts.len() >= max_facts || bytes + found.fact.len() > max_bytes;
                 if is_full && !facts.is_empty() {
                     self.ready.push_front(found);
-                    return Chunk { facts, is_last: false };
+                    return Chunk { facts, is_last: false, examined };
                 }
                 bytes += found.fact.len();
                 facts.push(found);
             }
             if self.is_at_end {
-                return Chunk { facts, is_last: true };
+                return Chunk { facts, is_last: true, examined };
             }
-            self.look_ahead(kb, view, ahead);
+            examined += self.look_ahead(kb, view, ahead);
             ahead = (2 * ahead).min(View::LOOKAHEAD);
         }
     }
 
     /// Examines the next facts, at most `max` of each of three kinds: the replica's, the view's own, and own facts that
-    /// were retracted after the call was made.
-    fn look_ahead(&mut self, kb: &Kb, view: &View, max: usize) {
+    /// were retracted after the call was made. Returns how many these are.
+    fn look_ahead(&mut self, kb: &Kb, view: &View, max: usize) -> usize {
         let writes = view.writes.get(&self.indicator);
         for old in writes.map(|t| t.retracted_since(self.last_retraction)).unwrap_or_default() {
             self.last_retraction = old.retracted_at;
@@ -146,11 +153,13 @@ impl Cursor {
         }
         found.retain(|&(order, _)| below < order && order < above);
         end.take_if(|end| *end >= above);
-        let found = found.into_iter().take_while(|&(order, _)| end.is_none_or(|end| order <= end));
-        let found = found.filter(|(_, fact)| self.filter.may_match(fact));
+        let examined = found.partition_point(|&(order, _)| end.is_none_or(|end| order <= end));
+        let found =
+            found.into_iter().take(examined).filter(|(_, fact)| self.filter.may_match(fact));
         self.ready.extend(found.map(|(order, fact)| Found { order, fact }));
         self.is_at_end = end.is_none();
         self.reached = end;
+        examined
     }
 }
 

@@ -369,6 +369,21 @@ impl View {
         Draft { version: self.version, reads, ops }
     }
 
+    /// Returns how many of the facts that [`View::finish`] adds are from each of some points on, up to the next.
+    pub fn added_from<'a>(&'a self, points: &'a [Savepoint]) -> impl Iterator<Item = u32> + 'a {
+        let is_kept = |step: &&Step| match step {
+            Step::Added(of, _, order) => {
+                self.writes.get(of).is_some_and(|it| it.own(*order).is_some())
+            }
+            _ => false,
+        };
+        let ends = points.iter().skip(1).map(|it| it.steps).chain([self.steps.len()]);
+        points.iter().zip(ends).map(move |(from, end)| {
+            self.steps.get(from.steps..end).unwrap_or_default().iter().filter(is_kept).count()
+                as u32
+        })
+    }
+
     /// What was read of each predicate.
     pub fn readings(&self) -> Vec<Reading> {
         self.reads.by_predicate()

@@ -90,6 +90,7 @@ impl View {
         max: usize,
     ) -> Chunk {
         let (mut facts, mut range, mut ahead) = (Vec::new(), cursor.range.clone(), max);
+        let mut skipped = 0;
         while facts.len() < max {
             match cursor.ready.pop_front() {
                 Some(((mut key, order), fact)) if pattern.matches(&fact) => {
@@ -101,7 +102,7 @@ impl View {
                         range.high = key;
                     }
                 }
-                Some(_) => {}
+                Some(_) => skipped += 1,
                 None if cursor.is_at_end => break,
                 None => {
                     cursor.look_ahead(kb, self, ahead);
@@ -118,7 +119,7 @@ impl View {
         let count =
             |range: &Range| kb.predicate(&cursor.indicator).map_or(0, |it| it.count_within(range));
         self.reads.note_range(read, cursor.rest.descends, &cursor.filter.goal, count);
-        Chunk { is_last: facts.len() < max, facts }
+        Chunk { is_last: facts.len() < max, examined: facts.len() + skipped, facts }
     }
 }
 

@@ -117,6 +117,11 @@ wire_enum! {
             /// The predicate that needs it, as `name/arity`, or another reason.
             reason: String,
         },
+        /// What some runs have cost, once the engine has got `Arrivals`. It may precede any frame, and has no reply.
+        31 => Spent {
+            /// The runs.
+            spent: super::Spent,
+        },
         /// Sends a request to the programs that listen to a multicast group. The replies arrive as those to `Call` do.
         14 => UdpRequest {
             /// The number of the call, as in `Call`.
@@ -369,6 +374,8 @@ wire_struct! {
         pub signature: Option<Vec<u8>>,
         /// The export that its option `result/1` names.
         pub result: Option<String>,
+        /// The answers at which a call from elsewhere is stopped, or 0.
+        pub answers: u64,
     }
 }
 

@@ -33,6 +33,7 @@
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
+mod costs;
 mod datagram;
 mod effect;
 mod explanation;
@@ -46,6 +47,7 @@ mod to_engine;
 mod trigger;
 mod wire;
 
+pub use costs::{Arrival, Cost, Scan, Spent, Timed};
 pub use effect::Effect;
 pub use explanation::{
     Explanation, Finding, Place, Port, ProofReader, Step, StepKind, StoredFact, Verdict,

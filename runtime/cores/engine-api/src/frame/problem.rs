@@ -21,7 +21,7 @@ wire_struct! {
 }
 
 wire_enum! {
-    /// The kinds of problems that may be none on a node, which has the program's imports and permissions.
+    /// The kinds of problems that may be none, as on a node, which has the program's imports and permissions.
     #[derive(Copy, Eq)]
     pub enum ProblemKind {
         /// None of the others.
@@ -34,6 +34,8 @@ wire_enum! {
         3 => NotReplicated,
         /// A directive has used a file or a socket that the sandbox forbids.
         4 => Forbidden,
+        /// Something that is worth knowing, and as a rule is meant.
+        5 => Note,
     }
 }
 

@@ -98,6 +98,9 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
             is_fresh: true,
             slice_ms: 20,
         },
+        ToEngine::Arrivals {
+            arrivals: vec![Arrival { since: 1, trace: text(), parent: u64::MAX }],
+        },
         ToEngine::More { id: 1, chunk: 32 },
         ToEngine::Stop { id: 1 },
         ToEngine::CallAnswers {
@@ -164,6 +167,7 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 written: vec!["a/2".into()],
                 outward: vec!["send/2".into()],
                 exports: vec![Export {
+                    answers: 100,
                     writes: true,
                     signature: Some(vec![1]),
                     result: Some("seat".into()),
@@ -255,6 +259,31 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                     orders: vec![-1, 4],
                     solved: vec![Pass { order: 4, answers: 2, keys: vec![9] }],
                 })),
+            },
+        },
+        FromEngine::Spent {
+            spent: Spent {
+                are_handlers: true,
+                costs: vec![Cost {
+                    scans: vec![Scan {
+                        predicate: text(),
+                        scanned: 9,
+                        matched: 1,
+                        by: vec![text()],
+                    }],
+                    timed: vec![Timed {
+                        arrival: Arrival::default(),
+                        began: 2,
+                        engine: 3,
+                        has_failed: true,
+                    }],
+                    ..Cost::default()
+                }],
+                commit: 4,
+                ended: 5,
+                conflicts: 1,
+                keys: vec![text()],
+                is_repeated: false,
             },
         },
         FromEngine::Abandoned { member: 3 },

@@ -33,11 +33,16 @@ wire_enum! {
             /// Whether the engine is to find where handlers fail.
             locates: bool,
         },
+        /// Precedes `Triggers` or `Group`. From the first one on, the engine sends `Spent`.
+        31 => Arrivals {
+            /// One for each trigger or member, or none.
+            arrivals: Vec<super::Arrival>,
+        },
         /// In place of `Triggers`: asks where a handler passes a limit. The engine sends `Located`, and `Next` again.
         15 => Locate {
             /// Its trigger, which is not handled by this.
             trigger: Trigger,
-            /// Whether the limit is that of inferences, or else that of time.
+            /// Whether the limit is that of inferences, or else that of time or memory.
             counts: bool,
         },
         /// The reply to `Propose`.
@@ -397,7 +402,8 @@ wire_enum! {
         3 => Terms,
         /// As a query that may write nothing, and tells what it has read.
         4 => Live,
-        /// Once, without effects. The `term` of its only answer is an [`super::Explanation`].
+        /// Once, without effects. The `term` of its only answer is an [`super::Explanation`], and its `text` is the place of a
+        /// failure or an error.
         5 => Why {
             /// The most steps of the proof.
             max_steps: u32,
@@ -405,7 +411,7 @@ wire_enum! {
         /// The same for a handler or a past call. The goal is `true`. The `residuals` of the answer say how the run differs
         /// from the past one.
         6 => Trace {
-            /// The last one is traced, and sees what the handlers of the others write.
+            /// The last one is traced, and sees what the handlers of the others write. Without any, the goal itself is.
             triggers: Vec<Trigger>,
             /// The rest of their commit, which runs afterwards, since it may have undone some of their writes.
             later: Vec<Trigger>,
@@ -415,10 +421,13 @@ wire_enum! {
             time: u64,
             /// The most calls, exits and failures in the trace.
             max_steps: u32,
+            /// The predicates whose steps are wanted, each `name/arity` or a name; none for all.
+            only: Vec<String>,
         },
-        /// Once more, without effects, to find where it has thrown. The `text` of its only answer is that place, if it is found.
+        /// Once more, without effects, to find where it has thrown. The `text` of its only answer is that place, if it is found,
+        /// and its residual is the same with the goal's values.
         7 => Locate {
-            /// The encoded error that it has thrown before.
+            /// The encoded error that it has thrown before; empty if it has passed a limit of time or memory.
             thrown: Vec<u8>,
         },
         /// As `Why`, for an agent in whose own proof the goal is a call. It has no steps if the reader may see none.

@@ -66,7 +66,11 @@ async fn admit(
 ) -> Result<String, ErrorBody> {
     let roster = Roster { spaces, space: spaces.shared(Some(name))?, net };
     // A founder is a member only by its first command.
-    if roster.space.quorum_index().await.is_none() || roster.space.membership().last_id() == 0 {
+    let has_quorum = roster.space.quorum_index().await.is_some();
+    if roster.space.membership().last_id() == 0 {
+        return Err(error(Code::NoQuorum, "the cluster is still forming: try again"));
+    }
+    if !has_quorum {
         let why = "the space has no quorum; if most voters are lost for good, `synod space recover` it there";
         return Err(error(Code::NoQuorum, why));
     }

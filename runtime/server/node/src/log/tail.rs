@@ -203,7 +203,8 @@ mod tests {
 
     fn entry(index: u64, functor: &str, term: &str) -> LogEntry {
         let (what, functor) = ("assert".to_owned(), Some(functor.to_owned()));
-        let effect = LogEffect { n: 0, what, functor, term: term.to_owned() };
+        let effect =
+            LogEffect { n: 0, what, functor, term: term.to_owned(), told: None, carries: None };
         LogEntry { index, effects: vec![effect], ..LogEntry::default() }
     }
 

@@ -75,6 +75,7 @@ pub async fn broadcast(
     if is_awaited {
         ops.extend(awaited().encode().map(|note| Op::Note { note: note.into() }));
     }
+    ops.extend(synod_space::spans::note(space, synod_space::spans::current()));
     let draft = Draft { version: 0, reads: Vec::new(), ops };
     Ok(match commit_draft(space, once.as_slice(), draft).await {
         Committed::At(index) => Outcome::Committed { index },

@@ -22,6 +22,8 @@ pub(crate) struct Confirmation {
     known: Mutex<Known>,
     /// Held while the file is written.
     saving: Mutex<()>,
+    /// Whether the node has started without the space, and so has nothing to recover.
+    is_new: bool,
 }
 
 #[derive(Default)]
@@ -38,7 +40,13 @@ impl Confirmation {
     /// `folder` is where the space is, or will be.
     pub(crate) fn new(config: &ClusterConfig, folder: &Path) -> Self {
         let (config, file) = (config.clone(), folder.join(CLUSTER));
-        Self { config, file, known: Mutex::default(), saving: Mutex::default() }
+        Self {
+            config,
+            file,
+            known: Mutex::default(),
+            saving: Mutex::default(),
+            is_new: !folder.exists(),
+        }
     }
 
     pub(crate) fn is_of(&self, space: &str) -> bool {
@@ -150,10 +158,15 @@ impl Confirmation {
                 "the cluster is still forming, and {voters} of its {wanted} replicas vote: try again"
             )
         } else {
+            let last_resort = match self.is_new {
+                true => String::new(),
+                false => {
+                    format!(". If they are lost for good, run `synod space recover {name}` here")
+                }
+            };
             format!(
                 "the cluster is still forming: {members} of the {all} listed replicas are known to be in this space, \
-                 and it needs a majority. Start the others; after a restore, on empty data folders. If they are lost \
-                 for good, run `synod space recover {name}` here"
+                 and it needs a majority. Start the others; after a restore, on empty data folders{last_resort}"
             )
         }
     }

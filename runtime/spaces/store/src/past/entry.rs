@@ -4,10 +4,13 @@
 use super::calls::calls_in;
 use super::filter::written;
 use super::opener::Opener;
+use super::words;
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_api::{LogEffect, LogEntry, rfc3339};
+use synod_core::agenda::WORKFLOW_FACTS;
 use synod_core::apply::{Applied, Effect, Outcome, State};
+use synod_core::causes;
 use synod_core::command::{Command, Mode, Origin, split_name};
 use synod_core::kb::Indicator;
 use synod_core::runs::RunNote;
@@ -61,7 +64,7 @@ impl Describer {
         };
         let applied = self.state.apply(stamp, bytes);
         self.opener.is_spelled = synod_core::spellings::are_wanted(self.state.kb());
-        let mut entry = common_entry(&applied, &self.opener, self.most_effects);
+        let mut entry = common_entry(&applied, session.as_deref(), &self.opener, self.most_effects);
         match command {
             Ok(command) => describe_command(&mut entry, command, session, &self.opener),
             Err(_) => "malformed".clone_into(&mut entry.kind),
@@ -70,8 +73,13 @@ impl Describer {
     }
 }
 
-/// The parts of an entry that are common to all commands.
-fn common_entry(applied: &Applied, opener: &Opener, most_effects: usize) -> LogEntry {
+/// The parts of an entry that are common to all commands. `session` is the label of its session.
+fn common_entry(
+    applied: &Applied,
+    session: Option<&str>,
+    opener: &Opener,
+    most_effects: usize,
+) -> LogEntry {
     let mut entry = LogEntry {
         index: applied.index,
         time: rfc3339::format(applied.time),
@@ -87,7 +95,7 @@ fn common_entry(applied: &Applied, opener: &Opener, most_effects: usize) -> LogE
     let effects = applied.change.iter().flat_map(|change| &change.effects);
     for (n, effect) in effects {
         let (what, functor, term) = match effect {
-            Effect::Noted { note } if RunNote::is_one(note) => continue,
+            Effect::Noted { note } if RunNote::is_one(note) || causes::is_one(note) => continue,
             Effect::Noted { note } => {
                 let has_room = entry.notes.len() < most_effects;
                 entry.notes.extend(has_room.then(|| opener.shown(note)));
@@ -103,12 +111,21 @@ fn common_entry(applied: &Applied, opener: &Opener, most_effects: usize) -> LogE
                 ("emit", functor, event)
             }
         };
+        let (told, carries) = match (what, &functor) {
+            ("emit", _) => session.and_then(|it| words::datagram(it, term)).unzip(),
+            ("assert", Some(of)) if of.name.starts_with(WORKFLOW_FACTS) => {
+                (opener.open(term).and_then(|it| words::workflow(&it)), None)
+            }
+            _ => (None, None),
+        };
         let functor = functor.map(|functor| written(&functor));
         entry.effects.push(LogEffect {
             n: *n,
             what: what.to_owned(),
             functor,
             term: opener.shown(term),
+            told,
+            carries: carries.flatten(),
         });
     }
     entry

@@ -66,7 +66,7 @@ pub struct Filter {
     /// The agent whose command it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
-    /// The predicate or functor, `name/arity`, of one of its effects, or a predicate that it exchanges.
+    /// The predicate or functor, `name/arity`, of one of its effects or of a term in a datagram, or a predicate that it exchanges.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub functor: Option<String>,
     /// A goal that a changed fact matches, as text. Its entries are those of
@@ -82,6 +82,9 @@ pub struct Filter {
     /// Whether the recorded inputs of calls are told, which only administrators may see.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inputs: bool,
+    /// Whether entries get their summaries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub summary: bool,
 }
 
 impl Filter {
@@ -108,6 +111,7 @@ impl Filter {
         entry.calls.truncate(self.effects.unwrap_or(usize::MAX));
         entry.effects.truncate(self.effects.unwrap_or(usize::MAX));
         entry.notes.truncate(self.effects.unwrap_or(usize::MAX));
+        entry.summary = self.summary.then(|| entry.in_words(LogEntry::SHORT)).flatten();
         entry
     }
 
@@ -115,8 +119,10 @@ impl Filter {
     pub fn admits(&self, entry: &LogEntry) -> bool {
         let is_by = |agent: &String| entry.agent.as_ref() == Some(agent);
         let is_of = |functor: &String| {
-            entry.effects.iter().any(|LogEffect { functor: of, .. }| of.as_ref() == Some(functor))
-                || is_exchange_of(entry, functor)
+            let has = |it: &LogEffect| {
+                [&it.functor, &it.carries].iter().any(|of| of.as_ref() == Some(functor))
+            };
+            entry.effects.iter().any(has) || is_exchange_of(entry, functor)
         };
         let is_wanted = |call: &LogCall| {
             let mut own = entry.effects.iter().filter(|effect| call.has(effect.n));

@@ -17,6 +17,7 @@ mod pipeline;
 mod reading_ahead;
 mod records;
 pub mod spool;
+mod words;
 
 pub use bookkeeping::{IMPORTS, REBUILD_PREFIX, check_importable, is_bookkeeping};
 pub use diff::diff;

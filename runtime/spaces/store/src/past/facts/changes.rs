@@ -165,7 +165,14 @@ impl FactChanges {
 
     fn effect(&self, n: u32, what: &str, fact: &[u8]) -> LogEffect {
         let functor = Some(written(&self.goal.predicate));
-        LogEffect { n, what: what.to_owned(), functor, term: shown(fact) }
+        LogEffect {
+            n,
+            what: what.to_owned(),
+            functor,
+            told: None,
+            carries: None,
+            term: shown(fact),
+        }
     }
 }
 

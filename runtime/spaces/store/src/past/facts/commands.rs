@@ -129,6 +129,9 @@ impl Log {
                     Some(at) => self.events(*at, Position { n: at.n + 1, ..*at })?,
                     None => self.events(*from, *to)?,
                 };
+                if let Command::Transact(it) = &command {
+                    keep_causes(&mut entry, &it.ops);
+                }
             }
         }
         describe_command(&mut entry, command, label, &self.opener);
@@ -209,5 +212,19 @@ impl Log {
             }
         }
         Ok(events.into())
+    }
+}
+
+/// Leaves only the events whose handlers have added the entry's facts, if the command says which they are.
+fn keep_causes(entry: &mut LogEntry, ops: &[Op]) {
+    let Some(handlers) = synod_core::causes::handlers_of(ops) else { return };
+    let is_shown = |n: &u32| entry.effects.iter().any(|it| it.n == *n);
+    let causes = handlers.iter().filter(|(n, _)| is_shown(n)).filter_map(|(_, work)| match work {
+        synod_core::runs::Work::At(at) => Some(at.to_string()),
+        _ => None,
+    });
+    let causes: Vec<_> = causes.collect();
+    if entry.effects.iter().any(|it| it.what == "assert") {
+        entry.events.retain(|it| causes.contains(&it.at));
     }
 }

@@ -4,15 +4,17 @@ use super::commands::Log;
 use super::index::Index;
 use crate::past::calls::calls_in;
 use crate::past::opener::Opener;
-use crate::past::{Past, PastError};
+use crate::past::{Past, PastError, words};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_api::{HandledEvent, LogCall, REBUILD_SUFFIX, Writing, rfc3339};
 use synod_core::agenda::result_in;
 use synod_core::apply::State;
+use synod_core::causes::handlers_of;
 use synod_core::command::{Command, Op, Origin, Transaction, whole_name};
 use synod_core::kb::Position;
+use synod_core::runs::Work;
 
 /// The most commands that are searched for the events of one run: twice what the cursor of an idle agent may lag.
 const MAX_SEARCHED: u64 = 16_384;
@@ -40,12 +42,22 @@ impl Past {
                     continue;
                 };
                 let calls = calls_in(&transaction.ops, &writers.opener);
-                let writing = writers.describe(time, transaction.origin)?;
+                let handlers = handlers_of(&transaction.ops).unwrap_or_default();
+                let mut last: Option<(Option<&Work>, Writing)> = None;
                 for at in together {
+                    let handler = handlers
+                        .binary_search_by_key(&at.n, |it| it.0)
+                        .ok()
+                        .map(|n| &handlers[n].1);
+                    let writing = match last.take().filter(|it| it.0 == handler) {
+                        Some((_, writing)) => writing,
+                        None => writers.describe(time, &transaction.origin, handler)?,
+                    };
                     let call = calls.iter().find(|call| call.has(at.n));
                     // Proofs are not for administrators alone.
                     let call = call.map(|call| LogCall { input: None, ..call.clone() });
                     found.insert(**at, Writing { call, ..writing.clone() });
+                    last = Some((handler, writing));
                 }
             }
             Ok(found)
@@ -75,33 +87,41 @@ struct Writers {
 }
 
 impl Writers {
-    fn describe(&mut self, time: u64, origin: Origin) -> Result<Writing, PastError> {
-        let (time, by) = (rfc3339::format(time), self.name(&origin)?);
+    /// `handler` is the one that has added the fact, if the command says so. Those of 0.4.0 and before do not.
+    fn describe(
+        &mut self,
+        time: u64,
+        origin: &Origin,
+        handler: Option<&Work>,
+    ) -> Result<Writing, PastError> {
+        let (time, by) = (rfc3339::format(time), self.name(origin)?);
         let mut writing = Writing { time, by, ..Writing::default() };
         let Origin::Agent { name, from, to, record, letter, .. } = origin else {
             return Ok(writing);
         };
-        let handled = match letter {
-            Some(at) => vec![at],
+        let all = &record.triggers[..];
+        let (handled, others) = match (letter, handler) {
+            (Some(at), _) => (vec![*at], all),
+            (_, Some(Work::At(at))) => (vec![*at], &all[..0]),
+            (_, Some(Work::Nth(n))) => {
+                (Vec::new(), all.get(*n as usize..=*n as usize).unwrap_or(all))
+            }
             // Its record names the commits that it has repeated.
-            None if name.ends_with(REBUILD_SUFFIX) && !record.triggers.is_empty() => Vec::new(),
-            None => self.triggers(whole_name(&name), from, to)?,
+            _ if name.ends_with(REBUILD_SUFFIX) && !all.is_empty() => (Vec::new(), all),
+            _ => (self.triggers(whole_name(name), *from, *to)?, all),
         };
         if let [only] = *handled {
-            writing.event = self.event(only)?;
+            (writing.event, writing.on) = self.trigger(only)?;
         }
-        writing.on = match (&writing.event, &*record.triggers, &*handled) {
-            (Some(HandledEvent { at, by, term, .. }), ..) => {
-                Some(format!("{term} from {by} at {at}"))
-            }
-            (_, [only], _) => Some(self.text(only)),
-            (_, [], []) => None,
-            (_, [], [only]) => Some(format!("the trigger at {only}")),
-            (_, [], [first, .., last]) => {
+        writing.on = writing.on.or_else(|| match (others, &*handled) {
+            ([only], _) => Some(self.text(only)),
+            ([], []) => None,
+            ([], [only]) => Some(format!("the trigger at {only}")),
+            ([], [first, .., last]) => {
                 Some(format!("one of {} events, {first} to {last}", handled.len()))
             }
-            (_, many, _) => Some(format!("one of {} timers or messages", many.len())),
-        };
+            (many, _) => Some(format!("one of {} timers or messages", many.len())),
+        });
         Ok(writing)
     }
 
@@ -155,19 +175,40 @@ impl Writers {
         Ok(found)
     }
 
-    fn event(&mut self, at: Position) -> Result<Option<HandledEvent>, PastError> {
-        let Some((time, transaction)) = self.transaction(at.index)? else { return Ok(None) };
-        let Some(Op::Emit { event }) = transaction.ops.get(at.n as usize) else { return Ok(None) };
+    /// Returns the trigger at a position if it is an event, and what people are told of it.
+    fn trigger(
+        &mut self,
+        at: Position,
+    ) -> Result<(Option<HandledEvent>, Option<String>), PastError> {
+        let Some((time, transaction)) = self.transaction(at.index)? else {
+            return Ok((None, None));
+        };
         let (time, by) = (rfc3339::format(time), self.name(&transaction.origin)?);
-        Ok(Some(HandledEvent { at: at.to_string(), time, by, term: self.text(event) }))
+        let own = |term: &Bytes| words::trigger(&self.opener.open(term)?);
+        Ok(match transaction.ops.get(at.n as usize) {
+            Some(Op::Emit { event }) => {
+                let term = self.text(event);
+                let on = match (own(event), words::datagram(&by, event)) {
+                    (Some(step), _) => format!("{step}, woken by {by} at {at}"),
+                    (_, Some((datagram, _))) => format!("the {} (by {by} at {at})", cut(datagram)),
+                    _ => format!("{term} from {by} at {at}"),
+                };
+                (Some(HandledEvent { at: at.to_string(), time, by, term }), Some(on))
+            }
+            Some(Op::Note { note }) => (None, own(note).map(|it| format!("{it} at {at}"))),
+            _ => (None, None),
+        })
     }
 
     fn text(&self, term: &Bytes) -> String {
-        let text = self.opener.shown(term);
-        match text.len() > MAX_TEXT_BYTES {
-            true => format!("{}…", &text[..text.floor_char_boundary(MAX_TEXT_BYTES)]),
-            false => text,
-        }
+        cut(self.opener.shown(term))
+    }
+}
+
+fn cut(text: String) -> String {
+    match text.len() > MAX_TEXT_BYTES {
+        true => format!("{}…", &text[..text.floor_char_boundary(MAX_TEXT_BYTES)]),
+        false => text,
     }
 }
 
