@@ -8,9 +8,9 @@ test(a_deposit_adds_up) :-
 ```
 
 Put `test/1` clauses in the program, or for `bank.pl` in `bank_test.pl`. Each test starts without facts, and its writes
-are rolled back. Messages, timers and subscriptions are only recorded: check them with
-`expect(effect(after(5, clear)))`. Run `on(start)` with `start/0`, handle broadcasts with `deliver/0`, advance time with
-`elapse/1`, finish activities with `result/2`, and send other triggers with `trigger/1`.
+are rolled back. Messages and subscriptions are only recorded, and timers fire only in `elapse/1` or `explore/2`. Check
+such effects as in `expect(effect(after(5, clear)))`. Run `on(start)` with `start/0`, handle broadcasts with
+`deliver/0`, advance time with `elapse/1`, finish activities with `result/2`, and send other triggers with `trigger/1`.
 
 If a handler fails or throws, it is rolled back and `event/1` throws `failed(Why)`:
 
@@ -24,10 +24,11 @@ test(no_overdraft) :-
 `event/1` succeeds after a reply or refusal. Check them with `expect(effect(reply(X)))` and
 `expect(effect(refuse(Why)))`.
 
-Each call of an export with `writes` is a transaction, as a client's is, also in a helper predicate or a meta-call. It
-has one answer, invariants are checked at its end, and a failure, error or refusal rolls it back. Inside a handler,
-another such export or `transaction/1`, it is part of that transaction. All other writes are checked against the
-invariants before the next event or `given/1`, and at the end of the test. Only the facts of `given/1` are exempt.
+Each call of an export with `writes` is a transaction, as if a client had made it, even if the test makes it through a
+helper predicate or a meta-call. It has one answer, invariants are checked at its end, and a failure, error or refusal
+rolls it back. A call from within a handler, another such export or `transaction/1` is part of the enclosing
+transaction. All other writes are checked against the invariants before the next event or `given/1`, and at the end of
+the test. Only the facts of `given/1` are exempt.
 
 Workflows take their steps by themselves, and one that parks throws `failed([parked(Key, Why, Place)])`. The
 [guide](../guides/testing.md) shows how to test them, and how `explore/2` finds races.
@@ -68,20 +69,21 @@ undeclared(Fact, Name/Arity) :-
 %% called_by(+Who) is det.
 %
 % Makes `caller/1` return Who for the rest of the test: `called_by(user(ada)), add("Tea", Id)`. As on a node, handlers and
-% workflows have no caller. Before this, an export with `writes` is called by `local`.
+% workflows have no caller. Without `called_by/1`, the caller of an export with `writes` is `local`.
 called_by(Who) :-
     called_by(Who, []).
 
 %% called_by(+Who, +Claims) is det.
 %
-% As `called_by/1`, with a list of `Name=Json` for `caller_claim/2`. As on a node, their texts become strings.
+% As `called_by/1`, with a list of `Name=Json` for `caller_claim/2`. As on a node, texts in the claims become strings.
 called_by(Who, Claims) :-
     host_do(test_caller(Who-object(Claims))),
     fresh_tables.
 
 %% event(+Term) is det.
 %
-% Handles Term as an event, and throws if no handler accepts it. Positions are `1-1`, `2-1` and so on.
+% Handles Term as an event, and throws if no clause of `on/1` matches, or if the handler fails or throws. Positions are
+% `1-1`, `2-1` and so on.
 event(Term) :-
     event_trigger(test, Term, Trigger),
     trigger(Trigger).
@@ -113,8 +115,8 @@ start :-
 %% deliver is det.
 %
 % Handles the events that have been broadcast in this test, in their order, and then those that their handlers broadcast.
-% Each is delivered once, from `test`. Skips events that match no clause. Throws if a handler fails, or if events are left
-% after 1000.
+% Each is delivered once, with `test` as its From. Skips events that match no clause. Throws if a handler fails, or if
+% events are still left after 1,000 deliveries.
 deliver :-
     run_workflows,
     max_deliveries(Most),
@@ -142,8 +144,8 @@ deliver(Term) :-
 %% elapse(+Seconds) is det.
 %
 % Advances the test clock, which starts at 2026-01-01T00:00:00Z: `elapse(30*86400)`. Due schedules and timers that match
-% a clause are handled, each at its own `event_time/1`. So are the deadlines of workflows. The program's declared
-% schedules begin with each test.
+% a clause are handled, each at its own `event_time/1`. So are the deadlines of workflows. The schedules that the
+% program declares are set at the start of each test.
 elapse(Expression) :-
     Seconds is Expression,
     run_workflows,
@@ -256,10 +258,10 @@ handler_goal(Trigger, Module:on(Trigger)) :-
 
 %% effect(?Effect) is nondet.
 %
-% Enumerates the side effects of the test's handlers: `after(Seconds, Term)`, `every(Seconds, Term)`, `cancel(Term)`,
-% `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`,
-% `datagram_send(To, bytes(String))`, `subscribe(Topic)`,
-% `unsubscribe(Topic)`, `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
+% Enumerates the side effects of the test and its handlers: `after(Seconds, Term)`, `every(Seconds, Term)`,
+% `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`,
+% `datagram_send(To, bytes(String))`, `reply(Term)`, `refuse(Why)`, `subscribe(Topic)`, `unsubscribe(Topic)`,
+% `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
 effect(Effect) :-
     run_workflows,
     note_read(Effect),

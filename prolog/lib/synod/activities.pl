@@ -19,31 +19,32 @@
 % | a goal, which can call only agents of its space | the goal with its first answer | a timeout, an exception or an engine crash |
 %
 % Why comes from the last attempt: `response(Status, Headers, Body)`, `timeout`, the thrown term, or `failed`. It is
-% `cancelled` after `synod pending --cancel`, and `too_large` for an oversized result. An error that matches no clause
-% counts as a failed handler.
+% `cancelled` after `synod pending --cancel`, and `too_large` for an oversized result. An `error(Why)` that matches no
+% clause of `on/1` counts as a failed handler.
 %
 % | option | default | meaning |
 % |---|---|---|
 % | `timeout(Seconds)` | 30, or a longer one in HttpOptions | per attempt; `--max-time` also limits a goal |
 % | `retries(N)` | 10 | attempts after the first, or `inf` |
 % | `backoff(First, Max)` | 1, 60 | delay in seconds, doubling up to Max; jitter subtracts up to half. A longer `Retry-After` wins, up to a day |
-% | `concurrency(N)` | 100; goals 8 | concurrent activities whose keys share a name and arity; atoms, numbers and strings form one group |
-% | `rate(N)` | none | attempts a second, evenly spaced; 0.5 is one in 2 s. On a node, requests with the same host and N share the rate. Goals share it as they do `concurrency` |
+% | `concurrency(N)` | 100; goals 8 | how many activities run at once among those whose keys have the same name and arity; keys that are atoms, numbers or strings all count together |
+% | `rate(N)` | none | attempts a second, evenly spaced; 0.5 is one in 2 s. On a node, requests with the same host and N share the rate. Goals share it if their keys have the same name and arity |
 % | `retry_on(Statuses)` | see above | the HTTP statuses to retry, such as `[409, 429, 503]` |
 % | `commit(When)` | `result`, if possible | with `result`, a goal is one transaction, which commits with its result. With `each`, its writes commit one by one, and stay if the attempt fails. Without the option, a goal that writes too much for one transaction, or calls `linearizable/1` after a write, runs again as with `each` |
 %
 % - **Work runs at least once, so make it idempotent.** A timed-out attempt may have taken effect, and a node crash
 %   repeats the attempt even with `retries(0)`. All attempts of an HTTP activity send the same `Idempotency-Key`.
-% - A goal runs again after a conflict, and then gets the earlier replies to the same calls, of which 4,096 are kept. It
-%   can use `linearizable/1` before its first write.
-% - Key is ground and unique per agent. Repeating a pending call does nothing; different Work or Options replace the
-%   activity. An activity is pending until its result is handled, so the result's handler can start it again. An `ok`
-%   result that is a dead letter keeps it pending.
-% - After a 429, the node pauses all requests to that host for the `Retry-After`, up to a minute. If two different requests
-%   get one within 5 s, it also lowers their rate until the host accepts them.
-% - A 409 after an attempt without an answer, a restart or a takeover may mean that an earlier one still runs. The
-%   request is then repeated for two minutes, within its `retries`, unless it has `retry_on` or the response has
-%   `Stripe-Should-Retry: false`. If 409 has a meaning of its own, match its body too.
+% - After a conflict, a goal runs again without repeating its calls to other agents and systems: it gets their earlier
+%   replies, of which 4,096 are kept. With `commit(result)`, it can call `linearizable/1` only before its first write.
+% - Key is ground and unique per agent. Starting a pending activity again does nothing; different Work or Options
+%   replace it. It stays pending until its result is handled, and the result's handler can start it again. It also stays
+%   pending while an `ok` result is a dead letter.
+% - After a 429, the node pauses all requests to that host for the `Retry-After`, up to a minute. If two different
+%   requests get a 429 within 5 s, it also lowers the rate of requests until the host accepts them.
+% - After an attempt without a response, a restart or a failover, a 409 may mean that the server is still working on the
+%   earlier attempt. The request is then repeated for two minutes, within its `retries`, unless it has `retry_on` or the
+%   response has `Stripe-Should-Retry: false`. If the server also uses 409 for errors of its own, tell them apart by the
+%   body in your handler.
 % - If Key names a [subject](../guides/erasure.md), Work and the result are encrypted.
 start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
 

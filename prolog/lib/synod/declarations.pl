@@ -29,8 +29,8 @@
 % | `partitions(N)` | N engines [share the events](../guides/partitions.md). Events with the same `partition_key(Event, Key)` stay in order. |
 % | `engine(swi)`, `engine(scryer)` | Selects the [engine](../concepts/engines.md), overriding `--engine`. Put it in the main file; `:- if` is allowed. |
 % | `read_as(user(_, string, list))` | Says whether the text in each argument of a fact or event is a string or a list, for [a switch of engine](../concepts/engines.md#switch-engines). Also takes a list of such patterns. |
-% | `needs([http("api.example.com"), secret(pay)])` | Lists the permissions without which a node [does not run the agent](../operating/deploy.md#grant-permissions): `http(Host)`, `secret(Name)`, `read(Folder)`, `write(Folder)`, `pack(Name)`, `multicast(Group)`, `net`, `no_sandbox`. Without it, the agent needs what it last ran with. |
-% | `record(all)` | Stores with each commit the inputs of its calls, and [what its runs took from outside](../concepts/recording.md), so that replays, traces and rebuilds repeat them exactly. |
+% | `needs([http("api.example.com"), secret(pay)])` | Lists the permissions without which a node [does not run the agent](../operating/deploy.md#grant-permissions): `http(Host)`, `secret(Name)`, `read(Folder)`, `write(Folder)`, `pack(Name)`, `multicast(Group)`, `net`, `no_sandbox`. Without this option, the agent needs the permissions that it last ran with. |
+% | `record(all)` | Stores with each commit the inputs of calls, and [the times, random numbers and responses](../concepts/recording.md) that handlers and calls have used, so that replays, traces and rebuilds repeat them exactly. |
 % | `record(true)` | Logs every trigger and everything the agent sends, so that replays include messages and timers. It can be combined with `record(all)`. |
 % | `letters(errors)` | Keeps events whose handlers fail or throw as [dead letters](#dead-letters). |
 % | `events([registered/3+subject(1)])` | Declares the subject of events, as in `replicated/1`. |

@@ -4,11 +4,11 @@
 %
 % Declares which predicates other agents and nodes may call. PIs is a predicate indicator, or a list or comma sequence
 % of them. A signature such as `add(+title:string, -id:integer)` also creates an [HTTP route](../guides/rpc.md).
-% With an input such as `+password:secret(string)`, the log [does not record](../concepts/recording.md#secrets) its calls.
-% `synod agent exports` lists the exports with their comments.
+% With an input such as `+password:secret(string)`, the log [records no input](../concepts/recording.md#secrets) of that
+% export. `synod agent exports` lists the exports with their comments.
 %
-% **Without this declaration, every member of the space can call every predicate.** `exported([])` allows only `true/0`.
-% The node's own clients can always call everything.
+% **Without this declaration, every member of the space can call every predicate.** `exported([])` exports only
+% `true/0`. The node's own clients can always call everything.
 %
 % A remote goal must call at least one export. It may also use `,`, `;`, `->`, `\+`, type tests and comparisons.
 %
@@ -27,14 +27,14 @@
 % | `to(users)` | allows holders of a [JWT](../guides/rpc.md#users), who can call nothing else |
 % | `to(webhook(Scheme, Secret))` | allows [webhooks](../guides/webhooks.md) signed with that secret; Scheme is `github`, `stripe` or `standard` |
 % | `to(anyone)` | allows every node on the network |
-% | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws beyond this time per answer, inference count or engine memory |
+% | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws if the goal exceeds this time per answer, this number of inferences, or this memory of its engine |
 % | `answers(N)` | stops after N answers |
 % | `writes` | requires a transaction (`synod transact`), and answers only after a commit |
 % | `result(Name)` | with `writes`: names the typed export whose answer a caller can [wait for](../guides/rpc.md#wait-for-a-result) |
 %
 % Errors with `writes`: `permission_error(call, outside_transaction, PI)` for queries, live goals, pengines and other
 % agents; `permission_error(call, combined_goals, PI)` if a remote goal calls anything else as well. The program's own
-% clauses are unrestricted.
+% clauses may always call the predicate.
 
 declare_exported(PIs, Options) :-
     must_be(list, Options),

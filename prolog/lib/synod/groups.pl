@@ -24,7 +24,8 @@ group_join(Name, Address) :-
 
 %% group_part(+Name) is det.
 %
-% Removes this node from a group, after the commit. Its agents receive only the notifications already queued.
+% Removes this node from a group, after the commit. The node's agents then receive only the notifications that are
+% already queued.
 %
 % ```
 % on(start) :- group_join(chat, '').

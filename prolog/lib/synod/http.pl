@@ -13,7 +13,7 @@
 % ```
 %
 % The request blocks the agent, and a retried handler repeats it. Prefer `start_activity/3` or `once_outside/2` in
-% services. In `synod test` and read-only goals, it throws an error. So it does in replays and rebuilds, unless
+% services. It throws an error in `synod test` and in read-only goals. It also throws in replays and rebuilds, unless
 % `record(all)` has stored the response.
 %
 % | option | meaning |
@@ -27,7 +27,7 @@
 % | `header(Name, Value)` | Value is one line of text, `secret(Name)` or `Prefix + secret(Name)` |
 % | `bearer(Token)`, `basic(User, Password)` | the `Authorization` header; each argument is text or `secret(Name)` |
 % | `timeout(Seconds)` | for the whole request; default 30, capped just below `--max-time` |
-% | `max_redirects(N)` | default 10; 0 returns the redirect. Never follows a 301 or 302 after `post`, or a redirect of a write to a host that is not granted |
+% | `max_redirects(N)` | default 10; 0 returns the redirect. Never follows a 301 or 302 after `post`, or a redirect of a request that writes, such as `put`, to a host that is not granted |
 % | `response_headers(Names)` | a list of headers to return, or `all`; default all, but none in an activity |
 % | `as(Form)` | returns Body as `json`, `text` or `bytes`; `none` discards it and gives `""` |
 %

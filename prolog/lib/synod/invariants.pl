@@ -14,11 +14,12 @@
 % - Sum: `:- invariant(over(A), (limit(A, L), aggregate_all(sum(N), loan(A, N), S), S > L)).`
 %
 % The check starts from the changed facts, and its reads can cause conflicts. Declare its lookup arguments as keys, as
-% in `user/2+key(2)`. Inside a negation, an aggregate, a count, a range with a limit, or a rule with a cut or
-% recursion, look facts up by a variable from an earlier fact; otherwise all of Goal is evaluated.
+% in `user/2+key(2)`. Inside a negation, an aggregate, a count, a range with a limit, or a rule with a cut or recursion,
+% look facts up by a variable that an earlier fact in Goal has bound, like `C` in the foreign key above. Otherwise each
+% write to those facts evaluates all of Goal.
 %
-% Goal means what it means in this program, whichever agent writes: it has the arithmetic, term order and strings of the
-% program's engine, with `library(swi)` and `read_as` if the program has them. It may call only:
+% Whichever agent writes, Goal is checked with the arithmetic, term order and strings of the declaring program's engine,
+% with `library(swi)` and `read_as` if that program has them. Goal may call only:
 %
 % - replicated predicates, also by count_facts/2, and by ascending/2,3 and descending/2,3 if the ordered key is declared
 %   before the invariant;
@@ -34,12 +35,12 @@
 %   integer, inf and nan.
 %
 % A start, reload or rebuild swap is refused if the facts violate a new invariant. Invariants stay in force while their
-% agent is stopped: remove them from the program, or use `synod agent invariants --drop AGENT`. Raw proposals cannot
-% write the predicates that Goal reads. `synod forget` is never refused; a later transaction whose check finds a
+% agent is stopped: remove them from the program, or use `synod agent invariants --drop AGENT`. `POST /v1/propose`
+% cannot write the predicates that Goal reads. `synod forget` is never refused; a later transaction whose check finds a
 % leftover violation must fix it.
 %
 % Errors: `error(invariant_violated(Name), _)`, with Name bound by the solution;
 % `error(invariant_undecided(Name, Why), _)` if the check throws or exceeds a limit, or a new fact is not ground. Why is
-% `undecidable(What)` if the engine's answer depends on its version or its memory, as the order of two variables or two
-% dicts does. A rejected handler counts as having thrown.
+% `undecidable(What)` if the result would depend on the engine's version or on memory addresses, as when Goal compares
+% two variables or two dicts. A handler that violates an invariant counts as having thrown.
 /* The host compiles and checks invariants, so this file has no clauses. */

@@ -20,20 +20,21 @@ regardless of module. Declare them in each module that uses them.
 ### How a program runs
 
 1. **A handler is a transaction.** It sees a snapshot of the facts plus its own writes. If something it read changes
-   before it commits, it is retried. Elsewhere, each write commits separately unless you use `transaction/1`. Calls to
-   other agents are outside the transaction: see `remote/3`.
+   before it commits, it is retried. A client's transaction, a workflow's step and an activity's goal work in the same
+   way. In a query, each write commits separately unless you use `transaction/1`. Calls to other agents are outside the
+   transaction: see `remote/3`.
 2. **A handler that fails or throws writes nothing.** Its event is logged and skipped, or becomes a
    [dead letter](#dead-letters).
 3. **Side effects follow the commit.** Output, `publish/2`, `send/2` and timers take effect once, for the committed run.
-   They are lost if the node crashes in between.
+   They are lost if the node crashes in between. Of a handler that fails or refuses, only the output is kept.
 4. **Keep durable state in facts.** Dynamic predicates and global variables are lost when the node replaces the engine
-   process, which it does from time to time. So take ids from `new_id/1`. `gensym/2`, `flag/3` and
-   global variables repeat theirs: the program gets a warning, and a goal that would store such an id again throws
-   `permission_error(store, repeated_id, Id)`. Handlers are not checked.
-5. **Goals run in separate engines.** These are queries, client transactions, calls from other agents and tests. They
+   process, which it does from time to time. Take ids from `new_id/1`: counters in `gensym/2`, `flag/3` or global
+   variables start again in each engine. Loading warns of such counters, and a goal that would store an id a second time
+   throws `permission_error(store, repeated_id, Id)`. A handler gets no such error, and stores the duplicate.
+5. **Goals run in separate engines.** *Goals* are queries, client transactions, calls from other agents and tests. They
    use the handlers' program, but see only those dynamic clauses that directives and `on(engine)` assert. Their changes
    to local state are discarded, also before a client transaction is retried. On Scryer, `transaction/1` does not roll
-   these back.
+   back local state. A *read-only goal* is a live goal, a goal in `as_of/2`, or one whose caller may not write.
 6. **A reload takes effect between two events.** Use `synod agent reload NAME` or `synod run --watch`. No event is lost
    or handled twice. Timers, watches, subscriptions and queued messages are kept, and `on(start)` does not run again. If
    the new program does not load, the old one keeps running. A replaced or crashed engine also loads the current file.
@@ -43,7 +44,7 @@ regardless of module. Declare them in each module that uses them.
 | `on(Trigger)` | called when | delivery |
 |---|---|---|
 | `start` | the agent starts, also after a restart of the agent or its node | at each start |
-| `engine` | a new engine has loaded the program; the handler cannot write facts | in each engine; in those for goals, without output or effects |
+| `engine` | a new engine has loaded the program; the handler cannot write facts | once in each engine; engines for goals drop its output and effects |
 | `event(Index-N, From, Term)` | Term was broadcast or scheduled | in order, exactly once |
 | `activity(Key, Result)` | an activity of this agent ends; see `start_activity/3` | in order, exactly once |
 | `workflow(Key, Result)` | a workflow of this agent ends; see `start_workflow/2` | exactly once |
@@ -72,9 +73,9 @@ regardless of module. Declare them in each module that uses them.
 
 ### Datagrams
 
-`on(datagram(Message, Details))` hears the groups of the agent's `--multicast`, and all that a tunnel with
-[`--order`](../guides/tunnels.md#datagrams-as-events) appends to its space. With both, it gets an ordered datagram from the log
-only, provided that the agent's node has that tunnel, too.
+`on(datagram(Message, Details))` receives the datagrams of the agent's `--multicast` groups, and every datagram that a
+tunnel with [`--order`](../guides/tunnels.md#datagrams-as-events) appends to the agent's space. A datagram that could
+arrive both ways arrives only from the log, provided that the agent's node has that tunnel, too.
 
 Message is `term(Term)` if SWI-Prolog's `udp_broadcast` sent it, and otherwise `bytes(Bs)`, with a string of the characters
 0 to 255. Details is a list, to be searched with `memberchk/2`:
@@ -83,21 +84,21 @@ Message is `term(Term)` if SWI-Prolog's `udp_broadcast` sent it, and otherwise `
 |---|---|
 | `group(Address)` | where it was sent: `ip(A,B,C,D):Port`, or `ip6("ff02::fb"):Port` with `--order` |
 | `from(Address)` | its sender. Devices at two sites may have the same address |
-| `node(Name)` | the node whose tunnel captured it; without one, the agent's node |
+| `node(Name)` | the node whose tunnel captured it; without a tunnel, the agent's node |
 | `site(Name)` | the `--site` of that tunnel; by default, the node's name |
 | `position(Index-N)` | its place in the log, if it is ordered |
 
-- For broadcast, use `--multicast 255.255.255.255:20005`. It covers the subnets that the host has when the agent starts,
-  and its group is `ip(255,255,255,255)`. Give a subnet's broadcast address to use only that subnet.
+For UDP broadcast, use `--multicast 255.255.255.255:20005`. It covers the subnets that the host has when the agent
+starts, and its group is `ip(255,255,255,255)`. Give a subnet's broadcast address to use only that subnet.
 
 ### Where a handler has failed
 
 When a handler throws, fails or exceeds its time or inference limit, the agent's log, the dead letter and `synod test`
-show the location: `at _ is _*1 in net_sum/3 (shop.pl:6), from on/1 (shop.pl:7)`. For a failure, this is the furthest
-goal reached.
+show the source line and the calls that led there: `at _ is _*1 in net_sum/3 (shop.pl:6), from on/1 (shop.pl:7)`. For a
+failure, this is the furthest goal reached.
 
-Synod finds it by running the handler again without effects. The location or its values can be missing if that run
-differs (the handler uses the clock, random numbers or local state), writes files or exceeds a
+Synod finds the location by running the handler again without effects. The location or its values can be missing if that
+run differs (the handler uses the clock, random numbers or local state), writes files or exceeds a
 [limit](limits.md#agents). Values are hidden in spaces with subjects and after calls to other agents. See
 [debugging](../guides/why.md).
 
@@ -106,18 +107,21 @@ differs (the handler uses the clock, random numbers or local state), writes file
 A dead letter is an event that the agent has set aside in order to continue. `synod agent letters NAME` lists dead
 letters, retries them exactly once (`--retry`) or drops them (`--drop`). An event becomes one if its handler:
 
-- crashes three engines, or exceeds a limit even outside a batch;
+- crashes three engines, or exceeds a limit even when it is the only event in its transaction;
 - calls other agents and keeps conflicting for 5 s;
 - fails or throws after another agent was missing, unreachable or timed out, as during a failover;
-- calls a predicate that another agent or a published module no longer exports;
+- fails or throws after `http_request/3` has thrown an error;
+- calls a predicate that another agent does not export, or that a new version of a published module has removed;
 - fails or throws at all, if the agent has `:- agent(letters(errors))` or `synod run --letters errors`.
 
-Events that match no clause head are ignored. A retried dead letter that matches nothing stays queued.
+Events that match no clause head are ignored, except scheduled events and results of activities that were pending when a
+new program removed their clause: those become dead letters. A retried dead letter that matches nothing stays queued.
 
 With `letters(errors)`, the agent pauses after 100 consecutive failures or when its queue is full (1,024 dead letters or
 4 MiB), and `synod status --ready` fails. `synod run --pause-after N` sets the count for any agent; 0 never pauses. Fix
-the program and run `synod agent reload NAME`: the agent retries its dead letters in order, then resumes. The retries
-continue after a node restart, but not after a failover. Both end a pause and reset the count.
+the program and run `synod agent reload NAME`: the agent retries its dead letters in order, then resumes. These retries
+continue after a node restart; after a failover, use `--retry`. A restart or a failover also ends a pause, and resets
+the count of failures.
 
 **A retried event is handled after later events.** If the latest event must win, store its position in the fact and
 compare, or [rebuild](../guides/history.md) the agent.
@@ -139,16 +143,18 @@ This section applies to Scryer. SWI-Prolog programs run unchanged on the [SWI-Pr
 
 Undefined predicates are autoloaded from Scryer's libraries, unless you set `:- agent(autoload(false)).` Import
 `library(clpz)` and the libraries for files, processes and networking explicitly. A module's own predicates override
-those of any library; call Synod's as `synod:Goal` or `synod_test:Goal`.
+those of any library, except `format/2,3`: give yours another name. Call an overridden predicate of Synod
+as `synod:Goal` or `synod_test:Goal`.
 
-[`library(swi)`](#libraryswi) is autoloaded, with a warning, if the program calls a predicate that only it has, or
-`format/2` without `library(synod)`. **That changes the dialect**, even if the call never runs: `4/2` is 2 instead of
-2.0, and numbers sort by value instead of floats before integers. To silence dialect warnings, import `library(swi)`, or
-for Scryer `library(format)` or `library(dcgs)`.
+[`library(swi)`](#libraryswi) is autoloaded, with a note, if the program calls a predicate that only it has, calls a
+predicate in a way that only SWI-Prolog allows (`format/2` with an atom as its format), or calls `format/2` without
+importing `library(synod)`. **That changes the dialect**, even if the call never runs: `4/2` is 2 instead of 2.0, and
+numbers sort by value instead of floats before integers. To silence the note, choose the dialect: import
+`library(swi)` for SWI-Prolog's, or `library(format)` or `library(dcgs)` for Scryer's.
 
-These work as in SWI-Prolog: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`, `ensure_loaded/1`,
-`initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, multi-line quoted text, back-quoted codes, `\+` in
-grammar rules, and built-in operators as operands (`Op == +`). These differ:
+Scryer accepts these forms of SWI-Prolog: `:- dynamic p/1.`, `:- Goal.`, `?- Goal.`, `:- [file].`, `include/1`,
+`ensure_loaded/1`, `initialization/2`, `:- if`, `library(clpfd)`, `*->`, `not/1`, multi-line quoted text, back-quoted
+codes, `\+` in grammar rules, and built-in operators as operands (`Op == +`). The differences from SWI-Prolog are:
 
 - Goal directives run after the whole program has loaded. `:- if` is evaluated before loading, using only built-ins,
   `current_predicate/1` and `exists_source/1`.
@@ -159,8 +165,8 @@ grammar rules, and built-in operators as operands (`Op == +`). These differ:
 - `|` in grammar rules needs `library(dcgs)`. `*->` is unavailable in grammar rules and in goals built at run time.
   User-defined operators need parentheses as operands.
 - `clause/2` reads only dynamic predicates, and autoloaded predicates count as `built_in`.
-- Rules are stored rewritten if they use `phrase/2` or `*->`, or in modules `format/2` or a predicate that
-  `library(swi)` replaces. Retract them by head: `retract((p(_) :- _))`.
+- A rule is rewritten before it is stored if it uses `phrase/2` or `*->`. In a module, so is one that uses `format/2` or
+  a predicate that `library(swi)` replaces. Retract such rules by their head: `retract((p(_) :- _))`.
 - There is no terminal: `read/1` returns `end_of_file`.
 - Source files are UTF-8 or UTF-16. For ISO 8859-1, begin with `:- encoding(iso_latin_1).`
 
@@ -175,9 +181,9 @@ grammar rules, and built-in operators as operands (`Op == +`). These differ:
 - Frequently read predicates, or some of their keys, are cached in the engine. For conflicts, a handler counts as having
   read the whole cache. `synod run --no-copies` disables it.
 - Most handlers and goals bypass Scryer and run in a faster [evaluator](../concepts/engines.md#the-evaluator).
-  `synod status` names what keeps them from it.
-- Goals built at run time from a bare name, such as `G = maplist(assertz)`, throw a `permission_error` on replicated
-  predicates.
+  `synod status` names the predicates that make them fall back to Scryer.
+- On Scryer, a goal that is built at run time from the bare name of a write, such as `G = maplist(assertz)`, throws a
+  `permission_error` on replicated predicates. Pass a predicate of your own that calls `assertz/1`.
 
 ### Tabling
 
@@ -193,15 +199,17 @@ within(Member, Group) :- within(Member, Inner), member_of(Inner, Group).
 mine(Group) :- caller(user(User)), within(User, Group).    % caller/1 stays outside of the table
 ```
 
-- A kept table counts as all that it has read, for conflicts and live goals. A range counts as a call of its fact.
+- For conflicts and live goals, using a kept table counts as reading all the facts that it was computed from. A range
+  read such as `ascending/3` counts there as a plain call of its fact, without the bounds.
 - A predicate is not pure if it may reach anything else: `caller/1`, the clock, random numbers, dynamic predicates, global
-  variables, output, other agents, a goal that is a variable, or a `catch/3` whose catcher is not `error(_, _)`. Each run
-  of a handler, goal or transaction starts with such tables empty. Its own writes do not update them: call
-  `abolish_all_tables/0`, which also drops the kept tables.
-- Each engine has its own tables, in 64 MiB or an eighth of `--max-memory` if that is less. Those used longest ago go
-  first. A deployment or a `forget` starts new engines. Of the idle engines for goals, all but one end after a minute.
-- Nothing is kept once a running program has replaced one of these rules or changed a flag that they may depend on. On
-  Scryer, nothing is kept in a program with its own term or goal expansion.
+  variables, output, other agents, a goal that is a variable, or a `catch/3` whose catcher is not `error(_, _)`. The
+  tables of such a predicate are empty at the start of each handler, goal or transaction. Writes do not update them:
+  call `abolish_all_tables/0`, which also drops the kept tables.
+- Each engine has its own tables, in 64 MiB or an eighth of `--max-memory` if that is less. The least recently used are
+  dropped first. Tables end with their engine, as at a deployment, at `synod forget`, or after a minute for all but one
+  of the idle engines for goals.
+- No table is kept once a running program has replaced a rule that a pure predicate uses, or changed a Prolog flag that
+  such a rule may depend on. On Scryer, no table is kept in a program with its own term or goal expansion.
 - The answers of a complete table are sorted, so their order does not depend on what the engine has done before. On
   SWI-Prolog that is the standard order. On Scryer, floats come before integers, and compounds are sorted by name first.
 - On SWI-Prolog, `current_table/2` does not show kept tables.

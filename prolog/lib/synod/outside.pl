@@ -20,9 +20,9 @@
 % - Without a quorum, Goal is not called and the handler waits until its time limit. A rebuild uses only stored answers.
 % - The handler is not batched, unless the program sets `batch(N)`.
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
-%   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds do not need these
-%   facts, and also repeat the failures and errors of Goal. A [secret input](../concepts/recording.md#secrets) is stored
-%   as a hash.
+%   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds take Goal's answer,
+%   failure or error from the log, and do not need these facts. A [secret input](../concepts/recording.md#secrets) is
+%   stored as a hash.
 %
 % Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal; `existence_error(answer, Key)` in
 % a rebuild.

@@ -39,8 +39,9 @@ remote_closure(Agent, Closure, Arguments) :-
 %
 % **The call is not part of the caller's transaction.** A retried handler calls again, so wrap calls that write in
 % `once_outside/2`. If Goal writes facts that the handler read, the handler conflicts with its own call, and its event
-% becomes a dead letter after 5 s. A calling handler is not batched: its first call may throw `resource_error(batch)`,
-% which discards that run and restarts it alone.
+% becomes a dead letter after 5 s. Unless the program sets `batch(N)`, a handler that calls another agent runs in a
+% transaction of its own: its first call may throw `resource_error(batch)`, which discards that run and restarts the
+% handler alone.
 %
 % Errors: `existence_error(agent, Agent)`; `resource_error(call_time)` on timeout; `system_error(Why)` if the connection
 % breaks; any exception of Goal.
@@ -136,7 +137,7 @@ first_answer(Agents, Goal, Options) :-
 %% remote_maplist(+Agents, +Closure, ?Xs, ?Ys) is semidet.
 %
 % Like `maplist/3` (without Ys, `maplist/2`), with the calls spread over Agents in parallel. Each call gives its first
-% answer. Calls of an unreachable agent move to another. Fails or throws if any call does.
+% answer. If an agent is unreachable, another agent takes its calls. Fails or throws if any call does.
 %
 % ```
 % ?- remote_maplist(worker, square, [1,2,3], Ys).

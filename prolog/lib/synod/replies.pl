@@ -21,7 +21,8 @@ reply(T) :- host_do(reply(T)).
 % ```
 %
 % It throws `refused(Why)`, but catching that does not undo the refusal. In a client's transaction, nothing commits and
-% the client gets the exception. The caller of a typed export gets a JSON object or array as `data`.
+% the client gets the exception. If Why is a JSON term `object(_)` or `array(_)`, the caller of a typed export gets it
+% in the error's field `data`.
 refuse(Why) :-
     host_do(refuse(Why)),
     throw(refused(Why)).

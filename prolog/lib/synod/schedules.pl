@@ -11,7 +11,8 @@
 % ```
 %
 % Triggers outside the log (`start`, timers, messages) get their delivery time, also in a replay. So do dead letters
-% written while the space had 0.2.0 members. Queries and client transactions get the space's time at their first call.
+% written while the space had 0.2.0 members. A query or client transaction gets the
+% [space's time](../concepts/spaces.md#time) as of its first call of `event_time/1`.
 event_time(Time) :- host(event_time, Time).
 
 %% :- schedule(+When, +Term).
@@ -21,8 +22,8 @@ event_time(Time) :- host(event_time, Time).
 % schedules follow the declarations of the agent's program through deployments, rollbacks and reloads. An unchanged
 % schedule keeps its next time.
 %
-% A program can declare 256 schedules of 1,024 bytes each, and one for each Term. In a program that has a `schedule/2`
-% of its own, the directive calls that predicate.
+% A program can declare at most 256 schedules of 1,024 bytes each, and no two with the same Term. In a program that has
+% a `schedule/2` of its own, the directive calls that predicate.
 
 declare_schedule(When, Term) :- host_do(declare_schedule(When, Term)).
 
@@ -46,19 +47,19 @@ declare_schedule(When, Term) :- host_do(declare_schedule(When, Term)).
 %    error(instantiation_error,schedule_event/2).
 % ```
 %
-% - A Pattern has five fields: minute, hour, day, month and weekday. With six, the **first** is the second, so
+% - A Pattern has five fields: minute, hour, day, month and weekday. With six, the **first** field gives the seconds, so
 %   `"0 9 * * * *"` fires hourly. Synod warns of six fields when it loads the program, or in the agent's log and in
 %   `synod test` if the pattern is computed.
 % - A new schedule for the same Term replaces the old one. Repeating the same `every` or `cron` is idempotent. If one
 %   agent replaces the schedule of another, both log a warning.
 % - `on(start)` does not run in a deployment or a reload, so declare a program's recurring work with `:- schedule/2`.
 % - After downtime of the space, overdue events fire in time order. Missed occurrences of a recurring schedule become
-%   **one** event. A stopped agent misses none.
-% - A time skipped by daylight saving fires at the end of the gap, and a repeated time fires the first time. Patterns
-%   with `*` in the minute or hour run through both, as in cron(8).
-% - Only scheduled events come from `schedule`. Clients cannot use that name, and the events of an agent with that name
-%   come from `'agent:schedule'`.
-% - A rebuild handles past scheduled events, and changes schedules only in its swap.
+%   **one** event. If only the agent is stopped, each occurrence is logged and handled later.
+% - A time that daylight saving skips fires at the end of the gap, and a time that occurs twice fires only the first
+%   time. Patterns with `*` in the minute or hour keep firing by the local clock through both changes, as in cron(8).
+% - Only scheduled events have `schedule` as their From. Clients cannot use that name, and the events of an agent with
+%   that name come from `'agent:schedule'`.
+% - A rebuild handles past scheduled events. The schedules that it sets take effect only when it is swapped in.
 schedule_event(When, Term) :- host_do(schedule_event(When, Term)).
 
 %% cancel_event(+Term) is det.

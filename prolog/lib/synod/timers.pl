@@ -74,8 +74,8 @@ seconds_micros(Seconds, PI, Micros) :-
 %
 % - A fact added and removed within one commit is not reported, and a commit can span several handlers. A rebuild swap
 %   is not reported either.
-% - A watch set or ended by an event's handler takes effect at that event's position. Handlers' writes appear where they
-%   commit, after any backlog of events.
+% - A watch that an event's handler sets or ends takes effect at that event's position in the log. A handler's writes
+%   are reported at the position of their commit, so after all events that were already waiting.
 %
 % `watch(live(Goal))` watches the answers of a read-only goal. `on(live(Goal, Change))` receives `added(Answer)` for
 % each existing or new answer, and `removed(Answer)` when one disappears. Answer is Goal with its bindings. Rapid

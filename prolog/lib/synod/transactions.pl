@@ -91,7 +91,8 @@ undo_from(Level) :-
 %    X = 70.
 % ```
 %
-% Errors: `permission_error` inside a transaction.
+% Errors: `permission_error` inside a handler or another transaction; use `transaction/2` with `fresh` for a transaction
+% that needs current facts. The goal of an activity may call it: see `start_activity/3`.
 linearizable(Goal) :-
     host_do(linearizable),
     fresh_tables,

@@ -6,8 +6,8 @@
 % `broadcast(udp(Scope, Term))`. Scope is a destination of `datagram_send/2`, or an atom such as `'239.0.0.2:20005'`.
 % Delivery is best effort and unordered. The agent hears what it sends to its own groups.
 %
-% Scryer sends `[a,b]` and `"ab"` as strings, and `""` and `'[]'` as `[]`. A reply returns the subterms of its request
-% unchanged.
+% Scryer sends `[a,b]` and `"ab"` as strings, and `""` and `'[]'` as `[]`. In a reply, the subterms that came with the
+% request are sent back as they arrived.
 %
 % Errors: `resource_error(sent_term_bytes)` above 65,000 bytes, and for invalid arguments:
 %
@@ -68,10 +68,11 @@ udp_request(Scope, Term, Reply, Options) :-
 % list of such integers. To is an address as the [details of a datagram](#datagrams) give it:
 %
 % - a group of the agent's `--multicast`, or one that a tunnel orders into the agent's space;
-% - the sender of a datagram that the agent has recently got on this node, wherever that sender is.
+% - the sender of a datagram that the agent has recently received on this node, also if that sender is behind a tunnel.
 %
 % Nothing goes to other addresses, and the agent's log says so. With `--multicast`, the agent does not hear its own
-% datagrams. An ordered one is an event like any other. [Endless answers](../guides/tunnels.md#echoes) are cut off.
+% datagrams. With `--order`, they are appended to the log, and reach it like any other event.
+% [Endless answers](../guides/tunnels.md#echoes) are cut off.
 %
 % Errors: `resource_error(datagram_bytes)` above 65,507 bytes, and for invalid arguments:
 %

@@ -17,14 +17,14 @@ must_be_workflow(PI) :-
 
 %% start_workflow(+Key, +Goal) is det.
 %
-% Runs Goal as a workflow of this agent, if the transaction commits. Key is ground. The call starts nothing while a workflow
-% with that Key runs. A signal for Key in the same transaction then reaches that run, or else starts the next one with Goal.
-% The end arrives once, as `on(workflow(Key, ok(Goal)))` or `on(workflow(Key, error(Why)))`. Why is
-% `failed`, `cancelled`, `dropped` or the thrown term.
+% Runs Goal as a workflow of this agent, if the transaction commits. Key is ground. The call starts nothing while a
+% workflow with that Key runs. If the same transaction also signals Key, the running workflow gets that signal; if it
+% ends without taking the signal, a new one starts with Goal. The end arrives once, as `on(workflow(Key, ok(Goal)))` or
+% `on(workflow(Key, error(Why)))`. Why is `failed`, `cancelled`, `dropped` or the thrown term.
 %
 % Errors: `existence_error(workflow, PI)` unless `:- workflow/1` declares the predicate; `domain_error(workflow_key, Key)`
-% unless Key names the one [subject](../guides/workflows.md#personal-data) that Key and Goal may have;
-% `resource_error(workflow_goal_size)` if Goal is [too large](limits.md#workflows).
+% if Key and Goal name more than one [subject](../guides/workflows.md#personal-data), or Goal names one that Key does
+% not; `resource_error(workflow_goal_size)` if Goal is [too large](limits.md#workflows).
 start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
 
 %% start_workflow(+Key, +Goal, +Options) is det.
@@ -36,21 +36,22 @@ start_workflow(Key, Goal) :- start_workflow(Key, Goal, []).
 % | `keep(Seconds)` | how long the result and the timeline are kept after the end; default a day |
 % | `reuse(false)` | starts nothing while the result of an earlier run with this Key is kept |
 % | `started(Is)` | unifies Is with `true` or `false`. With `started(true)`, the call fails unless it starts the workflow |
-% | `child(true)` | in a step: the new workflow is cancelled if the running one ends with an error or is cancelled |
+% | `child(true)` | when a workflow starts another: the child is cancelled if its parent is cancelled or ends with an error |
 start_workflow(Key, Goal, Options) :- workflows(start(Key, Goal, Options)).
 
 %% signal_workflow(+Key, +Term) is det.
 %
 % Sends Term to a workflow, if the transaction commits. A signal is kept until an `await_signal/2` takes it, and for a day
-% if the workflow has not been started. One that no wait takes stays with the result: see `workflow_signals/2`.
+% if the workflow has not been started. A signal that is never taken is kept as long as the workflow's result: see
+% `workflow_signals/2`.
 signal_workflow(Key, Term) :- workflows(signal(Key, Term)).
 
 %% cancel_workflow(+Key) is det.
 %
 % Stops a workflow, runs its compensations, and ends it with `error(cancelled)`, if the transaction commits. Running
-% activities finish first, so that their `compensate/1` counts. Those that have not begun are left out. The call does
-% nothing if there is no such workflow, or if it is compensating or has ended. One that is parked after an activity stays
-% parked until it is resumed.
+% activities finish first, so that the `compensate/1` that follows each is reached. Activities that have not begun are
+% withdrawn. The call does nothing if there is no such workflow, or if it is compensating or has ended. A workflow that
+% is [parked](../guides/workflows.md#bugs-and-deployments) after an activity stays parked until you resume it.
 cancel_workflow(Key) :- workflows(command(Key, cancel)).
 
 %% workflow_status(?Key, ?Status) is nondet.
@@ -61,45 +62,45 @@ workflow_status(Key, Status) :- workflows(status(Key, Status)).
 
 %% workflow_signals(+Key, -Signals) is det.
 %
-% Signals are those for Key that no wait has taken, the oldest first. Call it in `on(workflow(Key, Result))` to make up for
-% signals that have come too late.
+% Lists the signals for Key that no `await_signal/2` has taken, oldest first. Call it in `on(workflow(Key, Result))` to
+% deal with signals that came too late, for example to refund a payment.
 workflow_signals(Key, Signals) :- workflows(signals(Key, Signals)).
 
 %% await_activity(+Work, +Options, ?Value) is semidet.
 %
 % Waits for an activity, with the Work and Options of `start_activity/3`. Unifies Value after `ok(Value)`, and throws Why
-% after `error(Why)`. A goal gets the bindings of its answer. Activities share a `concurrency` if the predicates that wait
-% for them have the same name.
+% after `error(Why)`. If Work is a goal, its variables are bound by its answer. Activities count towards the same
+% `concurrency` if the predicates that call `await_activity/3` for them have the same name.
 %
 % Errors of all waits and of `compensate/1`: `permission_error(wait, outside_workflow, PI)`.
 await_activity(_, _, _) :- cannot_wait(await_activity/3).
 
 %% await_time(+When) is det.
 %
-% Waits until `after(Seconds)`, `at(Time)`, or the next time of `cron(Pattern, Zone)`, as for `schedule_event/2`. Seconds
-% count from the commit of the step, here and in each `timeout(Seconds)`.
+% Waits until `after(Seconds)`, `at(Time)`, or the next time of `cron(Pattern, Zone)`, as for `schedule_event/2`. Here
+% and in the `timeout(Seconds)` of other waits, Seconds count from the commit of the step that ends with the wait.
 await_time(_) :- cannot_wait(await_time/1).
 
 %% await_signal(?Term, +Options) is semidet.
 %
 % Takes the oldest signal that unifies with Term, or waits for one. With the option `timeout(Seconds)`, fails after that time.
-% With `deadline(Time)`, it fails at a Time as in `at(Time)`. A limit in the past expires at once. A signal that commits before
-% the step of the timeout is taken, even if it is late.
+% With `deadline(Time)`, it fails at a Time as in `at(Time)`. A negative timeout or a past deadline expires at once. A
+% late signal still wins if it commits before the step that handles the timeout.
 await_signal(_, _) :- cannot_wait(await_signal/2).
 
 %% await_until(+Goal, +Options) is semidet.
 %
-% Waits until Goal succeeds, and takes its first solution. Goal only reads facts, and is solved again when those change. It
-% holds in the step that follows, but a state that passes before the agent takes that step is missed. The options are those
-% of `await_signal/2`.
+% Waits until Goal succeeds, and takes its first solution. Goal only reads facts, and is solved again when those change.
+% Goal is true in the step that follows the wait. If it becomes true, and false again before the agent takes that step,
+% the workflow keeps waiting. The options are those of `await_signal/2`.
 await_until(_, _) :- cannot_wait(await_until/2).
 
 %% await_workflow(+Key, ?Result) is semidet.
 %
 % Waits for the end of another workflow of this agent. Result is `ok(Goal)` or `error(Why)`.
 %
-% Errors: `existence_error(workflow, Key)` unless it runs or its result is kept; `domain_error(workflow_key, Key)` unless the
-% keys of both name the same subject, or none.
+% Errors: `existence_error(workflow, Key)` unless that workflow runs or its result is kept;
+% `domain_error(workflow_key, Key)` unless the keys of both workflows name the same subject, or none.
 await_workflow(_, _) :- cannot_wait(await_workflow/2).
 
 %% await_all(+Goals) is semidet.
@@ -110,15 +111,16 @@ await_all(_) :- cannot_wait(await_all/1).
 
 %% await_first(+Goals) is semidet.
 %
-% Runs a list of goals concurrently until one succeeds or throws, and does as that goal did. Fails if all fail. The others
-% are abandoned at once, and their activities cancelled as by `cancel_activity/1`. One that is parked after an activity has
-% yet to reach its `compensate/1`, so `await_first/1` waits until it is resumed.
+% Runs a list of goals concurrently until one succeeds or throws, and then succeeds or throws like that goal. Fails if
+% all fail. The others are abandoned at once, and their activities cancelled as by `cancel_activity/1`. The exception is
+% a goal that is parked after an activity: it has yet to reach its `compensate/1`, so `await_first/1` waits until you
+% resume it.
 await_first(_) :- cannot_wait(await_first/1).
 
 %% compensate(+Goal) is det.
 %
-% Has Goal run if the workflow later fails, throws or is cancelled. Compensations run in reverse order, and may wait. Like
-% a wait, this call ends a step: the writes before it stay, and choice points are
+% Registers Goal, to be run if the workflow later fails, throws or is cancelled. Compensations run in reverse order, and
+% may wait. Like a wait, this call ends a step: the writes before it stay, and choice points are
 % [discarded](../guides/workflows.md#choices). Within a compensation, Goal is ignored.
 compensate(_) :- cannot_wait(compensate/1).
 

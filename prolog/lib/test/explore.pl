@@ -3,10 +3,10 @@
 %% explore(+Inputs, +Options) is det.
 %
 % Tries [every order](../guides/testing.md#try-every-order) of Inputs and of the results, broadcasts, timers and deadlines
-% that follow from them, except those that differ only in steps that do not affect each other. Throws
+% that follow from them. Of orders that differ only in steps that do not affect each other, it tries one. Throws
 % `failed([in_order(Steps, Why)|_])` for an order in which a handler fails, a goal throws, an invariant is broken, a workflow
-% parks or a condition does not hold. Otherwise prints how much it has tried, and which bounds have cut the search. Afterwards
-% the test is where it was before.
+% parks or a condition does not hold. Otherwise prints how much it has tried, and which bounds have cut the search.
+% Afterwards, the test's facts and pending work are as they were before the call.
 %
 % An input is `event(Term)`, `trigger(Trigger)`, `elapse(Seconds)`, a goal that runs as a client's transaction, or a list of
 % these that keeps its order.
@@ -27,8 +27,8 @@ explore(Inputs, Options) :-
 
 %% in_order(+Steps) is det.
 %
-% Takes these [steps](../guides/testing.md#read-a-failing-order), as `explore/2` prints them, and throws as that does. If a
-% step cannot happen, delivers broadcasts until it can, or else prints that the step is left out.
+% Takes these [steps](../guides/testing.md#read-a-failing-order), as `explore/2` prints them, and throws the same
+% errors. If a step cannot happen, delivers broadcasts until it can, or else skips the step and prints a note.
 in_order(Steps) :-
     must_be(list, Steps),
     first_world([], World),
