@@ -1,6 +1,6 @@
 //! Tests that compare the pages in `docs/` with the code: the references of the language and of the commands are
 //! generated, each guarantee has its test, the page of formats contains the grammar, links lead somewhere, and the
-//! tutorial runs.
+//! tutorials run.
 //!
 //! `SYNOD_WRITE_DOCS=1 tests/run --test repository` writes the generated parts.
 
@@ -157,19 +157,31 @@ fn every_link_leads_to_a_page_and_a_heading() {
     );
 }
 
-#[test]
-fn the_tutorial_runs_as_it_is_written() {
+/// Types the commands of a page in `docs/start`, and compares their output with the page.
+fn follow_tutorial(page: &str) {
     /// What the script exits with when it lacks privileges.
     const NEEDS_ROOT: i32 = 77;
-    let programs = ["python3", "curl", "ip", "swipl", "unshare"];
-    if let Some(program) = programs.into_iter().find(|program| !support::installed(program)) {
-        return support::skip("docs::tutorial", &format!("{program} is not installed"));
+    let test = format!("docs::{page}");
+    if !support::has_programs(&test, &["python3", "curl", "ip", "unshare"]) {
+        return;
     }
-    let status = Command::new(root().join("tests/tutorial.py")).arg(SYNOD).status().unwrap();
+    let page = root().join(format!("docs/start/{page}.md"));
+    let script = root().join("tests/tutorial.py");
+    let status = Command::new(script).arg(SYNOD).arg(page).status().unwrap();
     if status.code() == Some(NEEDS_ROOT) {
-        return support::cannot_run("docs::tutorial", "its tunnel needs root");
+        return support::cannot_run(&test, "its network namespaces need root");
     }
     assert!(status.success());
+}
+
+#[test]
+fn the_tutorial_runs_as_it_is_written() {
+    follow_tutorial("tutorial");
+}
+
+#[test]
+fn the_web_service_tutorial_runs_as_it_is_written() {
+    follow_tutorial("web-service");
 }
 
 #[test]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Types the commands of the tutorial into terminals, in their order, and compares what they print with the page.
+"""Types the commands of a tutorial into terminals, in their order, and compares what they print with the page.
 
     tests/tutorial.py PATH_OF_SYNOD [PAGE]
 
@@ -10,12 +10,15 @@ rest of a word. The commands of an `sh` block, and those for which the page show
     terminal N, host N      type this block and the following ones there
     each terminal           type the next block into every terminal when it is opened
     Ctrl-C                  end the command that runs in the current terminal
-    repeat                  repeat the last command of the next block until it prints what the page shows
+    copy FILE               copy this file from the HOME of the terminals to the current host
+    repeat                  repeat the next block until all its commands print what the page shows
     indexes vary            do not compare log indexes from here on
     excerpt of FILE         the next block has lines of this file
 
-Everything runs in namespaces of its own, with a temporary HOME. It needs bash, curl, ip, swipl and util-linux.
-The tunnel needs root: for other users the test ends there, says so, and exits with 77 if all before it was right.
+Process ids, TICKET and NODE in a command are replaced by what an earlier command has printed.
+
+Everything runs in namespaces of its own, with a temporary HOME. It needs bash, curl, ip and util-linux.
+Hosts need root: for other users the test ends at the first host, says so, and exits with 77 if all before it was right.
 """
 
 import difflib
@@ -43,6 +46,8 @@ TIMEOUT_SECONDS = 60
 POLL_SECONDS = 0.02
 REPEAT_SECONDS = 0.25
 EXIT_NEEDS_ROOT = 77
+# An unoptimised node on a busy machine is slow, not dead.
+ELECTION_TIMEOUT = "2s"
 # Names the temporary folder, once this script runs in its namespaces.
 INSIDE = "SYNOD_TUTORIAL_FOLDER"
 # The first three bytes of the hosts' addresses. A router is between them, so multicast passes only through a tunnel.
@@ -52,6 +57,8 @@ SHELL_PROMPT = re.compile(r"\[exit (\d+)\]\$ \Z")
 REPL_INPUT = re.compile(r"((?:@\d+ )?\?- )(.*)")
 FOREGROUND = re.compile(r"synod (dev|run (?!.*--detach))")
 PROCESS = re.compile(r"process (\d+)")
+# In the last table of `synod status`: the node that runs an agent, and its standbys.
+PLACEMENT = re.compile(r"running +([abc]) +[abc],[abc]")
 CONTROL = re.compile(r"\x1b\[([?\d;]*)([A-Za-z])|(.)", re.DOTALL)
 
 # What differs from run to run. It is replaced both in the page and in the output.
@@ -60,10 +67,12 @@ MASKS = [
     (r'(version[ =]"?)\d+\.\d+\.\d+', r"\1VERSION"),
     (r"up \w+( \w+)?, [\d.]+ [KMG]iB, process \d+", "up TIME, MEMORY, process PID"),
     (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME"),
-    # How far the endless loop has come, and at which of its two goals the time has run out.
-    (r"at (down\(-\d+\)|_ is-\d+-1) in", "at GOAL in"),
+    (PLACEMENT.pattern, "running  NODE  STANDBYS"),
+    # A crash can cost the sender an answer, or a datagram its place in the log.
+    (r"ok gold \d+", "ok gold N"),
+    (r"\d+ (triggers replayed; \d+ of) \d+", r"N \1 N"),
 ]
-INDEX_MASKS = [(r"\b(index|epoch) \d+", r"\1 N"), (r"^\d+\.0 ", "N.0 "), (r"^% \d+ ", "% N ")]
+INDEX_MASKS = [(r"(\bindex|^@|^TIME) \d+", r"\1 N"), (r"\bat \d+\.\d+", "at N")]
 
 
 class Failure(Exception):
@@ -173,6 +182,7 @@ class Terminal:
         home.mkdir(exist_ok=True)
         variables = {"HOME": str(home), "PATH": f"{programs}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
         variables |= {"TERM": "xterm", "NO_COLOR": "1", "PS1": "[exit $?]$ ", "PS2": ""}
+        variables |= {"SYNOD_ELECTION_TIMEOUT": ELECTION_TIMEOUT}
         wrapper = ["unshare", "--net"] if is_host else []
         shell = [*wrapper, "setsid", "--ctty", "bash", "--norc", "--noediting", "+o", "history", "-i"]
         self.shell = subprocess.Popen(shell, stdin=slave, stdout=slave, stderr=slave, cwd=home, env=variables)
@@ -292,6 +302,8 @@ class Reader:
             self.place = instruction
         elif instruction == "indexes vary":
             self.masks += INDEX_MASKS
+        elif instruction.startswith("copy "):
+            shutil.copy(self.folder / "me" / instruction.removeprefix("copy "), self.terminal().home)
         elif instruction == "Ctrl-C":
             terminal = self.terminal()
             if terminal.status() is not None:
@@ -310,12 +322,29 @@ class Reader:
             self.terminal()
         elif note and note.startswith("excerpt of "):
             self.check_excerpt(block, note.removeprefix("excerpt of "))
-        elif note in (None, "repeat"):
-            steps = block.steps()
-            for step in steps:
-                self.run(step, repeat=note == "repeat" and step is steps[-1])
+        elif note == "repeat":
+            self.repeat(block.steps())
+        elif note is None:
+            for step in block.steps():
+                self.run(step)
         else:
             raise Failure(f"`{note}` is not an instruction for this test")
+
+    def repeat(self, steps: list[Step]) -> None:
+        before, failures = self.commands, []
+
+        def attempt() -> bool:
+            self.commands = before
+            try:
+                for step in steps:
+                    self.run(step)
+            except Failure as failure:
+                failures.append(str(failure))
+                return False
+            return True
+
+        # The first failure can be the cause of the later ones.
+        wait_for(attempt, lambda: f"{failures[-1]}\n\nAt the first attempt, {failures[0]}", REPEAT_SECONDS)
 
     def check_excerpt(self, block: Block, name: str) -> None:
         def code(lines: list[str]) -> Iterator[str]:
@@ -343,7 +372,7 @@ class Reader:
                 self.run(step)
         return self.terminals[self.place]
 
-    def run(self, step: Step, repeat: bool = False) -> None:
+    def run(self, step: Step) -> None:
         terminal = self.terminal()
         self.line = step.line
         self.commands += 1
@@ -351,28 +380,23 @@ class Reader:
         shown = step.shown or []
         wait_for(lambda: not backlog(self.folder), lambda: " and ".join(backlog(self.folder)))
 
-        def difference() -> str:
-            return self.difference(command, shown, terminal.printed(command))
-
-        def attempt() -> bool:
-            terminal.begin(command)
-            terminal.wait_for_prompt()
-            return not difference()
-
         if FOREGROUND.match(command):
             terminal.begin(command)
             self.wait_until_shown(command, shown)
             return
         if command == "synod repl":
             self.converse(command, shown)
-        elif repeat:
-            wait_for(attempt, difference, REPEAT_SECONDS)
-        elif not attempt() and step.shown is not None:
-            raise Failure(difference())
+        else:
+            terminal.begin(command)
+            terminal.wait_for_prompt()
+            if step.shown is not None and (difference := self.difference(command, shown, terminal.printed(command))):
+                raise Failure(difference)
         printed = "\n".join(terminal.printed(command))
         if terminal.status() != 0 and not shown:
             raise Failure(f"`{command}` exits with {terminal.status()}:\n{printed}")
         self.copied.update(zip(PROCESS.findall("\n".join(shown)), PROCESS.findall(printed), strict=False))
+        if placement := PLACEMENT.search(printed):
+            self.copied["NODE"] = placement[1]
         if command.startswith("synod space ticket "):
             self.copied["TICKET"] = printed.split()[0]
 
@@ -432,7 +456,7 @@ def inside(folder: Path, page: Path) -> int:
     try:
         reader.follow(page.read_text("utf-8"))
     except NeedsRoot:
-        print(f"{page}:{reader.line}: skipped from here on: the tunnel needs root", file=sys.stderr)
+        print(f"{page}:{reader.line}: skipped from here on: two hosts need root", file=sys.stderr)
         return EXIT_NEEDS_ROOT
     except Failure as failure:
         print(f"{page}:{reader.line}: in {reader.place}: {failure}", file=sys.stderr)
@@ -446,7 +470,7 @@ def inside(folder: Path, page: Path) -> int:
 
 def outside(synod: Path) -> int:
     """Runs this script again in namespaces. The kernel ends all their processes when the first one ends."""
-    for program in str(synod), "bash", "curl", "ip", "swipl", "nsenter", "setpriv", "setsid", "unshare":
+    for program in str(synod), "bash", "curl", "ip", "nsenter", "setpriv", "setsid", "unshare":
         if not shutil.which(program):
             sys.exit(f"tests/tutorial.py: there is no program {program}")
     unshare = ["unshare", "--net", "--uts", "--pid", "--mount-proc", "--kill-child"]
