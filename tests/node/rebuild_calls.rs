@@ -108,21 +108,45 @@ on(changed(assertz(entry(K)))) :- ( integer(K) -> assertz(entry(seen(K))) ; true
 }
 
 #[test]
-fn an_exchange_names_the_agents_that_have_declared_its_predicates_since() {
+fn a_swap_changes_no_facts_that_another_agent_has_declared_since() {
     let world = World::new();
-    let node = world.up(&[]);
-    node.run_kept(&world.program("orders.pl", &orders("true")), "orders", json!({}));
-    let swap =
-        world.run(["rebuild", "orders", &world.program("new.pl", &orders("K > 0")), "--swap"]);
-    assert!(swap.code == 0 && !swap.stderr.contains("on(changed)"), "{swap:?}");
+    let node = world.up_with("orders", &orders("true"));
+    node.broadcast("buy(1)");
+    node.wait_query("orders", "done(1)");
+    let start_watcher = |text| {
+        world.run_ok(["run", "--detach", &world.program("watcher.pl", text)]);
+    };
     let watcher =
         ":- use_module(library(synod)).\n:- replicated(done/1).\non(start) :- watch(done/1).\n";
-    node.run_agent(&world.program("watcher.pl", watcher), "watcher", json!({}));
-    let back = world.run(["rebuild", "back", "orders"]);
-    let is_named = back
-        .stderr
-        .contains("done/1, which other agents have declared since the rebuild began: watcher.");
-    assert!(back.code == 0 && is_named, "{back:?}");
+    let is_refused = |args: [&str; 3]| {
+        let swap = world.run(args);
+        let why = "the agent watcher has declared done/1 since the rebuild began";
+        assert!(swap.code == 2 && swap.stderr.contains(why), "{swap:?}");
+    };
+
+    // Equal facts harm nobody.
+    world.run_ok(["rebuild", "orders", &world.program("same.pl", &orders("K > 0")), "--swap"]);
+    start_watcher(watcher);
+    world.run_ok(["rebuild", "back", "orders"]);
+    world.run_ok(["agent", "stop", "watcher"]);
+    start_watcher("");
+
+    let negated = orders("N is -K").replace("assertz(done(K))", "assertz(done(N))");
+    world.run_ok(["rebuild", "orders", &world.program("negated.pl", &negated)]);
+    world.run_ok(["agent", "stop", "watcher"]);
+    start_watcher(watcher);
+    assert!(world.run(["rebuild", "diff", "orders"]).stderr.contains("a swap is refused"));
+    is_refused(["rebuild", "accept", "orders"]);
+    node.broadcast("buy(2)");
+    node.wait_query("watcher", "done(1), done(2)");
+
+    world.run_ok(["agent", "stop", "watcher"]);
+    start_watcher("");
+    world.run_ok(["rebuild", "accept", "orders", "--safe"]);
+    world.run_ok(["agent", "stop", "watcher"]);
+    start_watcher(watcher);
+    assert_eq!(node.query("watcher", "done(K)"), ["K = -1", "K = -2"]);
+    is_refused(["rebuild", "back", "orders"]);
     node.down();
 }
 

@@ -9,7 +9,7 @@ use super::predicates::{pairs, shared_by};
 use super::previous::{PREVIOUS_FILE, PREVIOUS_FILES, has_previous};
 use super::warnings::{has_changed, of_difference, of_doubts, of_held_back};
 use super::{being_swapped, check_level, difference, doubts, events, not_rebuilt};
-use super::{deployed, standstill};
+use super::{deployed, latecomers, standstill};
 use super::{nodes, options_for, rebuild_of, rebuildable, stop, unsent, warnings};
 use futures_util::future::BoxFuture;
 use std::time::Duration;
@@ -268,6 +268,7 @@ async fn stop_and_check<'a>(
     let work = compare_work(agent, rebuild, is_strict).await?;
     drop(standstill);
     check_invariants(agent, rebuild).await?;
+    latecomers::check(agent, rebuild).await?;
     let warnings = warnings::of_exchange(agents, agent, rebuild).await?;
     let version = deployed::prepare(&agents.context, agent, rebuild).await?;
     Ok((Handover { agents, agent, is_strict, last, version, work }, warnings))

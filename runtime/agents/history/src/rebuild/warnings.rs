@@ -116,8 +116,7 @@ pub(super) async fn has_changed(space: &Space, definition: &Definition) -> Resul
     Ok(hash_of(definition).await.ok() != known)
 }
 
-/// Names the predicates that are not rebuilt, those that others use meanwhile, and those whose facts leave with the agent's
-/// program.
+/// Names the predicates that are not rebuilt, and those whose facts leave with the agent's program.
 async fn of_predicates(
     agent: &AgentHandle,
     rebuild: &AgentHandle,
@@ -156,15 +155,6 @@ async fn of_predicates(
             ));
         }
         for (known, stored) in &pairs {
-            let later = others_with(known).join(", ");
-            if !later.is_empty() {
-                texts.push(format!(
-                    "the swap replaces the facts of {known}, which other agents have declared \
-                     since the rebuild began: {later}. Their writes to it are undone, and \
-                     on(changed) is not called, so what they derived from these facts is out of \
-                     date"
-                ));
-            }
             let count = state.kb().predicate(known).map_or(0, |facts| facts.len());
             if count > 0 && old.contains(known) && !new.contains(stored) {
                 texts.push(format!(

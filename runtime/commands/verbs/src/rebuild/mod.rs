@@ -1,15 +1,18 @@
 //! `synod rebuild`.
 
+mod safety;
+
 use super::strict::{self, StrictArgs};
 use crate::lines::print_warnings;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_api::{AgentInfo, FactsDifference, Problem, RebuildInfo, RebuildRequest};
+use synod_api::{AgentInfo, Problem, RebuildInfo, RebuildRequest};
 use synod_cli::client::block_on;
 use synod_cli::{
-    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, encode, say, units,
+    CallError, Client, Failure, Global, Out, Progress, Table, Verb, Verdict, consent, encode, say,
+    units,
 };
 use synod_programs::sources;
 use tokio::time::sleep;
@@ -25,7 +28,7 @@ pub static REBUILD: Verb = Verb {
     examples: &[
         ("rebuild", &["synod rebuild bank new_bank.pl", "synod rebuild bank new_bank.pl --swap"]),
         ("rebuild diff", &["synod rebuild diff bank"]),
-        ("rebuild accept", &["synod rebuild accept bank"]),
+        ("rebuild accept", &["synod rebuild accept bank --safe"]),
         ("rebuild back", &["synod rebuild back bank"]),
         ("rebuild drop", &["synod rebuild drop bank"]),
     ],
@@ -36,7 +39,7 @@ pub static REBUILD: Verb = Verb {
 /// Runs the changed program over the agent's past events and recorded calls, and carries other writes over.
 /// The rebuild writes to separate facts while the agent keeps
 /// running. Review the result with `synod rebuild diff`, and then swap in the program and its facts atomically with
-/// `synod rebuild accept`. The swap also brings the agent's schedules in line with the new facts. For a deployed agent it
+/// `synod rebuild accept --safe`. The swap also brings the agent's schedules in line with the new facts. For a deployed agent it
 /// is a new version. Run these commands on the node that runs the agent.
 ///
 /// Whatever the new program sends, publishes or broadcasts during the rebuild is suppressed, and listed in
@@ -81,9 +84,15 @@ enum Then {
         name: String,
     },
     /// Swap in the new program and its facts; the old ones are kept for `synod rebuild back`
+    ///
+    /// If the swap is not safe, the command says why and asks at a terminal. Without a terminal it swaps, and prints
+    /// warnings: in a script, pass --safe.
     Accept {
         /// Name of the agent
         name: String,
+        /// Refuse a swap that is not safe, as `synod rebuild --swap` does
+        #[arg(long, env = "SYNOD_SWAP_SAFE", hide_env = true, value_parser = units::switch())]
+        safe: bool,
     },
     /// Restore the old program and facts, after they have caught up with the events since the swap
     Back {
@@ -107,8 +116,14 @@ impl Rebuild {
                 let info: RebuildInfo = client.get(&path(&name)).await.map_err(CallError::or_no)?;
                 return show(&info, &[], &mut out);
             }
-            Some(Then::Accept { name }) => {
-                return took_place(&client, &format!("{}/accept", path(&name)), &mut out).await;
+            Some(Then::Accept { name, safe }) => {
+                // Scripts use a plain `accept` to override the refusal of --swap, so only a person is asked.
+                if safe || consent::is_attended() {
+                    let info = client.get(&path(&name)).await.map_err(CallError::or_no)?;
+                    if safe { safety::check(&info) } else { safety::confirm(&info) }?;
+                }
+                let accept = format!("{}/accept?strict={safe}", path(&name));
+                return took_place(&client, &accept, &mut out).await;
             }
             Some(Then::Back { name }) => {
                 return took_place(&client, &format!("{}/back", path(&name)), &mut out).await;
@@ -143,16 +158,15 @@ impl Rebuild {
         if self.swap {
             info.carried.iter().for_each(|what| say(format_args!("synod: {what}")));
             if !self.force {
-                check_swap(&info)?;
+                safety::check(&info)?;
             }
-            // Only the node can compare activities, once both programs have stopped at the same event.
             let accept = format!("{}/accept?strict={}", path(&name), !self.force);
             return took_place(&client, &accept, &mut out).await;
         }
         let verdict = show(&info, &begun.warnings, &mut out)?;
         say(format_args!(
-            "synod: nothing has changed yet. Run `synod rebuild accept {name}` to switch to the \
-             new program, or `synod rebuild drop {name}` to discard the rebuild"
+            "synod: nothing has changed yet. Run `synod rebuild accept {name} --safe` to switch \
+             to the new program, or `synod rebuild drop {name}` to discard the rebuild"
         ));
         Ok(verdict)
     }
@@ -177,71 +191,6 @@ async fn caught_up(client: &Client, path: &str, name: &str) -> Result<RebuildInf
         }
         sleep(INTERVAL).await;
     }
-}
-
-/// Returns an error if a rebuild looks wrong, since with `--swap` nobody has seen its facts.
-fn check_swap(info: &RebuildInfo) -> Result<(), Failure> {
-    let name = &info.agent;
-    let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
-    let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
-    let differs = info.predicates.iter().any(FactsDifference::differs);
-    let why = if !info.refused_calls.is_empty() {
-        format!(
-            "calls to {} were refused (a rebuild can make only read-only calls; wrap others in \
-             once_outside/2)",
-            info.refused_calls.join(", ")
-        )
-    } else if !emptied.is_empty() {
-        // Skipped calls are the likely cause, if there are any.
-        let lost = format!("the new program has no facts of {}", emptied.join(", "));
-        [&[lost], &info.skipped[..]].concat().join("; and ")
-    } else if !info.revived.is_empty() {
-        format!(
-            "the rebuild has facts about subjects that were forgotten: {}",
-            info.revived.join(", ")
-        )
-    } else if !info.recounted.is_empty() {
-        format!(
-            "facts of {} differ, perhaps because the events of forgotten subjects are missing",
-            info.recounted.join(", ")
-        )
-    } else if !info.skipped.is_empty() {
-        info.skipped.join("; and ")
-    } else if !info.unwritten.is_empty() {
-        format!(
-            "writes to {}, which other agents declare as well, were held back",
-            info.unwritten.join(", ")
-        )
-    } else if !info.unsent.is_empty() {
-        format!(
-            "terms would never be sent for {} (to send them, fix the agent's current program and \
-             reload it)",
-            info.unsent.join(", and ")
-        )
-    } else if differs && !info.read_now.is_empty() {
-        format!(
-            "the facts differ, perhaps because past events have seen {} as it is now, not as it was then",
-            info.read_now.join(", ")
-        )
-    } else if let Some(count) = info.dropped_letters.filter(|_| differs) {
-        format!(
-            "the facts differ, and {count} dead letters of the rebuild were dropped for lack of \
-             room"
-        )
-    } else if let Some(index) = info.first_error.filter(|_| differs) {
-        format!("the facts differ, and handlers have thrown errors, first at index {index}")
-    } else if let Some(doubt) = info.doubts.first() {
-        format!("the facts differ, perhaps because {doubt}")
-    } else if let Some(count) = info.newly_failed {
-        format!("{count} of the new program's handlers failed or threw")
-    } else {
-        return Ok(());
-    };
-    Err(Failure::error(format!(
-        "nothing has changed, because {why}. See `synod rebuild diff {name}` and `synod agent \
-         logs {name}.rebuild`. Then discard the rebuild with `synod rebuild drop {name}`, or swap \
-         anyway with `synod rebuild accept {name}` (the same as --swap --force)"
-    )))
 }
 
 async fn took_place(client: &Client, path: &str, out: &mut Out) -> Result<Verdict, Failure> {
