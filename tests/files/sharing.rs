@@ -342,14 +342,14 @@ fn what_stays_shared_under_a_name_is_told_and_can_be_withdrawn_alone() {
 }
 
 #[test]
-fn a_file_that_is_written_while_it_is_shared_gets_a_remark() {
+fn a_file_that_is_written_while_it_is_shared_is_refused() {
     let a = Peer::new("a");
     a.write("tree/base", &noise(4 * MIB));
     let file = fs::File::options().write(true).open(a.path("tree/base")).unwrap();
     for words in ["share tree/base --open", "share tree --open"] {
-        let remark = "\"tree/base\" has changed while it was read";
+        let why = "\"tree/base\" has changed while it was read";
         let ran = a.file(words);
-        assert!(ran.code == 0 && !ran.stderr.contains(remark), "{ran:?}");
+        assert_eq!(ran.code, 0, "{ran:?}");
         wait_for("a write that falls into the reading", || {
             let ran = std::thread::scope(|scope| {
                 let mut command = a.command(words);
@@ -360,8 +360,8 @@ fn a_file_that_is_written_while_it_is_shared_gets_a_remark() {
                 }
                 RunOutput::from(sharing.join().unwrap())
             });
-            assert_eq!(ran.code, 0, "{ran:?}");
-            ran.stderr.contains(remark)
+            assert_eq!(ran.code, if ran.stderr.contains(why) { 2 } else { 0 }, "{ran:?}");
+            ran.code == 2
         });
     }
 }

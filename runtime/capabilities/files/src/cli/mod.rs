@@ -5,6 +5,7 @@ mod get;
 mod output;
 mod remove;
 mod share;
+mod steady;
 
 use crate::types::{
     AudienceName, FileInfo, Kind, LimitsChange, LimitsInfo, Searched, unasked_text,

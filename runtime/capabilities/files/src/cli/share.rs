@@ -1,5 +1,6 @@
 //! `synod file share`: sending a file or a folder to the node.
 
+use super::steady::SteadyFile;
 use crate::manifest::MAX_MEMBERS;
 use crate::names::{check_name, check_path, printable};
 use crate::types::{FileInfo, Item};
@@ -9,7 +10,6 @@ use std::fs::{self, File};
 use std::io::{self, Cursor, Read};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 use synod_api::Code;
 use synod_cli::client::parse_json;
 use synod_cli::{Client, Failure, Progress, encode, is_data_folder, say, units, upload};
@@ -82,8 +82,8 @@ impl Share {
         } else if found.is_file() {
             url.push_str(&format!("&size={}", found.len()));
             let file = File::open(path).map_err(|e| failed(path, e))?;
-            let check = ChangeCheck::new(&file, path, found.len()).map_err(|e| failed(path, e))?;
-            (Box::new(file.chain(check)), found.len())
+            let file = SteadyFile::new(file, path, found.len()).map_err(|e| failed(path, e))?;
+            (Box::new(file), found.len())
         } else {
             return Err(failed(path, "it is neither a regular file nor a folder"));
         };
@@ -180,8 +180,7 @@ impl FolderBody {
         let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
         let path = self.root.join(&item.path);
         let file = File::options().read(true).custom_flags(flags).open(&path)?;
-        let check = ChangeCheck::new(&file, &path, size)?;
-        Ok(Box::new(head.chain(Exactly(file.take(size))).chain(check)))
+        Ok(Box::new(head.chain(SteadyFile::new(file, &path, size)?)))
     }
 }
 
@@ -200,49 +199,6 @@ impl Read for FolderBody {
                 }
             };
         }
-    }
-}
-
-/// A file that has to have the size that was announced.
-struct Exactly(io::Take<File>);
-
-impl Read for Exactly {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self.0.read(buffer)? {
-            0 if self.0.limit() > 0 => Err(io::Error::other("a file has shrunk while it was read")),
-            len => Ok(len),
-        }
-    }
-}
-
-/// An empty source that follows a file's bytes, and remarks if the file was written to meanwhile. That is no error, or one
-/// busy log would keep its whole folder from being shared.
-struct ChangeCheck {
-    file: File,
-    path: PathBuf,
-    /// The size that was announced, which may be older than the open file.
-    size: u64,
-    modified: SystemTime,
-}
-
-impl ChangeCheck {
-    fn new(file: &File, path: &Path, size: u64) -> io::Result<Self> {
-        let modified = file.metadata()?.modified()?;
-        Ok(Self { file: file.try_clone()?, path: path.to_owned(), size, modified })
-    }
-}
-
-impl Read for ChangeCheck {
-    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
-        let found = self.file.metadata()?;
-        if (found.len(), found.modified()?) != (self.size, self.modified) {
-            say(format_args!(
-                "synod: {:?} has changed while it was read, so its copy may be cut off or mixed: share it again \
-                 when nothing writes to it",
-                self.path
-            ));
-        }
-        Ok(0)
     }
 }
 
