@@ -70,8 +70,8 @@ clean_up() {
 }
 
 programs=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# A package has this folder without the sources.
-if [ -z "${SYNOD:-}" ] && [ -f "$programs/../../Cargo.toml" ]; then
+# A package has this folder without the sources, and `synod example chain` writes it anywhere.
+if [ -z "${SYNOD:-}" ] && [ -f "$programs/../../Cargo.toml" ] && [ "$programs" -ef "$programs/../../examples/chain" ]; then
     cd "$programs/../.." || exit
     bold '$ cargo build --locked --bin synod'
     cargo build --locked --bin synod

@@ -162,11 +162,12 @@ fn the_examples_are_in_the_program() {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
-        // The chain and the cluster are scripts for three nodes, alerts are no program, and the others are pages.
-        let is_other = matches!(&*name, "browser" | "chain" | "cluster" | "gateway" | "monitoring");
+        // The cluster needs containers, alerts are no program, and the others are pages.
+        let is_other = matches!(&*name, "browser" | "cluster" | "gateway" | "monitoring");
         let is_written = world.path().join(path.file_name().unwrap()).exists();
         assert!(names.contains(&&*name) || is_written || is_other, "{name} is missing in {listed}");
     }
+    assert!(rustix::fs::access(world.path().join("run"), rustix::fs::Access::EXEC_OK).is_ok());
     let unknown = here(&world, &["example", "nothing"]);
     assert!(unknown.code == 2 && unknown.stderr.contains("there is: hello, "), "{unknown:?}");
 }

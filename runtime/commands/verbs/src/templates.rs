@@ -10,12 +10,24 @@ use synod_cli::{Failure, Global, Table, Verb, Verdict, units};
 use synod_store::folder::random_key;
 
 /// The examples: their files, each with its text.
-const EXAMPLES: [(&str, &[(&str, &str)]); 16] = [
+const EXAMPLES: [(&str, &[(&str, &str)]); 17] = [
     (
         "hello",
         &[
             ("hello.pl", include_str!("../../../../examples/hello.pl")),
             ("hello_test.pl", include_str!("../../../../examples/hello_test.pl")),
+        ],
+    ),
+    (
+        "chain",
+        &[
+            ("rates.pl", include_str!("../../../../examples/chain/rates.pl")),
+            ("rates_test.pl", include_str!("../../../../examples/chain/rates_test.pl")),
+            ("shop.pl", include_str!("../../../../examples/chain/shop.pl")),
+            ("sender.c", include_str!("../../../../examples/chain/sender.c")),
+            ("node.toml", include_str!("../../../../examples/chain/node.toml")),
+            ("run", include_str!("../../../../examples/chain/run")),
+            ("stage.sh", include_str!("../../../../examples/chain/stage.sh")),
         ],
     ),
     (
@@ -274,7 +286,8 @@ fn title(files: &[(&str, &'static str)]) -> &'static str {
 
 /// Writes a file that is not there yet.
 fn write_new(file: &str, text: &str) -> Result<(), Failure> {
-    let opened = OpenOptions::new().write(true).create_new(true).open(Path::new(file));
+    let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
+    let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(Path::new(file));
     let written = opened.and_then(|mut opened| opened.write_all(text.as_bytes()));
     written.map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => Failure::error(format!(
