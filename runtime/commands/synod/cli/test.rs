@@ -73,7 +73,7 @@ pub(crate) struct Test {
     /// Print the calls and exits of these predicates in each test, each NAME/ARITY or NAME; _ stands for all
     #[arg(
         long,
-        env = "SYNOD_TRACE_ONLY",
+        env = "SYNOD_TEST_TRACE",
         value_name = "PREDICATE",
         value_delimiter = ',',
         hide_env = true
