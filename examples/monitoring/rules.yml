@@ -27,12 +27,19 @@ groups:
           summary: "Retention has deleted {{ $value }} commands that {{ $labels.agent }} had not handled"
           description: "Its facts lack what would have come of them. synod agent logs {{ $labels.agent }} says which."
 
+      - alert: SynodAgentsEcho
+        expr: increase(synod_agent_echoes_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.agent }} and another agent answer each other's datagrams without end"
+          description: "Its answers are dropped. See synod agent logs {{ $labels.agent }}"
+
       - alert: SynodAgentPaused
         expr: synod_agent_paused == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.agent }} has paused after too many errors in a row"
-          description: "Mend its program, then: synod agent reload {{ $labels.agent }}"
+          description: "Fix its program, then: synod agent reload {{ $labels.agent }}"
 
       - alert: SynodAgentDown
         expr: synod_agent_up + synod_agent_paused + synod_agent_standby == 0
