@@ -91,7 +91,7 @@ pub(super) fn run(plan: &Plan) -> Report {
         let repeat =
             format!("OPERATOR_ENGINE={engine} OPERATOR_SEED={} OPERATOR_STEPS={steps}", plan.seed);
         let (journal, replicas) = (round.journal.join("\n"), replicas.describe());
-        eprintln!("=== round {} has failed\n{journal}\n{replicas}", plan.number);
+        eprintln!("=== round {} has failed: {violation}\n{journal}\n{replicas}", plan.number);
         format!("round {}: {repeat}\n{violation}", plan.number)
     });
     Report { outcomes: round.outcomes, failure }
