@@ -132,7 +132,7 @@ pub(crate) struct Ticket {
     #[arg(long, env = "SYNOD_VALID", value_name = "TIME", value_parser = units::milliseconds_with_unit,
           hide_env = true)]
     valid: Option<u64>,
-    /// Admit nodes that can read and write, but never vote or change the membership
+    /// Admit nodes that can read and write data, but never deploy, vote or change the membership
     #[arg(long, env = "SYNOD_RESTRICTED", hide_env = true, value_parser = units::switch())]
     restricted: bool,
     /// Revoke all valid tickets instead of printing a new one
