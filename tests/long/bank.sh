@@ -31,6 +31,16 @@ stop() {
 post() { curl -sf -m 30 --unix-socket "$scratch/$1/control.sock" -H 'Accept: application/json' "http://synod/v1/$2" -d "$3"; }
 has_voters() { [ "$(on a space members | grep -c ' voter ')" = "$1" ]; }
 
+# agree NODE PREDICATE...: waits until that node's own copy has the same facts as the space.
+agree() {
+    local predicate
+    for predicate in "${@:2}"; do await has_same_facts "$1" "$predicate"; done
+}
+has_same_facts() { on a facts "$2" >"$scratch/facts" && on "$1" facts --local "$2" | cmp - "$scratch/facts"; }
+
+# run_on NODE FILE: the variable ENGINE may name an engine.
+run_on() { on "$1" run --detach "$2" --engine "${ENGINE:-scryer}" --allow-http 127.0.0.1 >/dev/null; }
+
 # open_bank BINARY NODE...: the variable `program` may name another bank.
 open_bank() {
     nodes=("${@:2}")
@@ -39,12 +49,12 @@ open_bank() {
     on a space create bank
     for node in "${nodes[@]:1}"; do on "$node" space join "$(on a space ticket 2>/dev/null)" 2>/dev/null; done
     await has_voters "${#nodes[@]}"
-    for node in "${nodes[@]}"; do on "$node" run --detach "${program:-examples/bank.pl}" --allow-http 127.0.0.1; done
+    for node in "${nodes[@]}"; do run_on "$node" "${program:-examples/bank.pl}"; done
     for event in 'open(alice)' 'open(bob)' 'deposit(alice, 1000000)'; do on a broadcast "$event"; done
-    for node in "${nodes[@]}"; do await on "$node" query 'account(alice, 1000000)'; done
+    for node in "${nodes[@]}"; do await on "$node" query --agent bank 'account(alice, 1000000)'; done
     for node in "${nodes[@]}"; do
         customer "$node" broadcast '"term": "deposit(alice, 1)"' & customers+=($!)
-        customer "$node" transact '"goal": "transfer(alice, bob, 1)"' & customers+=($!)
+        customer "$node" transact '"agent": "bank", "goal": "transfer(alice, bob, 1)"' & customers+=($!)
     done
 } >/dev/null
 
@@ -74,15 +84,16 @@ serve() {
 
 close_bank() {
     touch "$scratch/closed"
-    local customer node deposits transfers
+    local customer node deposits transfers balances
     for customer in "${customers[@]}"; do wait "$customer"; done
     customers=()
     deposits=$(count "$scratch"/*.broadcast) transfers=$(count "$scratch"/*.transact)
+    balances="account(alice, $((1000000 + deposits - transfers))), account(bob, $transfers)"
     # Events are handled in order, so this one shows that all deposits are.
     on a broadcast 'open(last)' >/dev/null
     for node in "${nodes[@]}"; do
-        await on "$node" query 'account(last, 0)'
-        on "$node" query "account(alice, $((1000000 + deposits - transfers))), account(bob, $transfers)" >/dev/null ||
+        await on "$node" query --agent bank 'account(last, 0)'
+        on "$node" query --agent bank "$balances" >/dev/null ||
             fail "after $deposits deposits and $transfers transfers, $node has $(on "$node" facts 'account(_, _)')"
     done
     echo "$deposits deposits and $transfers transfers, each counted once on ${nodes[*]}"
