@@ -36,8 +36,8 @@ pub(super) async fn objection(
     Ok(found.into_iter().find(|(_, predicate)| changes(predicate)).map(|(other, predicate)| {
         format!(
             "the agent {other} has declared {predicate} since the rebuild began, and would not \
-             learn that the swap changes its facts. Run an empty program under the name {other}, \
-             swap, and then start {other}'s own program again"
+             learn that the swap changes its facts. Remove that declaration from {other}, which \
+             can call an exported predicate instead, and try again"
         )
     }))
 }
