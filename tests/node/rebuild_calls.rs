@@ -108,7 +108,7 @@ on(changed(assertz(entry(K)))) :- ( integer(K) -> assertz(entry(seen(K))) ; true
 }
 
 #[test]
-fn a_swap_changes_no_facts_that_another_agent_has_declared_since() {
+fn a_safe_swap_changes_no_facts_that_another_agent_has_declared_since() {
     let world = World::new();
     let node = world.up_with("orders", &orders("true"));
     node.broadcast("buy(1)");
@@ -118,9 +118,9 @@ fn a_swap_changes_no_facts_that_another_agent_has_declared_since() {
     };
     let watcher =
         ":- use_module(library(synod)).\n:- replicated(done/1).\non(start) :- watch(done/1).\n";
-    let is_refused = |args: [&str; 3]| {
+    let why = "the agent watcher has declared done/1 since the rebuild began";
+    let is_refused = |args: &[&str]| {
         let swap = world.run(args);
-        let why = "the agent watcher has declared done/1 since the rebuild began";
         assert!(swap.code == 2 && swap.stderr.contains(why), "{swap:?}");
     };
 
@@ -135,8 +135,8 @@ fn a_swap_changes_no_facts_that_another_agent_has_declared_since() {
     world.run_ok(["rebuild", "orders", &world.program("negated.pl", &negated)]);
     world.run_ok(["agent", "stop", "watcher"]);
     start_watcher(watcher);
-    assert!(world.run(["rebuild", "diff", "orders"]).stderr.contains("a swap is refused"));
-    is_refused(["rebuild", "accept", "orders"]);
+    assert!(world.run(["rebuild", "diff", "orders"]).stderr.contains(why));
+    is_refused(&["rebuild", "accept", "orders", "--safe"]);
     node.broadcast("buy(2)");
     node.wait_query("watcher", "done(1), done(2)");
 
@@ -146,7 +146,9 @@ fn a_swap_changes_no_facts_that_another_agent_has_declared_since() {
     world.run_ok(["agent", "stop", "watcher"]);
     start_watcher(watcher);
     assert_eq!(node.query("watcher", "done(K)"), ["K = -1", "K = -2"]);
-    is_refused(["rebuild", "back", "orders"]);
+    is_refused(&["rebuild", "back", "orders"]);
+    let forced = world.run(["rebuild", "accept", "orders"]);
+    assert!(forced.code == 0 && forced.stderr.contains(why), "{forced:?}");
     node.down();
 }
 

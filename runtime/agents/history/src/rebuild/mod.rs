@@ -196,9 +196,6 @@ async fn describe(
     info.warnings.extend(told.unmatched.iter().map(|text| warning(&info.program, text.clone())));
     info.warnings.extend(warnings::of_difference(rebuild, difference));
     info.warnings.extend(warnings::of_doubts(rebuild, &told.doubts));
-    if let Some(why) = latecomers::objection(agent, rebuild).await? {
-        info.warnings.push(warning(&info.program, format!("a swap is refused, because {why}")));
-    }
     if let Some(why) = nodes::why_overtaken(&agents.context.node, &agent.space, &told.agent).await?
     {
         info.warnings.push(warning(&info.program, why));

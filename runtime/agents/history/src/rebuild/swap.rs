@@ -268,7 +268,9 @@ async fn stop_and_check<'a>(
     let work = compare_work(agent, rebuild, is_strict).await?;
     drop(standstill);
     check_invariants(agent, rebuild).await?;
-    latecomers::check(agent, rebuild).await?;
+    if is_strict {
+        latecomers::check(agent, rebuild).await?;
+    }
     let warnings = warnings::of_exchange(agents, agent, rebuild).await?;
     let version = deployed::prepare(&agents.context, agent, rebuild).await?;
     Ok((Handover { agents, agent, is_strict, last, version, work }, warnings))

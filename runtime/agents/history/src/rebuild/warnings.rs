@@ -4,7 +4,7 @@ use super::difference::Difference;
 use super::letters::{MAX_NAMED, added, names};
 use super::loaded_files::LoadedFiles;
 use super::predicates::{declared, pairs, shared_by};
-use super::{deployed, unsent};
+use super::{deployed, latecomers, unsent};
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_context::AgentHandle;
@@ -27,6 +27,7 @@ pub(super) async fn of_exchange(
     rebuild: &AgentHandle,
 ) -> Result<Vec<Problem>, ErrorBody> {
     let mut texts = of_predicates(agent, rebuild).await?;
+    texts.extend(latecomers::find(agent, rebuild).await?.iter().map(ToString::to_string));
     texts.extend(changed_by(rebuild).await?.iter().flat_map(|it| it.0.renames()));
     texts.extend(of_failures(rebuild));
     texts.extend(rebuild.status.doubts().unrepeated.skipped());

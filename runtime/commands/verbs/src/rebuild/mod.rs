@@ -85,8 +85,8 @@ enum Then {
     },
     /// Swap in the new program and its facts; the old ones are kept for `synod rebuild back`
     ///
-    /// If the swap is not safe, the command says why and asks at a terminal. Without a terminal it swaps, and prints
-    /// warnings: in a script, pass --safe.
+    /// If there are warnings, the command prints them and asks at a terminal. Without a terminal it swaps despite
+    /// them: in a script, pass --safe.
     Accept {
         /// Name of the agent
         name: String,

@@ -1,5 +1,6 @@
 //! Decides whether a swap goes ahead although it may lose something.
 
+use crate::lines::print_warnings;
 use synod_api::{FactsDifference, RebuildInfo};
 use synod_cli::{Failure, consent, say};
 
@@ -15,19 +16,20 @@ pub(super) fn check(info: &RebuildInfo) -> Result<(), Failure> {
     })
 }
 
-/// Returns an error if the swap may lose something, unless the person at the terminal agrees to that.
+/// Returns an error if the swap may lose something or has warnings, unless the person at the terminal agrees to them.
 pub(super) fn confirm(info: &RebuildInfo) -> Result<(), Failure> {
-    let Some(why) = risk(info).or_else(|| info.unmatched.first().cloned()) else { return Ok(()) };
-    let name = &info.agent;
-    say(format_args!(
-        "The swap is not safe, because {why}. `synod rebuild diff {name}` lists all warnings."
-    ));
+    let (risk, warnings) = (risk(info), info.rebuild.as_ref().map_or(&[][..], |it| &it.warnings));
+    if risk.is_none() && warnings.is_empty() {
+        return Ok(());
+    }
+    print_warnings(warnings);
+    risk.iter().for_each(|why| say(format_args!("The swap is not safe, because {why}.")));
     let agrees = consent::agrees("Swap anyway?")?;
     agrees.then_some(()).ok_or_else(|| Failure::error("nothing has changed"))
 }
 
-/// Returns the first reason to distrust the rebuilt facts. The node compares pending activities itself, once both programs
-/// have stopped at the same event.
+/// Returns the first reason to distrust the rebuilt facts. The node makes further checks, once both programs have
+/// stopped at the same event.
 fn risk(info: &RebuildInfo) -> Option<String> {
     let emptied = info.predicates.iter().filter(|of| of.old > 0 && of.new == 0);
     let emptied: Vec<&str> = emptied.map(|of| &*of.predicate).collect();
