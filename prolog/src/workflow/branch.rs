@@ -1,7 +1,7 @@
 //! The stored form of a waiting branch: `branch(N, Phase, Wait, Place, Next)`.
 //!
 //! A large one is stored as its *outline*, with a shortened wait, and with `'$packed'(Digest, Top)` in place of `Next`. Its
-//! [parts](super::parts) hold `Wait-Next`.
+//! [parts] hold `Wait-Next`.
 
 use super::brief::brief;
 use super::parts::{self, Parts};

@@ -63,7 +63,7 @@ impl StartReason {
     }
 }
 
-/// All agents of this node. It starts and stops them; [`placement`] and [`rebuild`] build on that.
+/// All agents of this node. It starts and stops them; [`placement`] and rebuilds rest on that.
 #[derive(Clone)]
 pub struct Agents {
     /// Solves goals with their programs.

@@ -1,4 +1,4 @@
-//! Facts in bulk, without an engine. An [addition] is a series of transactions that can be resumed. A [revision] replaces
+//! Facts in bulk, without an engine. An *addition* is a series of transactions that can be resumed. A *revision* replaces
 //! or updates facts in one step.
 
 mod addition;

@@ -7,7 +7,7 @@
 //! 4. The old facts are then on the stage, until that is cleared.
 //!
 //! An import that only adds facts resumes where it was interrupted. So its batches go straight to their place, and a
-//! [`Guard`] checks each of them.
+//! `Guard` checks each of them.
 
 pub mod batches;
 pub mod check;

@@ -55,7 +55,7 @@ impl Doubts {
     /// Failures beyond this many are only counted, so those of a rebuild count as its own.
     const MAX_FAILED: usize = 65_536;
 
-    /// Notes events whose handlers have failed, up to [`Self::MAX_FAILED`] in all.
+    /// Notes events whose handlers have failed, up to `MAX_FAILED` in all.
     pub fn note_failed(&mut self, events: impl Iterator<Item = Position>) {
         self.failed.extend(events.take(Self::MAX_FAILED.saturating_sub(self.failed.len())));
     }

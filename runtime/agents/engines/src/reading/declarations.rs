@@ -52,7 +52,7 @@ pub async fn changed_by(
     all.await.ok_or_else(stopping)
 }
 
-/// As [`check`], before a swap. Only facts that both the agent and its rebuild have can be misread: the others are computed anew.
+/// As `check`, before a swap. Only facts that both the agent and its rebuild have can be misread: the others are computed anew.
 pub async fn check_rebuilt(agent: &AgentHandle, rebuild: &AgentHandle) -> Result<(), ErrorBody> {
     let (space, stage) = (&agent.space, Stage::of_rebuild(&agent.definition.name));
     for (it, by) in changed_by(rebuild).await? {

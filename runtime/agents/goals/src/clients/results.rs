@@ -8,7 +8,7 @@ use synod_api::{Code, ErrorBody, error};
 use synod_context::subscriptions::goal::Asked;
 
 impl Calls {
-    /// As [`Goals::rpc`], but also returns the read that is left to wait for: the `result` of a write that has committed, or
+    /// As [`Self::rpc`], but also returns the read that is left to wait for: the `result` of a write that has committed, or
     /// the call itself if that is a read without answers.
     pub async fn begin_rpc(&self, rpc: Rpc) -> Result<(Answered, Option<Rpc>), ErrorBody> {
         let began = Instant::now();

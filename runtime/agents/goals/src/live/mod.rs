@@ -2,7 +2,7 @@
 //! what has gone.
 //!
 //! Each goal notes the keys that it reads ([`Readers`](synod_core::readers::Readers)), so a change that concerns no goal
-//! costs none, and most goals are solved again only [in part](in_part). Clients with the same goal and credential share its answers. The agents that a goal calls tell what they
+//! costs none, and most goals are solved again only in part. Clients with the same goal and credential share its answers. The agents that a goal calls tell what they
 //! have read for it.
 
 mod callees;

@@ -44,7 +44,7 @@ pub async fn locate(
     Some((net, locations))
 }
 
-/// Fails if the peer takes longer than [`stream::PEER_TIMEOUT`].
+/// Fails if the peer takes longer than `stream::PEER_TIMEOUT`.
 pub async fn with_timeout<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the peer");
     timeout(stream::PEER_TIMEOUT, work).await.map_err(silent)?
