@@ -14,7 +14,7 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
  * @typedef {object} Options
  * @property {string} [key] the `key` of an earlier peer, to have its id again
  * @property {string} [token] for a gateway that wants one, where no cookie brings it
- * @property {typeof WebSocket} [WebSocket] where there is no global one, as in Node 20
+ * @property {typeof WebSocket} [WebSocket] in place of the global one
  */
 
 /** @typedef {{ fits: (type: number, protocol: string, peer: string) => boolean, resolve: (it: any) => void, reject: (error: Error) => void }} Request */

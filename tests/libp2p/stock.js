@@ -33,7 +33,6 @@ export function bundle(module, outfile, options) {
 
 /** @returns {Promise<typeof import('./packages.js')>} */
 async function load() {
-  addWhatNode22Has();
   const folder = mkdtempSync(join(tmpdir(), 'synod-stock-'));
   try {
     const file = join(folder, 'packages.mjs');
@@ -55,15 +54,5 @@ export function webSocketWith(options) {
       // Nor does the standard throw an error that nobody listens for, like that of a dial which libp2p has given up.
       this.on('error', () => {});
     }
-  };
-}
-
-/** js-libp2p 3 is made for Node 22. */
-function addWhatNode22Has() {
-  globalThis.WebSocket ??= webSocketWith({});
-  /** @type {any} */ (Promise).withResolvers ??= () => {
-    const parts = {};
-    const promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-    return { ...parts, promise };
   };
 }

@@ -137,7 +137,7 @@ test('the application behind nginx', { timeout: 240_000 }, async (t) => {
       const { error } = await client.POST('/v1/rpc/todo/add', { body: { title: 1, tags: [] } });
       const items = await client.POST('/v1/rpc/todo/items', { body: {} });
       console.log([id === items.data!.answers[0].id, error!.code, items.data!.answers[0].tags[0]].join());`);
-    await app.run('node_modules/.bin/tsc', ['--strict', '--skipLibCheck', '--module', 'nodenext', '--typeRoots', 'none', 'typed.mts']);
+    await app.run('node_modules/typescript-7/bin/tsc', ['--strict', '--skipLibCheck', '--module', 'nodenext', '--typeRoots', 'none', 'typed.mts']);
     assert.equal(await app.run('node', ['typed.mjs']), 'true,bad_request,s');
   });
 

@@ -10,7 +10,7 @@ export function unique() {
 /** @param {string} text @returns {any} */
 export function parse(text) {
   if (!/\d{16}/.test(text)) return JSON.parse(text);
-  // Node 20 does not show a reviver the digits, so they pass as marked strings.
+  // Older browsers do not show a reviver the digits, so they pass as marked strings.
   const mark = unique();
   const marked = text.replace(STRING_OR_NUMBER, (it) => (/^-?\d+$/.test(it) && !Number.isSafeInteger(Number(it)) ? `"${mark}${it}"` : it));
   return JSON.parse(marked, (_, it) => (typeof it === 'string' && it.startsWith(mark) ? BigInt(it.slice(mark.length)) : it));

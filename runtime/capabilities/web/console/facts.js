@@ -50,8 +50,8 @@ export function facts(api, showsInternal) {
     const wanted = pattern.value.trim().replace(/\.$/, '');
     list.setAttribute('aria-busy', 'true');
     /** @type {{what: string, term: string}[]} */
-    let found = [];
-    let isMore = false;
+    let found;
+    let isMore;
     let isStale = false;
     stop = () => {
       isStale = true;
