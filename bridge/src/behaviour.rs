@@ -1,5 +1,10 @@
 //! The composition of all libp2p behaviours.
 
+#![expect(
+    unreachable_code,
+    reason = "libp2p's derive passes on the events of behaviours that have none"
+)]
+
 use crate::Error;
 use crate::address::host;
 use crate::filtered::{Filtered, guarded};

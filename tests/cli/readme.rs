@@ -16,11 +16,11 @@ fn the_readme_runs_as_one_script() {
     let world = World::on_loopback();
     let (mut script, mut shown) = (String::from("trap 'synod down' EXIT\n"), Vec::new());
     let parts: Vec<&str> = include_str!("../../README.md").split("```").collect();
-    for pair in parts.chunks_exact(2) {
-        let (kind, block) = pair[1].split_once('\n').unwrap();
+    for [before, fenced] in parts.as_chunks().0 {
+        let (kind, block) = fenced.split_once('\n').unwrap();
         match kind {
             "prolog" => {
-                let name = pair[0].rsplit('`').find(|word| word.ends_with(".pl")).unwrap();
+                let name = before.rsplit('`').find(|word| word.ends_with(".pl")).unwrap();
                 world.program(name, block);
             }
             "sh" if !ELSEWHERE.iter().any(|it| block.contains(it)) => {

@@ -1,5 +1,10 @@
 //! The task that owns the swarm of a host.
 
+#![expect(
+    unreachable_code,
+    reason = "libp2p's derive passes on the events of behaviours that have none"
+)]
+
 use super::streams::{self, Incoming, Protocols, Streams};
 use super::{Listen, circuit};
 use crate::address::resolve;

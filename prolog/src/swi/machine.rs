@@ -49,7 +49,9 @@ thread_local! {
 impl Machine {
     /// Boots the machine on this thread, which has to make all calls.
     pub(super) fn boot(swi: &Swi, stack_bytes: u64) -> Result<&'static Self, String> {
-        let api = Api::load(&swi.library).map_err(|error| error.to_string())?;
+        // The error itself says only which call has failed. Its source has the file and the reason.
+        let api = Api::load(&swi.library)
+            .map_err(|error| std::error::Error::source(&error).unwrap_or(&error).to_string())?;
         let (home, stack) = (
             format!("--home={}", swi.home),
             format!("--stack-limit={}m", (stack_bytes >> 20).max(1)),
@@ -176,4 +178,16 @@ extern "C" fn halted(status: c_int, _: usize) -> c_int {
     // The upper bits are flags.
     drop(serve("halt", &mut [Term::integer(status & 0xffff)]));
     exit::fail(exit::PANIC, "SWI-Prolog halted unexpectedly")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_library_that_cannot_be_loaded_is_named_with_the_reason() {
+        let swi = Swi { library: "/no/libswipl.so".into(), home: String::new(), packs: Vec::new() };
+        let why = Machine::boot(&swi, 0).err().unwrap();
+        assert!(why.contains("/no/libswipl.so") && why.contains("No such file"), "{why}");
+    }
 }

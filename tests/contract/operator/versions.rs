@@ -85,7 +85,8 @@ pub(super) fn next_fix(round: &mut Round<'_>) -> Version {
     let mut version = round.promised.version.clone();
     (version.edition, version.exceptions) = (round.editions, round.promised.exceptions.clone());
     if round.rng.one_in(2) {
-        version.report_day = Some(1 + round.rng.below(DAYS)).filter(|_| !round.rng.one_in(4));
+        let day = 1 + round.rng.below(DAYS);
+        version.report_day = (!round.rng.one_in(4)).then_some(day);
     }
     version
 }

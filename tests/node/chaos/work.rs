@@ -142,8 +142,10 @@ impl History {
         self.once(node, Kind::Add, &items, &mut wrong);
         let events = numbers(&query("events(Ks)"));
         let handled: Vec<u64> = events
-            .chunks_exact(2)
-            .flat_map(|pair| std::iter::repeat_n(pair[0], pair[1] as usize))
+            .as_chunks()
+            .0
+            .iter()
+            .flat_map(|&[key, times]| std::iter::repeat_n(key, times as usize))
             .filter(|key| *key != 0)
             .collect();
         self.once(node, Kind::Event, &handled, &mut wrong);

@@ -44,7 +44,7 @@ impl Captured {
     /// The datagrams, each with its actual source.
     pub fn all(&self) -> impl Iterator<Item = Carried<'_>> + Clone {
         let to = self.to.map(SocketAddr::V4);
-        let each = self.received.iter().zip(self.buffer.chunks_exact(SLOT_BYTES));
+        let each = self.received.iter().zip(self.buffer.as_chunks::<SLOT_BYTES>().0);
         // [`retain`](Self::retain) sets the port of what it removes to 0.
         let each = each.filter(|(one, _)| one.source.port() != 0);
         each.filter_map(move |(one, bytes)| {

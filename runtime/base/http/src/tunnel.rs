@@ -20,7 +20,7 @@ impl Proxy {
         let target =
             format!("https://{at}").parse().map_err(|_| format!("{at} is not a valid address"))?;
         // The matcher parts the proxy's address from its credentials, as it does for the requests of agents.
-        let parts = Matcher::builder().all(self.url.as_str()).build().intercept(&target);
+        let parts = Matcher::builder().all(self.url.as_str()).build_lossy().intercept(&target);
         let parts = parts.ok_or("the proxy's URL is invalid")?;
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);

@@ -16,7 +16,7 @@ pub(crate) struct Turns {
 impl Turns {
     /// Takes the number of a request, unless all are taken.
     pub(crate) fn take(&self) -> Option<u64> {
-        self.left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).ok()
+        self.left.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).ok()
     }
 
     /// Makes a request, which counts for the latencies and the rate.

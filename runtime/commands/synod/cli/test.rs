@@ -154,7 +154,7 @@ impl Test {
             Ok(info) => info,
             Err(error) => {
                 for failure in refused {
-                    failure.report();
+                    failure.print();
                 }
                 return Err(error.into());
             }

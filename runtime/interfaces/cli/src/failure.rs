@@ -88,6 +88,11 @@ impl Failure {
         self
     }
 
+    /// Prints the error to stderr, in a command that goes on.
+    pub fn print(self) {
+        let _ = self.report();
+    }
+
     /// Prints the error to stderr and returns the exit status.
     pub fn report(self) -> ExitCode {
         match self {

@@ -34,8 +34,7 @@ impl HeadSigner {
 /// Moves a time to `now`, but forward in any case, and returns it.
 fn advance(time: &AtomicU64, now: u64) -> u64 {
     let next = |last: u64| now.max(last.saturating_add(1));
-    let last = time.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(next(last)));
-    next(last.unwrap_or(0))
+    next(time.update(Ordering::Relaxed, Ordering::Relaxed, next))
 }
 
 #[cfg(test)]

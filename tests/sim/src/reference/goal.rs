@@ -28,7 +28,6 @@ pub enum Write {
 
 impl Write {
     /// Returns the write as it is in a command. Panics if its term cannot be encoded.
-    #[expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
     pub fn to_op(&self) -> Op {
         let bytes = |term: &Term| term.encode().unwrap().into();
         match self {

@@ -49,8 +49,8 @@ impl World {
             let knows = is_current || is_out || is_isolated;
             assert!(knows || is_apart, "node {m} does not know of the recovery");
         }
-        for c in 0..self.clients.len() {
-            assert!(self.clients[c].is_done, "client {c} cannot write when all is well");
+        for (c, client) in self.clients.iter().enumerate() {
+            assert!(client.is_done, "client {c} cannot write when all is well");
         }
         if self.agents.are_used {
             self.check_agents();

@@ -47,16 +47,18 @@ impl Frames {
 
     /// The frames, in order.
     pub fn iter(&self) -> impl Iterator<Item = Frame<'_>> {
-        self.received.iter().zip(self.buffer.chunks_exact(SLOT_BYTES)).filter_map(|(one, slot)| {
-            let (header, bytes) = slot.get(..one.len)?.split_first_chunk::<HEADER_BYTES>()?;
-            let len = usize::from(u16::from_ne_bytes([header[4], header[5]]));
-            let segment = (header[1] == SEGMENTED_UDP).then_some(len);
-            Some(Frame {
-                bytes,
-                is_intact: header[0] & IS_INTACT != 0 || segment.is_some(),
-                segment,
-            })
-        })
+        self.received.iter().zip(self.buffer.as_chunks::<SLOT_BYTES>().0).filter_map(
+            |(one, slot)| {
+                let (header, bytes) = slot.get(..one.len)?.split_first_chunk::<HEADER_BYTES>()?;
+                let len = usize::from(u16::from_ne_bytes([header[4], header[5]]));
+                let segment = (header[1] == SEGMENTED_UDP).then_some(len);
+                Some(Frame {
+                    bytes,
+                    is_intact: header[0] & IS_INTACT != 0 || segment.is_some(),
+                    segment,
+                })
+            },
+        )
     }
 }
 

@@ -108,6 +108,7 @@ impl Calls {
         }
     }
 
+    #[expect(clippy::result_large_err, reason = "it is moved once, when a call fails")]
     async fn answer(
         &self,
         agent: &AgentHandle,
@@ -258,6 +259,7 @@ async fn catch_up(space: &Space) -> Result<(), ErrorBody> {
     space.read_index().await.map(drop).ok_or_else(|| error(Code::NoQuorum, text))
 }
 
+#[expect(clippy::result_large_err, reason = "it is moved once, when a call fails")]
 async fn collect(
     agent: &AgentHandle,
     goal: &Goal,

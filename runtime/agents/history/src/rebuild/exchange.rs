@@ -251,6 +251,7 @@ impl<'a> Exchanges<'a> {
     }
 }
 
+#[expect(clippy::result_large_err, reason = "an exchange is rare")]
 async fn exchange_facts(space: &Space, begun: &Begun, hold: &mut Hold) -> Result<u64, Unexchanged> {
     let watch = match begun.reached {
         Some(index) => {
@@ -263,6 +264,7 @@ async fn exchange_facts(space: &Space, begun: &Begun, hold: &mut Hold) -> Result
 }
 
 /// Returns the plan of an exchange, with the schedules and the version that change with the facts.
+#[expect(clippy::result_large_err, reason = "an exchange is rare")]
 async fn plan(space: &Space, begun: &Begun) -> Result<Plan, Unexchanged> {
     let named = |(definition, epoch): &(Definition, u64)| (definition.name.clone(), *epoch);
     let (agent, with) = (named(&begun.agent), named(&begun.rebuild));

@@ -185,10 +185,12 @@ impl<'a> Encoder<'a> {
         let out = self.w.as_slice();
         let ends = marks.iter().skip(2).step_by(2).copied().chain([out.len()]);
         let mut pairs: Vec<_> = marks
-            .chunks_exact(2)
+            .as_chunks()
+            .0
+            .iter()
             .zip(ends)
             .zip(keys)
-            .map(|((mark, end), term)| (&out[mark[0]..mark[1]], &out[mark[0]..end], *term))
+            .map(|((&[key, value], end), term)| (&out[key..value], &out[key..end], *term))
             .collect();
         if !pairs.is_sorted_by(|a, b| a.0 < b.0) {
             pairs.sort_by_key(|pair| pair.0);

@@ -60,7 +60,7 @@ impl Provider {
         let made = rcgen::generate_simple_self_signed([HOST.to_owned()]).map_err(failed)?;
         let certificate = folder.path().canonicalize().map_err(failed)?.join("provider.pem");
         std::fs::write(&certificate, made.cert.pem()).map_err(failed)?;
-        let key = PrivatePkcs8KeyDer::from(made.key_pair.serialize_der());
+        let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
         let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(failed)?

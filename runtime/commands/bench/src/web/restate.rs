@@ -40,7 +40,7 @@ impl Restate {
         let found = found.map(|it| String::from_utf8_lossy(&it.stdout).into_owned());
         let Some((binary, node)) = found.as_deref().unwrap_or_default().trim().split_once('\n')
         else {
-            let install = "install Node.js 22 and npm's @restatedev/restate-server and \
+            let install = "install Node.js and npm's @restatedev/restate-server and \
                            @restatedev/restate-sdk, and set NODE_PATH=$(npm root -g)";
             without("Restate", install);
             return Ok(None);

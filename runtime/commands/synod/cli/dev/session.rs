@@ -125,7 +125,7 @@ impl Session {
         let old = std::mem::replace(&mut self.flags, flags);
         self.node.stop().await;
         if let Err(failure) = self.start_node().await {
-            failure.report();
+            failure.print();
             self.flags = old;
             return self.start_node().await.map(|()| false);
         }
@@ -171,7 +171,7 @@ impl Session {
         if let Some(failure) =
             publish_modules(&self.client, &program, engine).await.into_iter().next()
         {
-            failure.report();
+            failure.print();
             return Ok(false);
         }
         // The check and the tests have run, and facts that a save orphans here are only test data.

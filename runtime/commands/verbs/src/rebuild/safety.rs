@@ -81,10 +81,8 @@ fn risk(info: &RebuildInfo) -> Option<String> {
         format!("the facts differ, and handlers have thrown errors, first at index {index}")
     } else if let Some(doubt) = info.doubts.first() {
         format!("the facts differ, perhaps because {doubt}")
-    } else if let Some(count) = info.newly_failed {
-        format!("{count} of the new program's handlers failed or threw")
     } else {
-        return None;
+        format!("{} of the new program's handlers failed or threw", info.newly_failed?)
     };
     Some(why)
 }

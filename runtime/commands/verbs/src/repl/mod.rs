@@ -402,7 +402,7 @@ impl Session<'_> {
             Err(Failure::PipeClosed) => Err(Failure::PipeClosed),
             Err(failure) => {
                 self.has_error = !self.is_terminal();
-                failure.report();
+                failure.print();
                 Ok(None)
             }
         }

@@ -223,7 +223,7 @@ impl Goal<'_> {
                 return Ok(GoalResult::Error);
             }
         }
-        Failure::in_text(error, self.goal).report();
+        Failure::in_text(error, self.goal).print();
         Ok(if self.is_terminal() { GoalResult::Stopped } else { GoalResult::Error })
     }
 

@@ -155,10 +155,9 @@ impl MembershipPlanner {
         if in_raft().any(|id| !known.contains_key(id)) {
             return None;
         }
-        let new = known
-            .iter()
-            .filter(|(id, m)| m.part == MemberRole::Admitted && !members.contains(**id));
-        if let Some((&id, member)) = new.last() {
+        let new =
+            known.iter().rfind(|(id, m)| m.part == MemberRole::Admitted && !members.contains(**id));
+        if let Some((&id, member)) = new {
             let is_older = |(other, m): &(&u64, &Member)| m.peer == member.peer && **other < id;
             let older: Vec<u64> = known.iter().filter(is_older).map(|(&id, _)| id).collect();
             return Some(change(members, &older, &[id], &[]));

@@ -377,8 +377,8 @@ mod tests {
             let (mut last, mut never, mut attempts) = (0, Vec::new(), Vec::<Attempt>::new());
             for step in steps {
                 let (mut certain, mut log) = (Vec::new(), Vec::new());
-                let note = |certain: &mut Vec<u8>, who, is_certain| {
-                    certain.extend(Some(who).filter(|_| is_certain));
+                let note = |certain: &mut Vec<u8>, who, is_certain: bool| {
+                    certain.extend(is_certain.then_some(who));
                 };
                 match step {
                     Step::Propose => {

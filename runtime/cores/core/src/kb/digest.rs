@@ -36,21 +36,16 @@ impl SetDigest {
     /// The digest, least significant byte first.
     pub fn to_bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];
-        for (chunk, limb) in bytes.chunks_exact_mut(8).zip(self.0) {
-            chunk.copy_from_slice(&limb.to_le_bytes());
+        for (chunk, limb) in bytes.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *chunk = limb.to_le_bytes();
         }
         bytes
     }
 }
 
 fn limbs(hash: blake3::Hash) -> [u64; 4] {
-    let mut limbs = [0; 4];
-    for (limb, chunk) in limbs.iter_mut().zip(hash.as_bytes().chunks_exact(8)) {
-        let mut bytes = [0; 8];
-        bytes.copy_from_slice(chunk);
-        *limb = u64::from_le_bytes(bytes);
-    }
-    limbs
+    let (chunks, _) = hash.as_bytes().as_chunks();
+    std::array::from_fn(|at| u64::from_le_bytes(chunks[at]))
 }
 
 #[cfg(test)]

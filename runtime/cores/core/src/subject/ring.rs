@@ -147,12 +147,8 @@ impl KeyRing {
     }
 
     fn children(&self, secret: &Secret) -> [Secret; CHILDREN] {
-        let mut bytes = [0; CHILDREN * SECRET_BYTES];
-        self.expand(secret, b'c', &mut bytes);
         let mut children = [Secret::default(); CHILDREN];
-        for (child, bytes) in children.iter_mut().zip(bytes.chunks_exact(SECRET_BYTES)) {
-            child.copy_from_slice(bytes);
-        }
+        self.expand(secret, b'c', children.as_flattened_mut());
         children
     }
 
