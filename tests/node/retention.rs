@@ -306,6 +306,8 @@ fn a_log_that_was_cut_is_replayed_and_exported_with_a_node_and_without() {
     note(&node, 1..=MANY);
     wait_for("the log to be cut", || first(&node, "local") > 10);
     node.wait_query("last", &format!("last({MANY})"));
+    // A further cut would overtake the export.
+    retain(&node, "local", "everything");
     let before = node.broadcast("note(0, small)").to_string();
     node.wait_query("last", "last(0)");
     let check = || {
