@@ -31,7 +31,7 @@ fuzz_target!(|bytes: &[u8]| {
 
 fn check_door(host: &str, page: &str) {
     let _ = origin::Door::new("http", vec![page.to_owned()], "");
-    let (Ok(name), Ok(of)) = (HeaderValue::from_str(host), HeaderValue::from_str(page)) else {
+    let [Ok(name), Ok(of)] = [host, page].map(|it| HeaderValue::from_bytes(it.as_bytes())) else {
         return;
     };
     let headers = HeaderMap::from_iter([(header::HOST, name), (header::ORIGIN, of)]);

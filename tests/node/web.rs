@@ -178,6 +178,9 @@ fn a_folder_is_served_with_what_pages_import_and_nothing_beside_it() {
     assert!(head.contains("text/html") && head.contains("'wasm-unsafe-eval'"), "{head}");
     let (status, head, _) = get("/files/more");
     assert!(status == 308 && head.contains("location: ./more/"), "{head}");
+    // Some clients do not escape what is not ASCII.
+    let (status, head, _) = get("/files/more?for=zoë");
+    assert!(status == 308 && head.contains("location: ./more/?for=zoë"), "{head}");
     assert_eq!(get("/files/more/").2, "<p>More");
     assert_eq!(get("/files/in.html").2, "<p>More");
     let (status, head, _) = get("/files/Gr%C3%BC%C3%9Fe%20a.js");

@@ -223,7 +223,9 @@ fn header_name(name: &Term) -> Result<HeaderName, Term> {
 
 fn header_text(value: &Term) -> Result<String, Term> {
     let text = text(value)?;
-    HeaderValue::from_str(&text).map(|_| text).map_err(|_| domain_error("header_value", value))
+    // A header that is made of a string must be ASCII, and one of bytes need not.
+    let header = HeaderValue::from_bytes(text.as_bytes());
+    header.map(|_| text).map_err(|_| domain_error("header_value", value))
 }
 
 fn header_value(value: &Term) -> Result<Vec<Piece>, Term> {

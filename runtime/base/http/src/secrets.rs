@@ -57,7 +57,7 @@ impl Secrets {
         for (name, pieces) in headers {
             let known = self.0.len();
             let text = self.join(pieces, files).await?;
-            let mut value = HeaderValue::try_from(text).map_err(|_| limit())?;
+            let mut value = HeaderValue::try_from(text.into_bytes()).map_err(|_| limit())?;
             value.set_sensitive(self.0.len() > known);
             all.try_append(name, value).map_err(|_| limit())?;
         }

@@ -230,7 +230,10 @@ fn request_of(asked: Asked) -> Result<Request<Body>, String> {
     let path = asked.path.filter(|path| path.starts_with('/')).ok_or("`path` is missing")?;
     let body = asked.body.map_or_else(Body::empty, |body| Body::from(body.to_string()));
     let request = Request::builder().method(method).uri(path).header(HOST, "synod");
-    let request = asked.key.into_iter().fold(request, |it, key| it.header("idempotency-key", key));
+    let request = asked
+        .key
+        .into_iter()
+        .fold(request, |it, key| it.header("idempotency-key", key.into_bytes()));
     let request =
         asked.wait.into_iter().fold(request, |it, n| it.header("prefer", format!("wait={n}")));
     let request = request.header(ACCEPT, format!("{MARKED_EVENTS}, application/json")).body(body);
@@ -318,4 +321,16 @@ fn last(id: u64, status: StatusCode, data: &str) -> String {
     let status = status.as_u16();
     let _ = write!(message, "{{\"id\":{id},\"status\":{status},\"data\":{data},\"end\":true}}");
     message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idempotency_key_may_be_any_text() {
+        let asked = serde_json::from_str(r#"{"id": 1, "path": "/v1/rpc/a/b", "key": "Zoë"}"#);
+        let request = request_of(asked.unwrap()).unwrap();
+        assert_eq!(request.headers()["idempotency-key"].as_bytes(), "Zoë".as_bytes());
+    }
 }

@@ -428,13 +428,13 @@ impl Connection {
                 .uri([&head.prefix, path].concat())
                 .header(HOST, &head.host);
             if let Some(key) = &head.key {
-                request = request.header("idempotency-key", key);
+                request = request.header("idempotency-key", key.as_bytes());
             }
             if let Some(time) = head.wait {
                 request = request.header("prefer", format!("wait={}", time.as_secs()));
             }
             if let Some(authorization) = &head.authorization {
-                request = request.header(AUTHORIZATION, authorization);
+                request = request.header(AUTHORIZATION, authorization.as_bytes());
             }
             let request = request
                 .header(ACCEPT, accept)

@@ -50,7 +50,8 @@ fn examples() -> [Example; 3] {
 
 impl Example {
     fn at(&self, now: u64) -> Result<Delivery, Rejection> {
-        let headers = self.headers.iter().map(|it| (it.0.parse().unwrap(), it.1.parse().unwrap()));
+        let headers = (self.headers.iter())
+            .map(|it| (it.0.parse().unwrap(), it.1.as_bytes().try_into().unwrap()));
         self.scheme.verify(&self.secret, &headers.collect(), &self.body, now)
     }
 

@@ -62,6 +62,7 @@ async fn options_make_the_request_and_text_stays_text() {
         ("[]", "Idempotency-Key: ours\r\n"),
         ("[header('Idempotency-Key', mine)]", "Idempotency-Key: mine\r\n"),
         ("[bearer(secret(key))]", "Authorization: Bearer sk/live+4711\r\n"),
+        ("[header(x, 'Zoë')]", "X: Zoë\r\n"),
         ("[basic(a, b)]", "Authorization: Basic YTpi\r\n"),
         (r#"[header(x, "Token " + secret(key))]"#, "X: Token sk/live+4711\r\n"),
         (r#"[header(x, "secret(key)")]"#, "X: secret(key)\r\n"),

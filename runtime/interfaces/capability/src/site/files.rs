@@ -3,9 +3,11 @@
 use crate::ApiError;
 use axum::body::{Body, Bytes};
 use axum::http::StatusCode;
-use axum::http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LOCATION,
+};
 use axum::http::request::Parts;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use futures_util::stream::try_unfold;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
@@ -52,7 +54,9 @@ impl Files<'_> {
                     Some(query) => format!("./{folder}/?{query}"),
                     None => format!("./{folder}/"),
                 };
-                return Ok(Redirect::permanent(&to).into_response());
+                // axum's `Redirect` takes only ASCII, and not all clients escape the rest.
+                let location = [(LOCATION, to.into_bytes())];
+                return Ok((StatusCode::PERMANENT_REDIRECT, location).into_response());
             }
             path = self.find(&format!("{name}/index.html")).await.ok_or_else(missing)?;
         }
