@@ -468,6 +468,25 @@ fn every_example_states_its_commands_at_its_top() {
     assert!(printing > 0, "what an example prints is read from it");
 }
 
+#[test]
+fn the_client_and_the_clusters_page_ask_for_the_npm_packages_that_are_tested() {
+    let listed = |folder: &str, list: &str| -> BTreeMap<String, String> {
+        let text = fs::read_to_string(root().join(folder).join("package.json")).unwrap();
+        let mut manifest: serde_json::Value = serde_json::from_str(&text).unwrap();
+        serde_json::from_value(manifest[list].take()).unwrap()
+    };
+    let tested = listed("tests", "dependencies");
+    let page = listed("examples/cluster/page", "dependencies");
+    for (name, version) in page.iter().filter(|(name, _)| *name != "synod-client") {
+        assert_eq!(Some(version), tested.get(name), "{name}");
+    }
+    for (name, accepted) in listed("clients/js", "peerDependencies") {
+        // The versions before the last are those that users of an earlier release may have.
+        let newest = accepted.rsplit(" || ").next();
+        assert_eq!(newest, page.get(&name).map(String::as_str), "{name}");
+    }
+}
+
 fn assert_none(what: &str, violations: &[String]) {
     assert!(violations.is_empty(), "{what}:\n  {}", violations.join("\n  "));
 }

@@ -1,18 +1,10 @@
 // @ts-check
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { open } from '../console/browser.js';
 import { composeUp } from './compose.js';
 import { browser, PATIENCE, until } from './shared.js';
-
-test("the cluster's page and the client ask for the versions that are tested", () => {
-  const read = (/** @type {string} */ folder) => JSON.parse(readFileSync(new URL(`${folder}/package.json`, import.meta.url), 'utf8'));
-  const [tested, client, page] = [read('..').dependencies, read('../../clients/js').peerDependencies, read('../../examples/cluster/page').dependencies];
-  for (const name of Object.keys(client)) assert.equal(page[name], client[name], name);
-  for (const name of Object.keys(page)) if (name !== 'synod-client') assert.equal(page[name], tested[name], name);
-});
 
 test("the cluster example's page is an agent of the bank, and its tabs meet", async (t) => {
   const exec = await composeUp(t, fileURLToPath(new URL('../../examples/cluster/compose.yaml', import.meta.url)));
