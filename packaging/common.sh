@@ -51,7 +51,7 @@ copy_sources() {
 build_wheel() {
     local tools=$target/dist-tools
     [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
-    "$tools/bin/pip" install --quiet maturin==1.17.3 ziglang==0.15.2 build==1.6.1 setuptools==84.2.1
+    "$tools/bin/pip" install --quiet maturin==1.17.3 ziglang==0.17.1 build==1.6.1 setuptools==84.2.1
     PATH=$tools/bin:$PATH
     (cd "$root/packaging" && CARGO_TARGET_DIR=$target RUSTC_WRAPPER=$root/packaging/rustc-profiled \
         maturin build --release --locked --zig --compatibility "manylinux_${glibc/./_}" --out "$1" "${@:2}")
