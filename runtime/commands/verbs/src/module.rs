@@ -2,7 +2,7 @@
 
 use super::space_arg::SpaceArg;
 use clap::{Args, Subcommand};
-use similar::TextDiff;
+use diffy::{DiffOptions, PatchFormatter};
 use std::fmt::Display;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -282,8 +282,7 @@ impl Diff {
         let to = to.map_or_else(|| name.clone(), |to| format!("{name}@{to}"));
         let (old, new) =
             (text_of(client, &from, &space).await?, text_of(client, &to, &space).await?);
-        let diff = TextDiff::from_lines(&old, &new);
-        let text = diff.unified_diff().context_radius(CONTEXT).header(&from, &to).to_string();
+        let text = unified_diff((&from, &old), (&to, &new));
         let mut out = global.out();
         if out.is_json() {
             out.json(&serde_json::json!({ "from": from, "to": to, "diff": text }))?;
@@ -292,6 +291,19 @@ impl Diff {
         }
         Ok(Verdict::Yes)
     }
+}
+
+/// Returns what `diff -u` prints for two named texts: nothing if they are equal.
+fn unified_diff((from, old): (&str, &str), (to, new): (&str, &str)) -> String {
+    if old == new {
+        return String::new();
+    }
+    let patch = DiffOptions::new()
+        .set_context_len(CONTEXT)
+        .set_original_filename(from.to_owned())
+        .set_modified_filename(to.to_owned())
+        .create_patch(old, new);
+    PatchFormatter::new().suppress_blank_empty(false).fmt_patch(&patch).to_string()
 }
 
 impl Revert {
@@ -303,5 +315,18 @@ impl Revert {
         };
         let text = text_of(client, &format!("{name}@{version}"), &space).await?;
         publish(client, global, name, text, engine, space.space).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::unified_diff;
+
+    #[test]
+    fn a_difference_reads_like_that_of_diff() {
+        let (old, new) = ("a.\nb.\n\nc.\nd.\n", "a.\nb.\n\nc.\ne.");
+        let expected = "--- m@1\n+++ m\n@@ -2,4 +2,4 @@\n b.\n \n c.\n-d.\n+e.\n\\ No newline at end of file\n";
+        assert_eq!(unified_diff(("m@1", old), ("m", new)), expected);
+        assert_eq!(unified_diff(("m@1", old), ("m", old)), "");
     }
 }
