@@ -32,7 +32,9 @@ pub(crate) enum PushError {
 #[derive(Debug)]
 pub(crate) struct Batcher {
     open: BTreeMap<Arc<str>, Open>,
-    full: VecDeque<(Arc<str>, Vec<u8>)>,
+    full: VecDeque<Full>,
+    /// Counts the frames that were opened or filled. They are sent in that order, so a busy topic starves no other.
+    turns: u64,
     bytes: usize,
     max: usize,
 }
@@ -41,11 +43,19 @@ pub(crate) struct Batcher {
 struct Open {
     frame: Vec<u8>,
     due: Instant,
+    turn: u64,
+}
+
+#[derive(Debug)]
+struct Full {
+    topic: Arc<str>,
+    frame: Vec<u8>,
+    turn: u64,
 }
 
 impl Batcher {
     pub(crate) fn new(max: usize) -> Self {
-        Self { open: BTreeMap::new(), full: VecDeque::new(), bytes: 0, max }
+        Self { open: BTreeMap::new(), full: VecDeque::new(), turns: 0, bytes: 0, max }
     }
 
     /// Adds a message. Returns whether [`due`](Self::due) has changed.
@@ -70,7 +80,8 @@ impl Batcher {
                 return Err(PushError::TooManyTopics);
             }
             first = self.open.is_empty() && self.full.is_empty();
-            let open = Open { frame: vec![VERSION], due: now + DELAY };
+            self.turns += 1;
+            let open = Open { frame: vec![VERSION], due: now + DELAY, turn: self.turns };
             self.open.insert(topic.into(), open);
         }
         self.bytes += size;
@@ -84,7 +95,8 @@ impl Batcher {
             return Ok(first);
         }
         if let Some((topic, open)) = self.open.remove_entry(topic) {
-            self.full.push_back((topic, open.frame));
+            self.turns += 1;
+            self.full.push_back(Full { topic, frame: open.frame, turn: self.turns });
         }
         Ok(true)
     }
@@ -99,13 +111,14 @@ impl Batcher {
 
     /// Removes the next frame that is due, and returns it with its topic.
     pub(crate) fn next(&mut self, now: Instant) -> Option<(Arc<str>, Vec<u8>)> {
-        let (topic, frame) = match self.full.pop_front() {
-            Some(full) => full,
-            None => {
-                let due = self.open.iter().find(|(_, open)| open.due <= now)?.0.clone();
-                let (topic, open) = self.open.remove_entry(&due)?;
+        let full_turn = self.full.front().map_or(u64::MAX, |full| full.turn);
+        let earlier = self.open.iter().filter(|(_, open)| open.due <= now && open.turn < full_turn);
+        let (topic, frame) = match earlier.min_by_key(|(_, open)| open.turn) {
+            Some((topic, _)) => {
+                let (topic, open) = self.open.remove_entry(&Arc::clone(topic))?;
                 (topic, open.frame)
             }
+            None => self.full.pop_front().map(|full| (full.topic, full.frame))?,
         };
         self.bytes -= frame.len() - 1;
         Some((topic, frame))
@@ -114,7 +127,7 @@ impl Batcher {
     /// Puts back a frame that could not be sent yet, as the next one.
     pub(crate) fn put_back(&mut self, topic: Arc<str>, frame: Vec<u8>) {
         self.bytes += frame.len() - 1;
-        self.full.push_front((topic, frame));
+        self.full.push_front(Full { topic, frame, turn: 0 });
     }
 }
 
@@ -165,6 +178,19 @@ mod tests {
         assert_eq!(decode(&frame).unwrap().len(), 2);
         assert_eq!(batcher.due(now), None);
         assert_eq!(batcher.bytes, 0);
+    }
+
+    #[test]
+    fn a_busy_topic_does_not_keep_another_waiting() {
+        for size in [1, FULL_FRAME] {
+            let now = Instant::now();
+            let mut batcher = Batcher::new(1 << 20);
+            batcher.push(now, "quiet", b"x").unwrap();
+            batcher.push(now, "busy", &vec![0; size]).unwrap();
+            let sent = std::iter::from_fn(|| batcher.next(now + DELAY));
+            let topics: Vec<_> = sent.map(|(topic, _)| topic.to_string()).collect();
+            assert_eq!(topics, ["quiet", "busy"], "{size}");
+        }
     }
 
     #[test]
