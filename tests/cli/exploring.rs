@@ -215,3 +215,17 @@ fn a_long_search_shows_its_progress_and_keeps_to_its_budget() {
         ran.stdout
     );
 }
+
+/// Together, the steps that bring the condition about take longer than the time limit.
+#[test]
+fn each_step_after_the_end_of_an_order_has_its_own_time_limit() {
+    let program = ":- use_module(library(synod)).
+:- use_module(library(time)).
+:- replicated(ticked/1).
+on(event(_, _, go)) :- every(1, tick).
+on(timer(tick)) :- sleep(1), new_id(Id), assertz(ticked(Id)).
+";
+    let tests =
+        "test(slow) :- explore([event(go)], [repeats(1), finally(count_facts(ticked(_), 12))]).";
+    tested("scryer", program, tests, "").fails_only(&[]);
+}

@@ -170,6 +170,7 @@ occurs_at_least([_-Other|Path], Tag, N) :-
 checked_move(Move, World-Actors0, search(Options, _, Variables, Local), After-Actors) :-
     Move = move(Step, _, _, _),
     ( may_fail(Step, Options) -> Failures = expected ; Failures = located ),
+    host_do(test_states(step)),
     make_move(Move, Failures, World, After, Ending),
     must_be_unchanged(Local),
     ( Ending = threw(Why) -> arg(5, After, Path), throw(order(Path, Variables, Why)) ; true ),

@@ -221,6 +221,8 @@ impl Search {
                 return spelled(&kept).map(Reply::Term);
             }
             ("restore", []) => self.restore_test_state(test, &Arc::clone(&self.current))?,
+            // The time limit applies to each step, as it does on a node.
+            ("step", []) => test.watchdog.start_timer(),
             ("reads", [effect]) => {
                 self.has_read_effects = true;
                 self.is_outdated |= self.read_effects.insert(outline(&take(effect).normalized()));
@@ -243,7 +245,7 @@ impl Search {
         Ok(Reply::Done)
     }
 
-    /// Also starts the time limit anew, which so applies to each step as it does on a node.
+    /// Also starts the time limit anew: what is done in one state does not count against the next.
     fn restore_test_state(&mut self, test: &mut Tested<'_>, state: &State) -> Result<(), Ball> {
         test.watchdog.start_timer();
         test.output.drain();
