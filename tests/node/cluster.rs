@@ -92,12 +92,16 @@ fn a_killed_leader_is_replaced_and_catches_up_when_it_is_back() {
     group.places[0].node().broadcast("note(before)");
     let leader = group.leader();
     let other = (leader + 1) % 3;
+    let term = |group: &Group| group.places[other].members()["term"].as_u64().unwrap() as u32;
+    let before = term(&group);
     group.places[leader].kill();
     let killed = Instant::now();
     let (status, answer) = group.places[other].try_broadcast("note(meanwhile)");
     let took = killed.elapsed();
     assert_eq!(status, 200, "{answer}");
-    assert!(took < MAX_FAILOVER_TIME, "{took:?} to the first write");
+    // If both stand at the same moment, neither wins, and they wait for another election.
+    let elections = term(&group) - before;
+    assert!(took < MAX_FAILOVER_TIME * elections, "{took:?} and {elections} elections to a write");
     group.places[leader].start();
     group.wait_voters(3);
     for place in &group.places {

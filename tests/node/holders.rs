@@ -61,8 +61,9 @@ fn an_agent_is_taken_over_and_no_event_is_lost_or_handled_twice() {
         };
         more(50);
         victim.as_mut().unwrap().kill();
-        let killed = Instant::now();
-        let took = time_until(killed, "a takeover", || {
+        // The holder may have led the space too. An election takes a random time, and has a test of its own.
+        group.leader();
+        let took = time_until(Instant::now(), "a takeover", || {
             group.running().any(|place| place.node().agent_if_any("seen")["state"] == "running")
         });
         assert!(took < MAX_FAILOVER_TIME, "{took:?} to a takeover");

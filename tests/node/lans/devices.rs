@@ -48,6 +48,8 @@ fn a_saved_alias_leads_to_its_device_whatever_happens() {
     places.take("b2").kill();
     places.start("b2");
     reached(&places, "the printer after a restart");
+    // Connections work before datagrams do, and those below are sent only once.
+    wait_heard(&places.socket("b10", 0, None), &[&member]);
 
     // The printer gets a new lease, and another device the old one. The first datagram of each has the right source.
     for (host, last) in [("b10", 20), ("b11", 10)] {
