@@ -282,13 +282,18 @@ async fn no_subscription_is_lost_with_a_redundant_connection() {
         let (a, b, ()) =
             tokio::join!(one.bridge.add(to_other), other.bridge.add(to_one), subscribe);
         assert!(a.is_ok() && b.is_ok());
+        // Publishing again at a fixed pace would flood a busy machine, until all frames expire in the router's queue.
+        let mut pause = Duration::from_millis(10);
         until("gossip on each topic", async || {
             topics.iter().for_each(|topic| one.bridge.publish(topic, b"x").unwrap());
-            while let Some(event) = other.events.try_recv() {
-                if let Event::Gossip { topic, .. } = event {
+            while !topics.is_empty()
+                && let Ok(event) = tokio::time::timeout(pause, other.events.recv()).await
+            {
+                if let Event::Gossip { topic, .. } = event.unwrap() {
                     topics.remove(&*topic);
                 }
             }
+            pause *= 2;
             topics.is_empty()
         })
         .await;
