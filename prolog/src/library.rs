@@ -160,7 +160,7 @@ pub(crate) const EVALUATED: &[Evaluated] = &[
     Evaluated {
         name: "synod",
         shared: text!(
-            "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "timers" "schedules" "dates"
+            "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "udp" "timers" "schedules" "dates"
                 "activities" "workflows" "json" "ids" "places"
         ),
         own: "",

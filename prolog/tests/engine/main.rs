@@ -22,6 +22,7 @@ mod dialects;
 mod docs;
 mod dynamic;
 mod errors;
+mod evaluated_library;
 mod evaluated_modules;
 mod evaluator;
 mod everyday;
@@ -109,6 +110,7 @@ fn main() -> ExitCode {
         docs::TESTS,
         dynamic::TESTS,
         errors::TESTS,
+        evaluated_library::TESTS,
         evaluated_modules::TESTS,
         evaluator::TESTS,
         everyday::TESTS,

@@ -38,7 +38,7 @@ const CONVERSIONS: &[&str] =
 const EFFECTS: &[&str] = &[
     "begin", "keep", "rollback", "take_range", "emit", "log", "publish", "send", "subscribe", "unsubscribe", "after", "every",
     "cancel", "watch", "unwatch", "watch_goal", "unwatch_goal", "schedule_event", "cancel_event", "start_activity",
-    "cancel_activity", "datagram_send", "workflow",
+    "cancel_activity", "datagram_send", "udp_send", "workflow",
 ];
 
 impl From<Page> for Facts {

@@ -145,7 +145,7 @@ impl Store {
         self.unify(cell, atom)
     }
 
-    fn char_of(&self, cell: Cell) -> Option<char> {
+    pub(crate) fn char_of(&self, cell: Cell) -> Option<char> {
         let Cell::Atom(name) = self.value(cell) else { return None };
         let mut chars = self.name(name).chars();
         chars.next().filter(|_| chars.next().is_none())

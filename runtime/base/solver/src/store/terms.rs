@@ -137,6 +137,13 @@ impl Store {
                     next = self.at(at + 1);
                     None
                 }
+                Cell::List(at)
+                    if open.len() < MAX_DEPTH
+                        && let Some((text, parts)) = self.string_at(at, size) =>
+                {
+                    size += parts;
+                    Some(Term::string(text))
+                }
                 Cell::List(at) => {
                     open.push(Open { name: None, next: at + 1, left: 1, parts: Vec::new() });
                     next = self.at(at);
@@ -165,6 +172,29 @@ impl Store {
             }
         }
         Err(self.give_up(Reason::Memory))
+    }
+
+    /// Returns the text of a list that leaves the store as a string, without a term for each character, and the parts that it adds
+    /// to `size`. Those are as many as for any other list, since the steps of an invariant must not depend on the release.
+    fn string_at(&self, at: u32, size: usize) -> Option<(String, usize)> {
+        if self.dialect == Dialect::Swi {
+            return None;
+        }
+        let (mut text, mut rest, mut items) = (String::new(), Cell::List(at), 0);
+        while size + items < MAX_PARTS {
+            match rest {
+                Cell::List(at) => {
+                    text.push(self.char_of(self.at(at))?);
+                    (rest, items) = (self.value(self.at(at + 1)), items + 1);
+                    continue;
+                }
+                Cell::Text(string, from) => text.push_str(self.rest(string, from)),
+                EMPTY => {}
+                _ => return None,
+            }
+            return Some((text, items + 1 + self.weight(rest)));
+        }
+        None
     }
 
     /// For how many further parts the contents of a value count.

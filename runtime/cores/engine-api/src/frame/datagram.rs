@@ -2,7 +2,7 @@
 
 use super::heard::{Cause, address};
 use super::{Effect, MAX_UDP_BYTES, Trigger};
-use crate::terms::arguments::{chars, encoded_within};
+use crate::terms::arguments::{bytes_of, chars, encoded_within};
 use crate::terms::errors::{self, Ball};
 use synod_term::Term;
 
@@ -51,8 +51,7 @@ fn payload(data: &Term) -> Option<Vec<u8>> {
         [Term::List(items)] if matches!(items.first(), None | Some(Term::Integer(_))) => {
             items.iter().map(integer).collect()
         }
-        [Term::Atom(_)] => None,
-        [text] => text.as_text()?.chars().map(|c| u8::try_from(c).ok()).collect(),
+        [string] => bytes_of(string),
     }
 }
 

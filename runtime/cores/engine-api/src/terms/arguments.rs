@@ -21,6 +21,19 @@ pub fn chars(term: &Term) -> String {
     term.as_text().unwrap_or_default().into_owned()
 }
 
+/// Returns the bytes that a string of the characters 0 to 255 stands for.
+pub fn bytes_of(string: &Term) -> Option<Vec<u8>> {
+    let text = string.as_text().filter(|_| !matches!(string, Term::Atom(_)))?;
+    if text.is_ascii() {
+        return Some(text.into_owned().into_bytes());
+    }
+    let mut bytes = Vec::with_capacity(text.len());
+    for char in text.chars() {
+        bytes.push(u8::try_from(char).ok()?);
+    }
+    Some(bytes)
+}
+
 /// Returns a number that came from the host, or that the library has checked.
 pub fn number(term: &Term) -> Result<u64, Ball> {
     match term {
