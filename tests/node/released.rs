@@ -1,8 +1,8 @@
 //! Tests of compatibility with releases: this build reads what they stored, and still has their verbs, flags and API.
 //!
 //! For each release whose formats must be readable, `tests/released/` has data folders that use every feature that
-//! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and the release's
-//! verbs and flags (`surface`). From 0.3.0 on it also has the OpenAPI document.
+//! stores something (`make-COMMIT`), the script that looks for all of it (`check-COMMIT`), and up to 0.4.0 the
+//! release's verbs and flags (`surface`). For 0.3.0 and 0.4.0 it also has the OpenAPI document.
 
 mod api;
 
@@ -70,6 +70,11 @@ fn all_that_0_3_stored_is_there() {
 #[test]
 fn all_that_0_4_stored_is_there() {
     check_stored("34c91e95");
+}
+
+#[test]
+fn all_that_0_5_stored_is_there() {
+    check_stored("25c4563b");
 }
 
 #[test]
