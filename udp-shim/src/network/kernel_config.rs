@@ -8,7 +8,9 @@ use super::own_rules::{Damage, OwnRules};
 use super::programs::{execute, run};
 use super::remark::FIREWALL_DROPS;
 use super::rule_watch::RuleWatch;
-use super::rules::{Redirected, Tool, are_chains_complete, nft};
+use super::rules::{
+    Redirected, Tool, are_chains_complete, install_iptables, nft, redirect_script, remove_tables,
+};
 use super::{NetworkError, NetworkState, interface_sender, kernel, lo, netlink, probe};
 use crate::interface::Interfaces;
 use crate::tunnel::Family;
@@ -29,19 +31,32 @@ pub(super) enum Rules {
 }
 
 impl Rules {
-    fn install(&self, state: &NetworkState) -> Result<(), NetworkError> {
-        match self {
-            Self::Redirect(redirects) => state
-                .tool
-                .install(&state.table, state.address, redirects)
-                .iter()
-                .try_for_each(execute),
-            Self::Mirror(mirror, interfaces) => {
+    /// Installs them with the script for TCP. With nftables that is one transaction, which also deletes the tables that
+    /// are there. So datagrams are captured all the while.
+    fn install(&self, state: &NetworkState, tcp_script: &str) -> Result<(), NetworkError> {
+        let NetworkState { tool, table, address, .. } = state;
+        match (self, tool) {
+            (Self::Redirect(redirects), Tool::Iptables) => {
+                install_iptables(table, *address, redirects).iter().try_for_each(execute)
+            }
+            (Self::Redirect(redirects), Tool::Nft) => {
+                execute(&nft(redirect_script(table, *address, redirects) + tcp_script))
+            }
+            (Self::Mirror(mirror, interfaces), _) => {
                 let current = interfaces_for(mirror)?;
-                execute(&nft(mirror.script(&state.table, &current)))?;
+                execute(&nft(mirror.script(table, &current) + tcp_script))?;
                 *interfaces.lock() = current;
                 Ok(())
             }
+        }
+    }
+
+    /// The families of their nftables tables.
+    fn families(&self, tool: Tool) -> Vec<&'static str> {
+        match (self, tool) {
+            (Self::Mirror(mirror, _), _) => mirror.table_families().collect(),
+            (Self::Redirect(_), Tool::Nft) => vec!["ip"],
+            (Self::Redirect(_), Tool::Iptables) => Vec::new(),
         }
     }
 
@@ -328,14 +343,19 @@ impl KernelConfig {
     fn restore_rules(&self) -> Result<Option<Damage>, NetworkError> {
         let NetworkState { tool, table, .. } = &self.state;
         let damage = match tool {
-            Tool::Nft => self.own_rules.damage(table)?,
+            Tool::Nft => self.own_rules.damage()?,
             Tool::Iptables => {
                 let listed = tool.list().iter().map(run).collect::<Result<String, _>>()?;
                 (!are_chains_complete(table, &listed)).then_some(Damage::Flushed)
             }
         };
         if damage.is_some() {
-            tool.remove(table).iter().try_for_each(execute)?;
+            let removals = match tool {
+                // A saved ruleset may have brought back tables of families that the tunnel no longer has.
+                Tool::Nft => remove_tables(table, &self.rules.families(*tool)),
+                Tool::Iptables => tool.remove(table),
+            };
+            removals.iter().try_for_each(execute)?;
             self.install_rules()?;
             // What the probe has found was in the rules, too.
             self.probed.lock().interface = None;
@@ -345,14 +365,8 @@ impl KernelConfig {
 
     /// Installs the rules, which then apply to existing flows too.
     fn install_rules(&self) -> Result<(), NetworkError> {
-        self.rules.install(&self.state)?;
-        self.tcp_script.iter().try_for_each(|script| execute(&nft(script.clone())))?;
-        let families = match (&self.rules, self.state.tool) {
-            (Rules::Mirror(mirror, _), _) => mirror.table_families().collect(),
-            (Rules::Redirect(_), Tool::Nft) => vec!["ip"],
-            (Rules::Redirect(_), Tool::Iptables) => Vec::new(),
-        };
-        for family in families {
+        self.rules.install(&self.state, self.tcp_script.as_deref().unwrap_or_default())?;
+        for family in self.rules.families(self.state.tool) {
             self.own_rules.note(family, &self.state.table)?;
         }
         forget_flows(&self.state.routes)

@@ -59,6 +59,7 @@ mod remark;
 mod retained;
 mod rule_watch;
 mod rules;
+mod ruleset;
 mod sockets;
 mod state;
 mod upkeep;

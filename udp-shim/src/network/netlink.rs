@@ -46,8 +46,9 @@ const CTA_IP_V4_DST: u16 = 2;
 const CTA_TUPLE_PROTO: u16 = 2;
 const CTA_PROTO_NUM: u16 = 1;
 
-const NFT_GETTABLE: u16 = 0xa01;
-const NFTA_TABLE_NAME: u16 = 1;
+pub(super) const NFT_GETTABLE: u16 = 0xa01;
+/// Messages about chains and rules name their table by the same attribute.
+pub(super) const NFTA_TABLE_NAME: u16 = 1;
 const NFT_GETGEN: u16 = 0xa10;
 const NFTA_GEN_ID: u16 = 1;
 
@@ -336,17 +337,20 @@ pub(super) fn push_attribute(body: &mut Vec<u8>, kind: u16, content: &[u8]) {
     body.resize(body.len().next_multiple_of(4), 0);
 }
 
-pub(super) fn find(mut attributes: &[u8], wanted: u16) -> Option<&[u8]> {
-    while let Some((head, _)) = attributes.split_first_chunk::<4>() {
+/// The kind and the content of each attribute, up to the first that is malformed.
+pub(super) fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let head = rest.first_chunk::<4>()?;
         let len = usize::from(u16::from_ne_bytes([head[0], head[1]]));
         let kind = u16::from_ne_bytes([head[2], head[3]]) & NLA_TYPE_MASK as u16;
-        let content = attributes.get(4..len)?;
-        if kind == wanted {
-            return Some(content);
-        }
-        attributes = attributes.get(len.next_multiple_of(4)..)?;
-    }
-    None
+        let content = rest.get(4..len)?;
+        rest = rest.get(len.next_multiple_of(4)..).unwrap_or_default();
+        Some((kind, content))
+    })
+}
+
+pub(super) fn find(all: &[u8], wanted: u16) -> Option<&[u8]> {
+    attributes(all).find_map(|(kind, content)| (kind == wanted).then_some(content))
 }
 
 fn message(kind: u16, flags: c_int, body: &[u8]) -> Vec<u8> {

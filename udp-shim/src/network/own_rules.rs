@@ -1,11 +1,13 @@
 //! Detects changes that other programs make to a tunnel's nftables tables. That a table exists says little: a saved
 //! ruleset that is loaded doubles its rules, or brings back those of an earlier start.
 
-use super::programs::run;
-use super::rules::Step;
+use super::ruleset::Table;
 use super::{NetworkError, kernel, netlink};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+
+/// How often a table is read while other programs keep changing rules.
+const MAX_READS: usize = 100;
 
 /// The tables of a tunnel as they were installed.
 #[derive(Debug, Default)]
@@ -15,8 +17,8 @@ pub(super) struct OwnRules(Mutex<Installed>);
 struct Installed {
     /// The generation of all rules in which they were last found unchanged.
     generation: Option<u32>,
-    /// The rules of each family's table.
-    tables: BTreeMap<&'static str, String>,
+    /// The digest of each table.
+    tables: BTreeMap<Table, Option<u64>>,
 }
 
 /// What has become of the rules.
@@ -28,25 +30,25 @@ pub(super) enum Damage {
 
 impl OwnRules {
     /// Notes a table that was just installed.
-    pub(super) fn note(&self, family: &'static str, table: &str) -> Result<(), NetworkError> {
-        let rules = list(family, table)?;
-        self.0.lock().tables.insert(family, rules);
+    pub(super) fn note(&self, family: &str, name: &str) -> Result<(), NetworkError> {
+        let table = Table::new(family, name);
+        let digest = digest(&table)?;
+        self.0.lock().tables.insert(table, digest);
         Ok(())
     }
 
     /// Compares the tables with what was noted.
-    pub(super) fn damage(&self, table: &str) -> Result<Option<Damage>, NetworkError> {
-        let generation = netlink::rules_generation();
-        let generation = Some(generation.map_err(kernel("asking for changes of rules"))?);
+    pub(super) fn damage(&self) -> Result<Option<Damage>, NetworkError> {
+        let generation = Some(generation()?);
         let mut installed = self.0.lock();
         if installed.generation == generation {
             return Ok(None);
         }
-        for (family, noted) in &installed.tables {
-            match list(family, table)? {
-                rules if rules.is_empty() => return Ok(Some(Damage::Flushed)),
-                rules if rules == *noted => {}
-                _ => return Ok(Some(Damage::Changed)),
+        for (table, noted) in &installed.tables {
+            match digest(table)? {
+                None => return Ok(Some(Damage::Flushed)),
+                digest if digest == *noted => {}
+                Some(_) => return Ok(Some(Damage::Changed)),
             }
         }
         installed.generation = generation;
@@ -54,17 +56,21 @@ impl OwnRules {
     }
 }
 
-/// Lists a table without what changes by itself: the elements of sets, and the interfaces of hooks. The list is empty
-/// if there is no such table.
-fn list(family: &str, table: &str) -> Result<String, NetworkError> {
-    let list = |options: &str| {
-        let step = Step::new("nft", &format!("{options} list table {family} {table}"));
-        run(&Step { may_fail: true, ..step })
-    };
-    let mut listed = list("--stateless --terse")?;
-    if listed.is_empty() {
-        // An old `nft` does not know that option. It can only redirect, which takes no sets.
-        listed = list("--stateless")?;
+fn generation() -> Result<u32, NetworkError> {
+    netlink::rules_generation().map_err(kernel("asking for changes of rules"))
+}
+
+/// Reads the digest of a table at a time when no rules change.
+fn digest(table: &Table) -> Result<Option<u64>, NetworkError> {
+    for _ in 0..MAX_READS {
+        let before = generation()?;
+        let digest = table.digest().map_err(kernel("reading the tunnel's rules"))?;
+        if generation()? == before {
+            return Ok(digest);
+        }
     }
-    Ok(listed.lines().filter(|line| !line.contains(" hook egress ")).collect())
+    Err(NetworkError::Cannot(format!(
+        "the tunnel's firewall rules cannot be checked: other programs changed rules during each \
+         of {MAX_READS} attempts"
+    )))
 }

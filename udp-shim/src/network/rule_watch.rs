@@ -1,12 +1,10 @@
 //! Detects changes that other programs make to the nftables rules: a firewall that starts after a tunnel may block what
 //! the tunnel delivers.
 
-use super::programs::run;
-use super::rules::Step;
-use super::state::is_synod_table;
+use super::ruleset::Table;
 use super::{NetworkError, kernel, netlink};
 use parking_lot::Mutex;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io;
 
 /// The state of other programs' rules at the last check.
 #[derive(Debug, Default)]
@@ -16,8 +14,8 @@ pub(super) struct RuleWatch(Mutex<Seen>);
 struct Seen {
     /// The generation of all rules, Synod's included.
     generation: Option<u32>,
-    /// A hash of the other programs' rules.
-    hash: u64,
+    /// The digests of the other programs' tables, once they have been read.
+    digests: Option<Vec<Option<u64>>>,
 }
 
 impl RuleWatch {
@@ -30,38 +28,13 @@ impl RuleWatch {
         if seen.generation == generation {
             return Ok(false);
         }
-        // Without counters and the elements of sets.
-        let hash = hash(&run(&Step::new("nft", "--stateless --terse list ruleset"))?);
-        let have_changed = hash != seen.hash;
-        *seen = Seen { generation, hash };
+        let digests = Some(others_digests().map_err(kernel("reading the firewall's rules"))?);
+        let have_changed = digests != seen.digests;
+        *seen = Seen { generation, digests };
         Ok(have_changed)
     }
 }
 
-/// Hashes the tables that are not Synod's.
-fn hash(shown: &str) -> u64 {
-    let (mut hasher, mut is_other) = (DefaultHasher::new(), true);
-    for line in shown.lines() {
-        if let Some(table) = line.strip_prefix("table ") {
-            is_other = !table.split(' ').nth(1).is_some_and(is_synod_table);
-        }
-        if is_other {
-            line.hash(&mut hasher);
-        }
-    }
-    hasher.finish()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_others_tables_count() {
-        let other_rules = "table inet filter {\n\tchain input {\n\t}\n}\n";
-        let own = "table ip synod_1 {\n\tchain gone {\n\t}\n}\n";
-        assert_eq!(hash(&format!("{own}{other_rules}")), hash(other_rules));
-        assert_eq!(hash(&format!("{other_rules}{own}")), hash(other_rules));
-        assert_ne!(hash(&other_rules.replace("input", "output")), hash(other_rules));
-    }
+fn others_digests() -> io::Result<Vec<Option<u64>>> {
+    Table::all()?.iter().filter(|table| !table.is_synods()).map(Table::digest).collect()
 }

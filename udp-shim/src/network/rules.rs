@@ -89,14 +89,6 @@ impl Tool {
         }
     }
 
-    /// Installs rules that redirect each destination to a port of 127.0.0.1.
-    pub(super) fn install(self, table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec<Step> {
-        match self {
-            Self::Nft => vec![nft(redirect_script(table, own, redirects))],
-            Self::Iptables => install_iptables(table, own, redirects),
-        }
-    }
-
     /// Lists all tables or chains.
     pub(super) fn list(self) -> Vec<Step> {
         match self {
@@ -117,10 +109,7 @@ impl Tool {
     /// Removes the rules. It is no error if there are none.
     pub(super) fn remove(self, table: &str) -> Vec<Step> {
         match self {
-            // The kernel may not support the other two families.
-            Self::Nft => ["ip", "ip6", "netdev"]
-                .map(|family| Step { may_fail: family != "ip", ..nft(delete_table(family, table)) })
-                .to_vec(),
+            Self::Nft => remove_tables(table, &[]),
             Self::Iptables => remove_iptables(table),
         }
     }
@@ -158,9 +147,17 @@ pub(super) fn delete_table(family: &str, table: &str) -> String {
     format!("table {family} {table}\ndelete table {family} {table}\n")
 }
 
-/// The script for nftables, which is one transaction. The priorities are those of `raw` and `dstnat`, for which nft has
-/// no names in this hook.
-fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> String {
+/// Removes a tunnel's tables, except those of some families.
+pub(super) fn remove_tables(table: &str, kept: &[&str]) -> Vec<Step> {
+    let families = ["ip", "ip6", "netdev"].into_iter().filter(|family| !kept.contains(family));
+    // The kernel may not support the other two families.
+    let remove = |family| Step { may_fail: family != "ip", ..nft(delete_table(family, table)) };
+    families.map(remove).collect()
+}
+
+/// The script for nftables that redirects each destination to a port of 127.0.0.1. It replaces the table if there is one.
+/// The priorities are those of `raw` and `dstnat`, for which nft has no names in this hook.
+pub(super) fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> String {
     let matching = |is_wanted: fn(&&Redirected) -> bool| {
         let pair = |Redirected { to, .. }: &Redirected| format!("{} . {}", to.ip(), to.port());
         let all: Vec<String> = redirects.iter().filter(is_wanted).map(pair).collect();
@@ -170,8 +167,9 @@ fn redirect_script(table: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Stri
     let by_lo = matching(|one| !one.has_lo)
         .map_or_else(String::new, |to| format!("oifname \"lo\" ip saddr != {own} {to} notrack\n"));
     let untracked = untracked(REDIRECT_MARK, own, &to);
+    let deleted = delete_table("ip", table);
     let mut script = format!(
-        "table ip {table} {{\n\
+        "{deleted}table ip {table} {{\n\
          chain unmarked {{ type filter hook output priority -300; policy accept;\n\
          meta mark {REDIRECT_MARK} {to} fib saddr type local notrack accept\n\
          meta mark {REDIRECT_MARK} oifname != \"lo\" drop\n\
@@ -216,7 +214,8 @@ fn iptables(line: &str, may_fail: bool) -> Step {
     Step { may_fail, ..Step::new("iptables", &format!("-w {line}")) }
 }
 
-fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec<Step> {
+/// Installs rules that redirect each destination to a port of 127.0.0.1.
+pub(super) fn install_iptables(chain: &str, own: Ipv4Addr, redirects: &[Redirected]) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut add = |line: String| steps.push(iptables(&line, false));
     add(format!("-t raw -N {chain}"));
@@ -300,10 +299,11 @@ mod tests {
 
     #[test]
     fn nft_has_a_table_of_its_own() {
-        let steps = Tool::Nft.install("synod_1", OWN, &redirects());
         assert_eq!(
-            steps[0].input,
-            "table ip synod_1 {\n\
+            redirect_script("synod_1", OWN, &redirects()),
+            "table ip synod_1\n\
+             delete table ip synod_1\n\
+             table ip synod_1 {\n\
              chain unmarked { type filter hook output priority -300; policy accept;\n\
              meta mark 5462351 ip daddr . udp dport { 239.0.0.2 . 20005, 239.0.0.2 . 20006 } \
              fib saddr type local notrack accept\n\
@@ -324,7 +324,6 @@ mod tests {
              oifname \"lo\" ct status dnat ct original ip daddr 224.0.0.0/4 snat to ip saddr\n\
              }\n}\n"
         );
-        assert_eq!(steps.len(), 1, "all of it or nothing");
         let out = Tool::Nft.remove("synod_1");
         assert_eq!(out[0].input, "table ip synod_1\ndelete table ip synod_1\n");
     }
@@ -355,7 +354,7 @@ mod tests {
 
     #[test]
     fn iptables_has_chains_of_its_own_and_takes_out_what_it_put_in() {
-        let steps = lines(&Tool::Iptables.install("synod_1", OWN, &redirects()));
+        let steps = lines(&install_iptables("synod_1", OWN, &redirects()));
         let nat =
             "-w -t nat -A synod_1 -p udp -d 239.0.0.2 --dport 20006 -j REDIRECT --to-ports 4002";
         assert!(steps.contains(&nat.to_owned()), "{steps:?}");

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// How often to call [`Upkeep::uphold`].
 pub const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// The rules are checked only in every fifth round, since that runs a command.
+/// The rules are checked only in every fifth round, since that may read all of them.
 const RULES_EVERY: u32 = 5;
 
 /// Repairs a tunnel's part of this host, until that is closed.

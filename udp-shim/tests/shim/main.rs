@@ -14,5 +14,6 @@ mod join;
 mod mirror;
 mod namespace;
 mod redirect;
+mod repairs;
 mod segment;
 mod ttl;

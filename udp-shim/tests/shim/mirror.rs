@@ -510,30 +510,6 @@ fn answers_go_by_the_network_or_are_captured_as_is_said_of_their_source() {
 }
 
 #[test]
-fn rules_that_somebody_doubles_or_empties_are_put_right() {
-    let name = "mirror::rules_that_somebody_doubles_or_empties_are_put_right";
-    mirroring(name, "", || {
-        let mut network = Network::open(&spec(name, Mode::Mirror)).unwrap();
-        let mut upkeep = network.upkeep().unwrap();
-        let capture = network.take_captures().pop().unwrap();
-        let sender = bound((NIC, 0));
-        for (command, repairs) in [
-            ("nft list ruleset | nft -f -", 1),
-            ("nft flush table ip synod_test", 1),
-            ("nft add table ip other", 0),
-        ] {
-            assert!(Command::new("sh").args(["-c", command]).status().unwrap().success());
-            // The rules are checked in one of five rounds.
-            let notes: Vec<String> = (0..5).flat_map(|_| upkeep.uphold()).collect();
-            assert_eq!(notes.len(), repairs, "{command}: {notes:?}");
-            sender.send_to(b"once", TO).unwrap();
-            assert_eq!(next(&capture).len(), 1, "{command}");
-            assert!(nothing([&capture]), "{command}");
-        }
-    });
-}
-
-#[test]
 fn rules_that_nobody_serves_double_nothing() {
     let name = "mirror::rules_that_nobody_serves_double_nothing";
     mirroring(name, "", || {
