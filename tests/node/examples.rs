@@ -228,6 +228,18 @@ fn orders_are_exact_when_the_leader_and_the_agents_node_are_killed() {
     }
 }
 
+/// The bench fails unless each datagram that was answered is stored, and none twice.
+#[test]
+fn the_bench_of_the_chain_gets_answers_in_each_variant() {
+    let bench = "bench chain --json --time 20ms --in-flight 20";
+    let figures = json_lines(&World::new().run_ok(bench.split(' ')));
+    for variant in ["rates.pl", "CBOR", "300 devices"] {
+        let name = format!("20 in flight, {variant}");
+        let figure = figures.iter().find(|figure| figure["figure"] == name).unwrap();
+        assert!(figure["value"].as_f64().unwrap() > 0.0, "{figures:?}");
+    }
+}
+
 #[test]
 fn the_tracker_gives_a_page() {
     run_stated(&World::new(), "examples/tracker.pl");

@@ -92,6 +92,8 @@ pub static BENCH: Verb = Verb {
         ),
         ("bench rules", &["synod bench rules", "synod bench rules --rounds 2"]),
         #[cfg(feature = "tunnels")]
+        ("bench chain", &["synod bench chain", "synod bench chain --only rates --time 5s"]),
+        #[cfg(feature = "tunnels")]
         ("bench tunnel", &["synod bench tunnel", "synod bench tunnel --time 5s"]),
         #[cfg(feature = "mesh")]
         ("bench net", &["synod bench net", "synod bench net --time 5s"]),
@@ -137,6 +139,8 @@ enum Bench {
     Workflows(web::workflows::Workflows),
     Rules(web::rules::Rules),
     #[cfg(feature = "tunnels")]
+    Chain(capabilities::chain::Chain),
+    #[cfg(feature = "tunnels")]
     Tunnel(capabilities::tunnels::Tunnel),
     #[cfg(feature = "mesh")]
     Net(capabilities::mesh::Net),
@@ -175,6 +179,8 @@ impl Bench {
             Self::Rpc(rpc) => rpc.run(folder, report).await,
             Self::Workflows(bench) => bench.run(folder, report).await,
             Self::Rules(rules) => rules.run(folder, report).await,
+            #[cfg(feature = "tunnels")]
+            Self::Chain(bench) => bench.run(folder, report).await,
             #[cfg(feature = "tunnels")]
             Self::Tunnel(bench) => bench.run(folder, report).await,
             #[cfg(feature = "mesh")]

@@ -57,6 +57,13 @@ pub fn is_installed(program: &str) -> bool {
     std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }
 
+/// Whether Node.js is installed, and runs this expression: one that loads a package.
+pub(crate) fn node_runs(expression: &str) -> bool {
+    let mut node = Command::new("node");
+    node.args(["-e", expression]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    node.status().is_ok_and(|status| status.success())
+}
+
 /// Returns the engine that was asked for, or else all that are installed.
 pub(crate) fn engines(engine: EngineArg) -> Vec<EngineKind> {
     let has_swi = || is_installed("swipl") || std::env::var_os("SYNOD_SWIPL").is_some();

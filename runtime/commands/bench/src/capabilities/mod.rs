@@ -1,5 +1,7 @@
 //! The benches of the capabilities that this build has.
 
+#[cfg(feature = "tunnels")]
+pub(crate) mod chain;
 #[cfg(feature = "files")]
 pub(crate) mod files;
 #[cfg(feature = "gateway")]

@@ -12,12 +12,12 @@ use crate::latency::Load;
 use crate::node::Folder;
 use crate::postgres::Postgres;
 use crate::report::Report;
-use crate::rivals::without;
+use crate::rivals::{node_runs, without};
 use crate::stream::Stream;
 use bank::{Bank, Kind};
 use choice::Choice;
 use fastrand::Rng;
-use server::{Server, works};
+use server::Server;
 use std::ffi::OsStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -55,7 +55,7 @@ pub(super) async fn run(web: &Web, folder: &Folder, report: &mut Report) -> Resu
 
     let (count, balance) = (accounts.to_string(), BALANCE.to_string());
     let [count, balance] = [&count, &balance].map(OsStr::new);
-    if works("new (require('better-sqlite3'))(':memory:')") {
+    if node_runs("new (require('better-sqlite3'))(':memory:')") {
         let file = folder.path().join("sqlite.db");
         let server = Server::start(folder, SQLITE, &[file.as_os_str(), count, balance])?;
         let bank = Bank { client: server.client.clone(), kind: Kind::Server("/transfer") };
@@ -64,7 +64,7 @@ pub(super) async fn run(web: &Web, folder: &Folder, report: &mut Report) -> Resu
         let install = "install node and npm's better-sqlite3, and set NODE_PATH=$(npm root -g)";
         without("SQLite", install);
     }
-    let postgres = match works("require('pg')") {
+    let postgres = match node_runs("require('pg')") {
         true => Postgres::start(folder, web.clients).await?,
         false => None,
     };

@@ -37,10 +37,3 @@ impl Server {
         Ok(Self { _process: process, client })
     }
 }
-
-/// Whether Node.js is installed, and runs this expression: one that loads a package.
-pub(super) fn works(expression: &str) -> bool {
-    let mut node = Command::new("node");
-    node.args(["-e", expression]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    node.status().is_ok_and(|status| status.success())
-}
