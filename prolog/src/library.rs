@@ -161,10 +161,11 @@ pub(crate) const EVALUATED: &[Evaluated] = &[
         name: "synod",
         shared: text!(
             "synod": "declarations" "exports" "transactions" "ranges" "events" "replies" "udp" "timers" "schedules" "dates"
-                "activities" "workflows" "json" "ids" "places"
+                "activities" "workflows" "json" "ids" "places" "networks" "groups"
         ),
         own: "",
     },
+    Evaluated { name: "cbor", shared: text!(".": "cbor"), own: "" },
     Evaluated {
         name: "synod_terms",
         shared: text!("scryer/workarounds": "synod_terms"),

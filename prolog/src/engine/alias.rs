@@ -10,6 +10,11 @@ use synod_core::kb::{Indicator, Kb};
 use synod_core::transaction::Draft;
 use synod_term::shape;
 
+/// Returns the predicate that `net_address/2` and `net_peers/1` read. Nodes write it, and every program sees it without declaring it.
+pub(super) fn network_members() -> Indicator {
+    Indicator::new("$net", 4)
+}
+
 /// How the names of predicates in the program differ from those in the space: by a prefix, except for shared ones.
 #[derive(Debug, Default)]
 pub(super) struct Alias {
@@ -20,7 +25,8 @@ pub(super) struct Alias {
 impl Alias {
     pub(super) fn new(alias: Option<&frame::Alias>) -> Self {
         let Some(frame::Alias { prefix, shared, .. }) = alias else { return Self::default() };
-        let shared = shared.iter().map(|of| Indicator::new(&of.name, of.arity)).collect();
+        let shared = shared.iter().map(|of| Indicator::new(&of.name, of.arity));
+        let shared = shared.chain([network_members()]).collect();
         Self { prefix: prefix.clone(), shared }
     }
 

@@ -6,24 +6,40 @@ use synod_calendar::dates;
 use synod_json::Error;
 use synod_term::Term;
 
-/// Answers a request, if it is one of these. Its name is that of the predicate, which an error has as its context.
-pub(crate) fn answer(name: &str, args: &[Term]) -> Option<Result<Term, Ball>> {
-    let (arity, answer) = match (name, args) {
-        ("json_text", [json, text]) => (2, json_text(json, text).map_err(|e| e.formal())),
-        ("json_get", [json, path]) => (3, json_get(json, path).map_err(|e| e.formal())),
-        ("date_parse", [text, format, zone]) => (4, dates::parse(text, format, zone)),
-        ("date_format", [time, format, zone]) => (4, dates::format(time, format, zone)),
-        ("date_add", [time, amount, zone]) => (4, dates::add(time, amount, zone)),
-        ("date_parts", [Term::Var(_), zone, parts]) => {
-            (3, dates::from_parts(zone, parts).map(left))
-        }
-        ("date_parts", [time, zone, parts]) => (3, dates::parts(time, zone, parts).map(right)),
-        _ => return None,
-    };
-    Some(answer.map_err(|formal| Term::structure("error", [formal, indicator((name, arity))])))
+pub(super) fn json_text(json: &Term, text: &Term) -> Result<Term, Ball> {
+    converted_json(json, text).map_err(|it| of(("json_text", 2))(it.formal()))
 }
 
-fn json_text(json: &Term, text: &Term) -> Result<Term, Error> {
+pub(super) fn json_get(json: &Term, path: &Term) -> Result<Term, Ball> {
+    part_of_json(json, path).map_err(|it| of(("json_get", 3))(it.formal()))
+}
+
+pub(super) fn date_parse(text: &Term, format: &Term, zone: &Term) -> Result<Term, Ball> {
+    dates::parse(text, format, zone).map_err(of(("date_parse", 4)))
+}
+
+pub(super) fn date_format(time: &Term, format: &Term, zone: &Term) -> Result<Term, Ball> {
+    dates::format(time, format, zone).map_err(of(("date_format", 4)))
+}
+
+pub(super) fn date_add(time: &Term, amount: &Term, zone: &Term) -> Result<Term, Ball> {
+    dates::add(time, amount, zone).map_err(of(("date_add", 4)))
+}
+
+pub(super) fn date_parts(time: &Term, zone: &Term, parts: &Term) -> Result<Term, Ball> {
+    let pair = match time {
+        Term::Var(_) => dates::from_parts(zone, parts).map(left),
+        _ => dates::parts(time, zone, parts).map(right),
+    };
+    pair.map_err(of(("date_parts", 3)))
+}
+
+/// Returns what makes an error of this predicate.
+fn of(predicate: (&'static str, u32)) -> impl FnOnce(Term) -> Ball {
+    move |formal| Term::structure("error", [formal, indicator(predicate)])
+}
+
+fn converted_json(json: &Term, text: &Term) -> Result<Term, Error> {
     match text {
         text if let Some(text) = text.as_text() => synod_json::from_text(&text).map(left),
         text if text.is_ground() => Err(Error::Type("text", text.clone())),
@@ -31,7 +47,7 @@ fn json_text(json: &Term, text: &Term) -> Result<Term, Error> {
     }
 }
 
-fn json_get(json: &Term, path: &Term) -> Result<Term, Error> {
+fn part_of_json(json: &Term, path: &Term) -> Result<Term, Error> {
     match synod_json::get(json, path)? {
         // The variables of an answer are new ones.
         Some(value) if !value.is_ground() => Err(Error::Unbound),
@@ -47,23 +63,4 @@ fn left(value: Term) -> Term {
 
 fn right(value: Term) -> Term {
     Term::structure("-", [Term::Var(0), value])
-}
-
-/// Brings those arguments of a request of SWI-Prolog that the host interprets into the form that it expects.
-pub(crate) fn adapt_swi(name: &str, args: &mut [Term]) {
-    match (name, args) {
-        ("json_text", [json, _]) => *json = synod_json::from_dicts(json),
-        ("date_parse" | "date_format" | "date_add" | "date_parts", args) => {
-            args.iter_mut().for_each(Term::normalize)
-        }
-        ("schedule_event", [when, _]) => when.normalize(),
-        ("start_activity", [_, Term::Compound(name, args), _]) if &**name == "http" => {
-            adapt_swi(name, args)
-        }
-        ("http", [_, options, ..]) => {
-            let bodies = options.parts_mut().filter(|it| it.functor() == Some(("json", 1)));
-            bodies.flat_map(Term::parts_mut).for_each(|json| *json = synod_json::from_dicts(json));
-        }
-        _ => {}
-    }
 }

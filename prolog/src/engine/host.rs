@@ -1,10 +1,11 @@
 //! Host calls: the requests of the machine, and the replies to them, as terms.
 //!
-//! [`Host`] owns the parts and passes each request to the code that carries it out ([`requests`]). A *part* is a type
-//! with private state, whose methods borrow what else they need, such as the facts or the link. A step that concerns
-//! many parts and has no state of its own, such as a commit, is a function that takes the host. Such functions call
-//! parts, and never the other way round. The evaluator and the copy for an explanation ([`trial`]) are no parts in this
-//! sense: they are taken out of the host while they run, and send it requests.
+//! [`Host`] owns the parts and passes each request to the code that carries it out ([`dispatch`]), if the rules of its
+//! class allow that ([`requests`]). A *part* is a type with private state, whose methods borrow what else they need,
+//! such as the facts or the link. A step that concerns many parts and has no state of its own, such as a commit, is a
+//! function that takes the host. Such functions call parts, and never the other way round. The evaluator and the copy
+//! for an explanation ([`trial`]) are no parts in this sense: they are taken out of the host while they run, and send
+//! it requests.
 
 mod agenda;
 mod answer_form;
@@ -21,6 +22,7 @@ mod clock;
 mod costs;
 mod cron_warnings;
 mod current_goal;
+mod dispatch;
 mod evaluated;
 mod examining;
 mod explaining;

@@ -1,6 +1,6 @@
 //! The engine's replica of the facts: a base file, which all engines map, and the changes since.
 
-use super::alias::Alias;
+use super::alias::{Alias, network_members};
 use super::base::Base;
 use crate::frame::{Changes, Declaration, SealedFacts};
 use crate::terms::errors::Ball;
@@ -25,7 +25,7 @@ pub(crate) struct Replica {
     base: Option<Base>,
     /// The declared predicates, with the arguments that are keys besides the first.
     declared: BTreeMap<Indicator, Vec<u32>>,
-    /// Further predicates: that of the invariants, and what these read.
+    /// Further predicates: that of the invariants, what these read, and the members of private networks.
     further: BTreeSet<Indicator>,
     pub(super) alias: Alias,
     /// The predicates that are sealed in the base, by their names in the space.
@@ -48,7 +48,7 @@ impl Replica {
             unopened: base,
             base: None,
             declared,
-            further: [invariant::predicate()].into(),
+            further: [invariant::predicate(), network_members()].into(),
             alias,
             sealed,
             subjects,
@@ -215,7 +215,7 @@ impl Replica {
     pub(super) fn load_past(&self, base: &Path, keys: KeysOf<'_>) -> Result<(Kb, u64), Ball> {
         self.load(
             &Base::open(base, self.base.as_ref())?,
-            self.predicates().cloned().collect(),
+            self.predicates().cloned().chain([network_members()]).collect(),
             keys,
         )
     }

@@ -1,9 +1,10 @@
 //! The virtual clock of a program's test, with the schedules, timers, activities and broadcasts that are pending in it.
 
+use super::request::AgendaRequest as R;
 use super::test_actors::{Thing, Uses};
 use crate::activity::micros;
 use crate::frame::Effect;
-use crate::terms::arguments::{arguments, index, number, unknown};
+use crate::terms::arguments::{arguments, index, number};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeMap;
 use synod_calendar::When;
@@ -99,25 +100,25 @@ impl TestAgenda {
     }
 
     /// Answers a request of `library(synod_test)`.
-    pub(super) fn answer(&mut self, request: &Term) -> Result<Term, Ball> {
+    pub(super) fn answer(&mut self, request: R<'_>) -> Result<Term, Ball> {
         let none = || Term::atom("none");
-        Ok(match (request.predicate().unwrap_or_default().0, arguments(request)) {
-            ("after", [seconds]) => {
+        Ok(match request {
+            R::After(seconds) => {
                 let delay =
                     micros(seconds).ok_or_else(|| errors::domain("seconds", seconds.clone()));
                 Term::integer(self.now().saturating_add(delay?).min(UNDELIVERED - 1))
             }
-            ("next", [until]) => self.next(number(until)?).unwrap_or_else(none),
-            ("broadcast", []) => self.take_first(UNDELIVERED).unwrap_or_else(none),
-            ("wake", []) => self.take_first(WAKES).unwrap_or_else(none),
-            ("pending", []) => {
+            R::Next(until) => self.next(number(until)?).unwrap_or_else(none),
+            R::Broadcast => self.take_first(UNDELIVERED).unwrap_or_else(none),
+            R::Wake => self.take_first(WAKES).unwrap_or_else(none),
+            R::Pending => {
                 self.uses.reads.extend([Thing::Agenda, Thing::Clock]);
                 let planned = self.entries.range(..(UNDELIVERED, 0));
                 let own =
                     planned.filter(|(_, it)| it.progress.predicate() != Some((BY_DECLARATION, 0)));
                 Term::List(own.map(listed).collect())
             }
-            ("conditions", []) => {
+            R::Conditions => {
                 let is_until = |it: &Entry| {
                     arguments(&it.key).get(2).and_then(Term::predicate) == Some(("$until", 2))
                 };
@@ -129,9 +130,9 @@ impl TestAgenda {
                         .collect(),
                 )
             }
-            ("entries", []) => Term::List(self.entries.iter().map(listed).collect()),
+            R::Entries => Term::List(self.entries.iter().map(listed).collect()),
             // Replies the highest number so far, which is that of the next occurrence if the entry recurs.
-            ("take", [wanted, time]) => {
+            R::Take(wanted, time) => {
                 let wanted = index(wanted)?;
                 self.advance(number(time)?);
                 if let Some(place) = self.entries.keys().find(|it| it.1 == wanted).copied() {
@@ -139,15 +140,14 @@ impl TestAgenda {
                 }
                 Term::integer(self.added)
             }
-            ("reads_clock", []) => {
+            R::ReadsClock => {
                 self.uses.reads.insert(Thing::Clock);
                 none()
             }
-            ("index", []) => {
+            R::Index => {
                 self.events += 1;
                 Term::integer(self.events)
             }
-            (name, _) => return Err(unknown(name)),
         })
     }
 

@@ -5,6 +5,7 @@ use super::problem_text::{message, placed};
 use crate::declaration_text::explained;
 use crate::engine::exit;
 use crate::engine::host::{Host, Reply};
+use crate::engine::request::{Class, Request};
 use crate::frame::ProblemKind;
 use crate::frame::{Problem, Role, Severity, Trigger};
 use crate::invariant::{Dialect, Meaning, Source};
@@ -58,11 +59,6 @@ impl Adapter {
     fn request(&mut self, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
         let host = &mut self.host;
         let is_check = matches!(host.start.role, Role::Check);
-        // Each fetch reads the whole base, so there is one for all declarations before it.
-        if self.lacks_facts && !is_check && matches!(name, "find" | "handles" | "range" | "count") {
-            self.lacks_facts = false;
-            host.fetch_facts()?;
-        }
         match (name, args) {
             ("next_goal", []) => {
                 return host.next_goal(|host, text, kind| {
@@ -98,28 +94,6 @@ impl Adapter {
                 host.has_spellings = false;
                 self.machine.use_chars();
             }
-            ("read_as" | "columns", args @ [_]) => {
-                let reply = host.request(name, args)?;
-                self.machine.reading().clone_from(&host.reading);
-                return Ok(reply);
-            }
-            // What a migration converts, each fact in a wrapper. The node has spelled it by its own columns, not the new ones.
-            ("about", args @ [_]) if args[0].predicate() == Some(("old_facts", 0)) => {
-                let mut reply = host.request(name, args)?;
-                if let Reply::Term(facts) = &mut reply {
-                    let rules = host.reading.without_records();
-                    facts.parts_mut().flat_map(Term::parts_mut).for_each(|it| rules.apply(it));
-                }
-                return Ok(reply);
-            }
-            ("declare", [name, arity, keys]) if !self.is_loaded => {
-                let keys = keys_of(keys)?;
-                self.lacks_facts |= host.facts.replica.declare(predicate(name, arity)?, keys);
-            }
-            ("checked", []) => {
-                (self.lacks_facts, self.is_loaded) = (false, true);
-                return host.request(name, &mut []);
-            }
             ("problem", [severity, file, line, column, what]) => {
                 let severity =
                     if chars(severity) == "error" { Severity::Error } else { Severity::Warning };
@@ -139,9 +113,48 @@ impl Adapter {
                 host.declare_key_rule(&source);
             }
             ("loaded", []) => return Ok(host.loaded(&self.text).into()),
-            (name, args) => return host.request(name, args),
+            (name, args) => return self.request_of_host(Request::parse(name, args)?),
         }
         Ok(Reply::Done)
+    }
+
+    /// Passes a request on to the host, and does what this machine needs around it.
+    fn request_of_host(&mut self, request: Request<'_>) -> Result<Reply, Ball> {
+        let host = &mut self.host;
+        // Each fetch reads the whole base, so there is one for all declarations before it.
+        if self.lacks_facts
+            && !matches!(host.start.role, Role::Check)
+            && request.class() == Class::Read
+        {
+            self.lacks_facts = false;
+            host.fetch_facts()?;
+        }
+        match request {
+            Request::ReadAs(_) | Request::Columns(_) => {
+                let reply = host.request(request)?;
+                self.machine.reading().clone_from(&host.reading);
+                Ok(reply)
+            }
+            // What a migration converts, each fact in a wrapper. The node has spelled it by its own columns, not the new ones.
+            Request::OldFacts(_) => {
+                let mut reply = host.request(request)?;
+                if let Reply::Term(facts) = &mut reply {
+                    let rules = host.reading.without_records();
+                    facts.parts_mut().flat_map(Term::parts_mut).for_each(|it| rules.apply(it));
+                }
+                Ok(reply)
+            }
+            Request::Declare(name, arity, keys) if !self.is_loaded => {
+                let keys = keys_of(keys)?;
+                self.lacks_facts |= host.facts.replica.declare(predicate(name, arity)?, keys);
+                Ok(Reply::Done)
+            }
+            Request::Checked => {
+                (self.lacks_facts, self.is_loaded) = (false, true);
+                host.request(request)
+            }
+            request => host.request(request),
+        }
     }
 
     /// Returns the text of a file of the program.

@@ -5,6 +5,7 @@ use super::ffi::{self, Api, Extension, Handle, Ref};
 use super::import::Import;
 use crate::engine::exit;
 use crate::engine::facts::Page;
+use crate::engine::request::Request;
 use crate::frame::Swi;
 use crate::reading::Reading;
 use crate::terms::arguments::parts;
@@ -142,7 +143,8 @@ extern "C" fn host(request: Ref, result: Ref) -> usize {
         let answer = match export(api, request).and_then(parts) {
             Ok((name, mut arguments)) => {
                 // The answers of a table have to come back exactly as they are.
-                has_chars &= &*name != "table";
+                has_chars = has_chars
+                    && !matches!(Request::parse(&name, &mut arguments), Ok(Request::Table(_)));
                 if has_chars {
                     arguments.iter_mut().for_each(Term::normalize);
                 }

@@ -14,7 +14,7 @@ mod source;
 mod tokens;
 
 pub(crate) use brief::brief;
-pub(crate) use source::{Clause, Compiled, Source};
+pub(crate) use source::{Clause, Compiled, Predicate, Source};
 
 /// Stands for the module that declares the workflows, so that a later program may rename it.
 pub const MAIN: &str = "$main";

@@ -12,6 +12,7 @@ crate::tests! {
     a_record_never_makes_a_run_too_large
     a_past_call_runs_as_it_did
     a_handler_takes_again_what_it_took
+    requests_keep_the_keys_that_released_logs_have
     a_changed_program_gets_what_is_recorded_and_names_the_rest
     notes_cause_no_commit_and_need_no_record_for_ids
     past_writes_are_carried_over_whole_or_not_at_all
@@ -195,6 +196,34 @@ fn a_handler_takes_again_what_it_took() {
         assert_eq!(again.facts("p", 1), first.facts("p", 1));
         assert_eq!(unrecorded(&again), [""; 0]);
     }
+}
+
+/// The keys are those that 0.5.0 has written for this handler. With others, its records would no longer be found.
+fn requests_keep_the_keys_that_released_logs_have() {
+    let program = "
+        on(event(_, _, go)) :-
+            this_node(_), space_members(_), outcome(\"1-2\", _), \\+ group_member(chat, _), \\+ group_member(_, _),
+            blob_store(file, Hash), blob_file(Hash, _), remote_all([bert], q(_), _, [timeout(3)]), bert::q(_),
+            http_request('http://example.com/', _, [method(post), timeout(3)]), assertz(p(1)).\n";
+    let replies = ["[]", "unknown", "[]", "[]", "hash", "file(file)"].map(|it| Ok(term(it))).into();
+    let mut node = start(&[RECORD, program], Options { replies, ..Options::agent() });
+    let result = CallResult { answers: vec![], thrown: None, lost: None, output: vec![] };
+    node.calls =
+        [ToEngine::AllAnswers { results: vec![result] }, answers(1, &["q(1)"], false, None)].into();
+    node.expect_next();
+    node.send_triggers(vec![node.event("go")]);
+    let frame = node.next_frame();
+    assert!(matches!(frame, FromEngine::Http { .. }), "{frame:?}: {:?}", node.failures());
+    node.send(&ToEngine::Reply { answer: Some(encoded("response-url")), error: None });
+    node.expect_next();
+    let keys: Vec<_> = notes(&node)[0]
+        .taken
+        .parts()
+        .filter_map(|it| Some(it.parts().next()?.to_string()))
+        .collect();
+    let released = "node 6253092604298385439 1529736486098416133 -1142444607640731054 2811887323171269946 \
+        4128418548393610390 924321091947704320 5520015212025978512 -2855340646225040101 -6396010336627685460";
+    assert_eq!(keys.join(" "), released);
 }
 
 fn a_changed_program_gets_what_is_recorded_and_names_the_rest() {

@@ -285,7 +285,18 @@ argument(N, Term, Argument) :- arg(N, Term, Argument).
 code_of(Char, Code) :- char_code(Char, Code).
 exact(Function, X) :- X is Function.
 
-fact(Head) :- call(Head).
+% The library also reads facts that the program has not declared.
+fact(Head) :-
+    host(find(Head), Page),
+    fact_of_page(Page, Head).
+
+fact_of_page([Fact|Rest], Head) :-
+    (   Rest == [] -> Head = Fact
+    ;   Head = Fact
+    ;   integer(Rest) -> host(more(Rest), Page), fact_of_page(Page, Head)
+    ;   fact_of_page(Rest, Head)
+    ).
+
 is_matched_by_host(_).
 workflows(Request) :- synod_workflow:request(Request).
 take_range(_, Request) :- host_do(Request).

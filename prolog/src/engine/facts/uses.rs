@@ -1,6 +1,7 @@
 //! What a part of a run has read and written: a step of `explore/2`, a pass of a live goal, or the search for a workflow's discarded choices.
 
 use super::Facts;
+use crate::engine::request::TableRequest;
 use crate::engine::test_actors::Thing;
 use crate::terms::errors::Ball;
 use bytes::Bytes;
@@ -43,9 +44,9 @@ impl Facts {
     }
 
     /// Carries out the request of a host call `table/1`.
-    pub(crate) fn table(&mut self, request: &mut Term) -> Result<Term, Ball> {
-        if let (Some(calls), Some(("call" | "solver_call", _))) =
-            (&mut self.calls, request.predicate())
+    pub(crate) fn table(&mut self, request: TableRequest<'_>) -> Result<Term, Ball> {
+        if let (Some(calls), TableRequest::Call(_) | TableRequest::SolverCall(_)) =
+            (&mut self.calls, &request)
         {
             calls.has_others = true;
         }

@@ -3,6 +3,7 @@
 use super::program::{in_context, unbound};
 use super::{Host, cause, role, workflows, writes};
 use crate::activity::{Policy, Progress, cause_of, http_in};
+use crate::engine::request::Request as R;
 use crate::engine::run::Phase;
 use crate::engine::test_agenda::is_of_workflow;
 use crate::frame::{Role, Trigger};
@@ -13,34 +14,40 @@ use synod_core::agenda::{self, BY_START, Entry, ONCE, SCHEDULES};
 use synod_term::Term;
 
 /// Carries out `schedule_event/2`, `cancel_event/1`, `start_activity/3` or `cancel_activity/1`.
-pub(super) fn plan(host: &mut Host, name: &str, args: &[Term]) -> Result<(), Ball> {
-    let (owner, key) = match (name, args) {
-        ("schedule_event" | "cancel_event", [.., event]) => (SCHEDULES.to_owned(), event),
-        (_, [key, ..]) => (role::instance(&host.start, &host.program), key),
-        (_, []) => return Err(unknown(name)),
+pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
+    let (owner, key): (_, &Term) = match request {
+        R::ScheduleEvent(_, event) | R::CancelEvent(event) => (SCHEDULES.to_owned(), event),
+        R::StartActivity(key, ..) | R::CancelActivity(key) => {
+            (role::instance(&host.start, &host.program), key)
+        }
+        _ => return Err(unknown(request.name())),
     };
     let refused = |who| Err(errors::permission("modify", "agenda", Term::atom(who)));
     let role = &host.start.role;
-    let entry = match args {
+    let entry = match request {
         // The node holds back only what the handlers of a rebuild plan.
         _ if host.start.alias.is_some() && matches!(role, Role::Side { .. }) => refused("rebuild"),
-        [_, _, _] if matches!(role, Role::Side { lasting: true, .. }) => refused("toplevel"),
+        R::StartActivity(..) if matches!(role, Role::Side { lasting: true, .. }) => {
+            refused("toplevel")
+        }
         _ if !key.is_data() => Err(unbound()),
-        [when, _] => schedule(host, when, key).map(Some),
-        [_, work, options] => activity(host, key, work, options).map(Some),
+        R::ScheduleEvent(when, _) => schedule(host, when, key).map(Some),
+        R::StartActivity(_, work, options) => activity(host, key, work, options).map(Some),
         _ => Ok(None),
     };
-    let entry = entry.map_err(|ball| in_context(ball, name, args.len()))?;
+    let entry =
+        entry.map_err(|ball| in_context(ball, request.name(), request.arguments().len()))?;
     if let Some(recorded) = &mut host.run.recorded {
         if !is_of_workflow(key) {
-            recorded.push(Term::Compound(name.into(), args.to_vec()));
+            let arguments = request.arguments().into_iter().cloned().collect();
+            recorded.push(Term::Compound(request.name().into(), arguments));
         }
         host.run.test_agenda.set(&owner, key, entry);
         return Ok(());
     }
-    let note = match (entry, args) {
+    let note = match (entry, request) {
         (None, _) => agenda::cancelled(&owner, key.clone()),
-        (Some(entry), [when, _])
+        (Some(entry), R::ScheduleEvent(when, _))
             if is_of_workflow(key) && when.predicate() == Some(("after", 1)) =>
         {
             workflows::deadline_note(host, entry)?

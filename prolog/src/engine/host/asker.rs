@@ -85,16 +85,14 @@ impl Asker {
         &self,
         run: &RunState,
         has_spellings: bool,
-        path: Term,
+        path: &Term,
     ) -> Result<Term, Ball> {
         let claims = match (self.tested_caller(), self.shown_caller()) {
             ([_, claims], _) => Some(claims.clone()),
             (_, Some(caller)) if is_called(run) => synod_json::from_text(&caller.claims).ok(),
             _ => None,
         };
-        let found = claims.and_then(|it| {
-            conversions::answer("json_get", &[role::native(has_spellings, it), path])
-        });
+        let found = claims.map(|it| conversions::json_get(&role::native(has_spellings, it), path));
         found.unwrap_or_else(|| Ok(Term::atom("absent")))
     }
 

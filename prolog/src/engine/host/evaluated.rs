@@ -3,43 +3,19 @@
 use super::fallback::Fallback;
 use super::group::Group;
 use super::open_calls::{Question, SomeAnswers, print};
+use super::passes::Passes;
 use super::taking::Taking;
 use super::{Host, Reply, answers, calls, member, retract, role};
 use crate::engine::evaluator::{Answers, Beyond, Evaluator, Facts, World};
 use crate::engine::facts::Page;
+use crate::engine::request::{Callee, Class, Request, Taped};
 use crate::engine::run::{Phase, RunState};
-use crate::terms::arguments::{arguments, encoded, parts};
+use crate::terms::arguments::{arguments, encoded};
+use crate::terms::errors;
 use bytes::Bytes;
 use synod_core::kb::End;
 use synod_solver::Stop;
 use synod_term::Term;
-
-/// The host calls that the machine can make again if the evaluator gives up.
-const QUESTIONS: &[&str] = &[
-    "caller",
-    "caller_claim",
-    "count",
-    "event_time",
-    "more",
-    "nesting",
-    "new_id",
-    "node",
-    "range",
-    "self",
-    "table",
-    "time",
-    "workflow",
-];
-/// Such calls whose errors depend only on their arguments, so that a program may catch them without the machine.
-const CONVERSIONS: &[&str] =
-    &["date_add", "date_format", "date_parse", "date_parts", "json_get", "json_text"];
-/// The host calls that a rollback takes back.
-#[rustfmt::skip]
-const EFFECTS: &[&str] = &[
-    "begin", "keep", "rollback", "take_range", "emit", "log", "publish", "send", "subscribe", "unsubscribe", "after", "every",
-    "cancel", "watch", "unwatch", "watch_goal", "unwatch_goal", "schedule_event", "cancel_event", "start_activity",
-    "cancel_activity", "datagram_send", "udp_send", "workflow",
-];
 
 impl From<Page> for Facts {
     fn from(page: Page) -> Self {
@@ -118,6 +94,9 @@ impl Host {
         self.goals.stream.repeat(sent);
         self.costs.restart_run();
         self.taking.rewind(true);
+        if self.facts.is_past() {
+            self.facts.leave_past();
+        }
         member::restart_goal(&mut self.facts, &mut self.run, &self.group);
         false
     }
@@ -144,6 +123,29 @@ fn may_write(run: &RunState) -> Result<(), Beyond> {
     match run.phase {
         Phase::Handler | Phase::Transaction => Ok(()),
         _ => Err(Beyond),
+    }
+}
+
+/// Notes a request, and returns an error unless the machine can run the handler or goal again from its beginning after it.
+fn admit(passes: &mut Passes, run: &RunState, class: Class) -> Result<(), Beyond> {
+    passes.note_request(class);
+    match class {
+        Class::Conversion
+        | Class::Read
+        | Class::Table
+        | Class::Identity
+        | Class::Run
+        | Class::Past => Ok(()),
+        // The machine gets the same reply from the tape.
+        Class::Input(taped) | Class::Question(taped) => {
+            (taped != Taped::Never).then_some(()).ok_or(Beyond)
+        }
+        // A rollback takes these back, but only within a transaction.
+        Class::Savepoint | Class::Write(_) | Class::Effect(_) => may_write(run),
+        // `Agent::Goal` does not come this way: see `can_keep_call`.
+        Class::Call(..) | Class::Newest | Class::Exit | Class::Control | Class::Exclusive => {
+            Err(Beyond)
+        }
     }
 }
 
@@ -208,7 +210,7 @@ impl World for Host {
         if !can_keep_call(&self.taking, &self.group) || self.workflows.steps.is_searching() {
             return Err(Beyond);
         }
-        self.goals.passes.note_request("call");
+        self.goals.passes.note_request(Class::Call(Callee::Agent, Taped::Itself));
         self.handler.check_call(&self.start, &self.program, &self.run, &self.batch, false)?;
         let (agent, goal) = (agent.to_owned(), encoded(goal)?.to_vec());
         let question = Question::Call { agent, goal, chunk: 0, timeout_ms: 0 };
@@ -228,38 +230,29 @@ impl World for Host {
         calls::close_call(&mut self.link, &mut self.taking, &mut self.open_calls, call);
     }
 
-    fn answer(&mut self, request: Term) -> Result<Term, Stop> {
-        let (name, mut arguments) = parts(request).map_err(Beyond::from)?;
-        self.goals.passes.note_request(&name);
-        let is_conversion = CONVERSIONS.contains(&&*name);
-        if !is_conversion && !QUESTIONS.contains(&&*name) {
-            return Err(Stop::Beyond);
-        }
-        match self.request(&name, &mut arguments) {
+    fn answer(&mut self, mut request: Term) -> Result<Term, Stop> {
+        let request = Request::read(&mut request).map_err(Beyond::from)?;
+        let class = request.class();
+        admit(&mut self.goals.passes, &self.run, class)?;
+        match self.request(request) {
             Ok(Reply::Term(answer)) => Ok(role::native(self.has_spellings, answer)),
             Ok(Reply::Facts(page)) => {
                 let facts = page.facts.iter().map(|found| Term::decode(&found.fact));
                 let facts = facts.collect::<Result<Vec<_>, _>>().map_err(|_| Beyond)?;
                 Ok(Term::partial(facts, page.more.map_or(Term::EMPTY, Term::integer)))
             }
-            Err(ball) if is_conversion => {
+            // A limit also decides how the handler ends, which the machine has the host note.
+            Err(ball) if class == Class::Conversion && !errors::is_limit(&ball) => {
                 Err(Stop::Throw(Box::new(role::native(self.has_spellings, ball))))
             }
             _ => Err(Stop::Beyond),
         }
     }
 
-    fn perform(&mut self, request: Term) -> Result<(), Beyond> {
-        let (name, mut arguments) = parts(request)?;
-        self.goals.passes.note_request(&name);
-        match &*name {
-            // In a query, these only check their argument.
-            "refuse" | "reply" => {}
-            "table" => {}
-            name if EFFECTS.contains(&name) => may_write(&self.run)?,
-            _ => return Err(Beyond),
-        }
-        self.request(&name, &mut arguments)?;
+    fn perform(&mut self, mut request: Term) -> Result<(), Beyond> {
+        let request = Request::read(&mut request)?;
+        admit(&mut self.goals.passes, &self.run, request.class())?;
+        self.request(request)?;
         Ok(())
     }
 

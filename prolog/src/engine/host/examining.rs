@@ -4,8 +4,9 @@
 use super::explaining::{self, MAX_TIME};
 use super::trial::{Purpose, Shown};
 use super::{Host, Reply};
+use crate::engine::request::ExamineRequest as R;
 use crate::frame::{Explanation, Step, Verdict};
-use crate::terms::arguments::{arguments, chars, index, items, unknown};
+use crate::terms::arguments::{chars, index, items};
 use crate::terms::errors::Ball;
 use std::fmt::Write;
 use std::ops::ControlFlow::{Break, Continue};
@@ -47,16 +48,16 @@ impl Examining {
 }
 
 /// Carries out the host call `examine/1`.
-pub(super) fn request(host: &mut Host, request: &Term) -> Result<Reply, Ball> {
-    let wanted = match (request.predicate().unwrap_or_default().0, arguments(request)) {
-        ("places", []) => Wanted::Places,
-        ("overrun", []) => Wanted::Overrun,
-        ("trace", [only]) => Wanted::Trace(items(only).iter().map(chars).collect()),
-        ("preview", []) => return Ok(preview(host)),
-        ("is_own", [name, arity]) => {
+pub(super) fn request(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
+    let wanted = match request {
+        R::Places => Wanted::Places,
+        R::Overrun => Wanted::Overrun,
+        R::Trace(only) => Wanted::Trace(items(only).iter().map(chars).collect()),
+        R::Preview => return Ok(preview(host)),
+        R::IsOwn(name, arity) => {
             return Ok(host.access.is_of_program(&chars(name), index(arity)? as u32).into());
         }
-        ("end", []) => {
+        R::End => {
             let Examining { steps, incomplete, fault, .. } = std::mem::take(&mut host.examining);
             let mut trace = String::new();
             for byte in (Explanation { verdict: Verdict::True, steps, incomplete }).encode() {
@@ -64,7 +65,6 @@ pub(super) fn request(host: &mut Host, request: &Term) -> Result<Reply, Ball> {
             }
             return Ok(Reply::Term(Term::list(vec![Term::string(fault), Term::string(trace)])));
         }
-        _ => return Err(unknown("examine")),
     };
     host.examining = Examining { wanted: Some(wanted), ..Examining::default() };
     Ok(Reply::Done)

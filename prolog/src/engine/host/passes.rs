@@ -3,6 +3,7 @@
 
 use crate::engine::evaluator;
 use crate::engine::facts::{Facts, Page};
+use crate::engine::request::{Class, Taped};
 use crate::frame::{self, KnownPasses, LeadingCall, Pass};
 use crate::terms::errors::{self, Ball};
 use std::collections::VecDeque;
@@ -13,12 +14,6 @@ use synod_term::Term;
 const MIN_PASSES: usize = 4;
 /// The most passes and keys, in all.
 const MAX_ITEMS: usize = 1 << 15;
-/// The host calls whose answers follow from facts, from their arguments, or from the caller.
-#[rustfmt::skip]
-const READS: &[&str] = &[
-    "caller", "caller_claim", "count", "more", "range", "self", "date_add", "date_format", "date_parse", "date_parts", "json_get",
-    "json_text",
-];
 
 /// How far the running goal has come.
 #[derive(Debug, Default)]
@@ -64,12 +59,28 @@ impl Passes {
         }
     }
 
-    pub(super) fn note_request(&mut self, name: &str) {
+    pub(super) fn note_request(&mut self, class: Class) {
+        let is_repeatable = match class {
+            // The answer follows from facts, from the arguments, or from who runs and who calls.
+            Class::Conversion | Class::Read | Class::Identity => true,
+            Class::Input(taped) => taped == Taped::Constant,
+            // Within passes, the reads of a table would count only for the first that uses it.
+            Class::Table => self.seeks_leading_call(),
+            Class::Run
+            | Class::Savepoint
+            | Class::Write(_)
+            | Class::Effect(_)
+            | Class::Question(_)
+            | Class::Call(..)
+            | Class::Past
+            | Class::Newest
+            | Class::Exit
+            | Class::Control
+            | Class::Exclusive => false,
+        };
         match self {
             Self::Off => {}
-            _ if READS.contains(&name) => {}
-            // Within passes, the reads of a table would count only for the first that uses it.
-            Self::Before { .. } if name == "table" => {}
+            _ if is_repeatable => {}
             Self::Before { .. } => *self = Self::Off,
             Self::Within(it) => it.room = None,
         }

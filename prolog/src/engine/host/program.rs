@@ -5,11 +5,12 @@
 
 use super::{clock, handlers};
 use crate::engine::facts::Facts;
+use crate::engine::request::Request as R;
 use crate::frame::Loaded;
 use crate::frame::{Declaration, Export, FromEngine, Mode, Problem, SourceFile, wants_details};
 use crate::reading::Reading;
 use crate::terms::arguments::{
-    arity_of, chars, encoded, encoded_within, index, indicator, indicators, is_true, take,
+    arity_of, chars, encoded, encoded_within, index, indicator, indicators, is_true, take, unknown,
 };
 use crate::terms::errors::{self, Ball};
 use synod_calendar::When;
@@ -70,30 +71,30 @@ impl Program {
         Self { letters, ..Self::default() }
     }
 
-    /// Takes a request that declares something. Returns false for any other request.
-    pub(super) fn declare(&mut self, name: &str, args: &mut [Term]) -> Result<bool, Ball> {
-        match (name, args) {
-            ("migration", [it]) => self.declare_migration(it)?,
-            ("declare_schedule", [when, event]) => self.declare_schedule(when, event)?,
-            ("handler", [head]) => self.handlers.push(take(head)),
-            ("mode", [mode]) => self.is_each = chars(mode) == "each",
-            ("needs", []) => _ = self.needs.get_or_insert_default(),
-            ("needs", [kind, argument]) => {
+    /// Takes a request that declares something.
+    pub(super) fn declare(&mut self, request: R<'_>) -> Result<(), Ball> {
+        match request {
+            R::Migration(it) => self.declare_migration(it)?,
+            R::DeclareSchedule(when, event) => self.declare_schedule(when, event)?,
+            R::Handler(head) => self.handlers.push(take(head)),
+            R::Mode(mode) => self.is_each = chars(mode) == "each",
+            R::Needs => _ = self.needs.get_or_insert_default(),
+            R::Need(kind, argument) => {
                 let need = format!("{}:{}", chars(kind), chars(argument));
                 self.needs.get_or_insert_default().push(need);
             }
-            ("records", [what]) if chars(what) == "all" => self.records_all = true,
-            ("records", [is_on]) => self.records = is_true(is_on),
-            ("letters", [of]) => self.letters |= chars(of) == "errors",
-            ("batch", [max]) => self.max_batch = Some(index(max)?),
-            ("datagrams", [_]) => self.datagrams = true,
-            ("datagram_forms", [list]) => self.datagram_forms = indicator_texts(list),
-            ("events", [list]) => self.events = Some(indicator_texts(list)),
-            ("written", [list]) => self.written = indicator_texts(list),
-            ("called", [list]) => self.outward = outward_among(list),
-            _ => return Ok(false),
+            R::Records(what) if chars(what) == "all" => self.records_all = true,
+            R::Records(is_on) => self.records = is_true(is_on),
+            R::Letters(of) => self.letters |= chars(of) == "errors",
+            R::Batch(max) => self.max_batch = Some(index(max)?),
+            R::Datagrams(_) => self.datagrams = true,
+            R::DatagramForms(list) => self.datagram_forms = indicator_texts(list),
+            R::Events(list) => self.events = Some(indicator_texts(list)),
+            R::Written(list) => self.written = indicator_texts(list),
+            R::Called(list) => self.outward = outward_among(list),
+            _ => return Err(unknown(request.name())),
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Declares the arguments of facts or events that name subjects.
@@ -285,10 +286,10 @@ mod tests {
     fn a_schedule_may_be_declared_twice_but_not_changed() {
         let mut program = Program::default();
         let mut declare = |seconds| {
-            let every = Term::structure("every", [Term::Integer(seconds)]);
-            program.declare("declare_schedule", &mut [every, Term::atom("tick")]).ok()
+            let mut every = Term::structure("every", [Term::Integer(seconds)]);
+            program.declare(R::DeclareSchedule(&mut every, &mut Term::atom("tick"))).is_ok()
         };
-        assert_eq!([60, 60, 30].map(&mut declare), [Some(true), Some(true), None]);
+        assert_eq!([60, 60, 30].map(&mut declare), [true, true, false]);
         assert_eq!(program.schedules().len(), 1);
     }
 }

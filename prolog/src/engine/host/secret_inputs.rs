@@ -1,6 +1,7 @@
 //! Keeps the secret inputs of a goal out of the log. Only the facts that the program asserts may have them.
 
 use crate::engine::exports::Exports;
+use crate::engine::request::{Request, Stored, WorkflowRequest};
 use crate::engine::run::RunState;
 use crate::engine::secrets::Secrets;
 use crate::frame::{Answer, Start};
@@ -24,28 +25,12 @@ impl Secrets {
         &self,
         start: &Start,
         run: &RunState,
-        name: &str,
-        args: &[Term],
+        request: &Request<'_>,
     ) -> Result<(), Ball> {
-        if self.is_empty() {
+        if self.is_empty() || request.class().stored() == Stored::Nothing {
             return Ok(());
         }
-        let (by, stored) = match (name, args) {
-            ("emit", _) => ("broadcast", args),
-            ("start_activity", [stored @ .., _]) | ("schedule_event", [_, stored @ ..]) => {
-                (name, stored)
-            }
-            ("cancel_activity" | "cancel_event" | "send" | "publish", _) => (name, args),
-            ("workflow", [request]) => match (request.predicate(), arguments(request)) {
-                (Some(("may_start", _)), all) => ("start_workflow", all),
-                (Some(("add", _)), [_, key, slot, _]) if *slot != Term::atom("mail") => {
-                    (name, std::slice::from_ref(key))
-                }
-                (Some(("add", _)), [_, stored @ ..]) => ("signal_workflow", stored),
-                _ => return Ok(()),
-            },
-            _ => return Ok(()),
-        };
+        let (by, stored) = stored_by(request);
         let has_any = |secrets: &Self| stored.iter().any(|it| secrets.occur_in(it));
         match has_any(self) && has_any(&self.unwritten(start, run)) {
             true => Err(errors::stored_secret(by)),
@@ -82,6 +67,26 @@ impl Secrets {
             Some(ball) => (ball.to_string(), Some(ball)),
             None => (self.scrubbed_text(&text), ball.cloned()),
         }
+    }
+}
+
+/// Returns the name by which programs know a request that stores its arguments, and those of them that have the program's data.
+fn stored_by<'a>(request: &'a Request<'_>) -> (&'static str, Vec<&'a Term>) {
+    let name = request.name();
+    match request {
+        Request::Emit(event) => ("broadcast", vec![event]),
+        Request::StartActivity(key, work, _) => (name, vec![key, work]),
+        Request::ScheduleEvent(_, term) | Request::After(_, term) | Request::Every(_, term) => {
+            (name, vec![term])
+        }
+        Request::Workflow(WorkflowRequest::MayStart(key, goal)) => {
+            ("start_workflow", vec![key, goal])
+        }
+        Request::Workflow(WorkflowRequest::Add(_, key, slot, value)) => match slot.predicate() {
+            Some(("mail", 0)) => ("signal_workflow", vec![key, slot, value]),
+            _ => (name, vec![key]),
+        },
+        _ => (name, request.arguments()),
     }
 }
 

@@ -10,6 +10,7 @@ mod outside;
 use super::lists::Batch;
 use super::program::Program;
 use super::tape::{Key, Tape, Value};
+use crate::engine::request::{Class, Request, Taped};
 use crate::engine::run::RunState;
 use crate::frame::{Effect, Start, Trigger};
 use crate::terms::arguments::{arguments, chars, items, number};
@@ -18,26 +19,13 @@ pub(super) use calls::AnswerSource;
 pub(super) use chance::{Seeds, seed};
 pub(super) use outside::outside_key;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use synod_term::Term;
 
 /// The most calls of an activity's goal that are kept for its run after a conflict, however large their answers are.
 pub(super) const MAX_ATTEMPT_CALLS: usize = 4096;
 /// The most things that one run names as unrecorded.
 const MAX_LACKS: usize = 16;
-/// The requests without a key that take something from outside, or act there.
-pub(super) const TAKES: [&str; 11] = [
-    "call",
-    "call_more",
-    "http",
-    "udp_request",
-    "outside",
-    "addresses",
-    "new_id",
-    "seed",
-    "next_seed",
-    "own_seed",
-    "halt",
-];
 /// The key of `event_time/1`.
 const EVENT_TIME: Key = Key::named("event_time");
 
@@ -61,7 +49,13 @@ pub(super) struct Taking {
     outside_goal: Option<Term>,
     /// Whether the machine's random numbers follow from a seed on the tape, or from the program's own.
     is_seeded: bool,
+    /// The node's last reply for `as_of/2` in this run, and that in the run before. It names a file, so it is not for the tape.
+    past_base: Option<PastBase>,
+    earlier_past_base: Option<PastBase>,
 }
+
+/// An index, and the file with the state at that index.
+type PastBase = (u64, Result<PathBuf, Ball>);
 
 /// What decides whether a reply is put on the tape.
 #[derive(Clone, Copy, Debug, Default)]
@@ -92,6 +86,7 @@ impl Taking {
     pub(super) fn rewind(&mut self, are_calls_open: bool) {
         self.tape.rewind(are_calls_open);
         self.outside.clear();
+        self.earlier_past_base = self.past_base.take();
         (self.calls, self.is_seeded) = (0, false);
     }
 
@@ -99,6 +94,21 @@ impl Taking {
     pub(super) fn take_reply(&mut self, key: &Key) -> Option<Result<Term, Ball>> {
         let Value::Reply(reply) = self.tape.take(key)? else { return None };
         Some(reply)
+    }
+
+    /// Returns the file with the state at an index. The node may have to replay its log for that, so it is not asked again
+    /// for the file that the run before has just got.
+    pub(super) fn past_base(
+        &mut self,
+        index: u64,
+        ask: impl FnOnce() -> Result<PathBuf, Ball>,
+    ) -> Result<PathBuf, Ball> {
+        let earlier = self.earlier_past_base.take_if(|it| it.0 == index).map(|it| it.1);
+        // The node keeps only some of these files.
+        let is_there = |it: &Result<PathBuf, Ball>| it.as_ref().map_or(true, |it| it.exists());
+        let base = earlier.filter(is_there).unwrap_or_else(ask);
+        self.past_base = Some((index, base.clone()));
+        base
     }
 
     /// Notes that the run takes something for which there is no record.
@@ -166,10 +176,10 @@ impl Taking {
     }
 
     /// Whether a request would be served from the tape.
-    pub(super) fn is_on_tape(&self, name: &str, args: &[Term]) -> bool {
-        let key = match (name, args) {
-            ("outside", [key]) => outside_key(key).ok(),
-            _ => key_of(name, args).or_else(|| self.key_of_call(name, args)),
+    pub(super) fn is_on_tape(&self, request: &Request<'_>) -> bool {
+        let key = match request {
+            Request::BeginOutside(key) => outside_key(key).ok(),
+            _ => key_of(request, request.class()).or_else(|| self.key_of_call(request)),
         };
         key.is_some_and(|key| self.tape.peek(&key).is_some())
     }
@@ -215,45 +225,48 @@ impl Taking {
     }
 }
 
-/// Returns the key of a request that has one reply.
-pub(super) fn key_of(name: &str, args: &[Term]) -> Option<Key> {
-    let parts: Vec<&Term> = match (name, args) {
-        ("time", []) => return Some(Key::named("time")),
-        ("node", []) => return Some(Key::named("node")),
+/// Returns the key of a request of this class, if the tape has one reply for it.
+pub(super) fn key_of(request: &Request<'_>, class: Class) -> Option<Key> {
+    match class.taped() {
+        Taped::Reply | Taped::Constant => {}
+        Taped::Itself | Taped::Never => return None,
+    }
+    // Time limits do not count.
+    let parts: Vec<&Term> = match request {
         // The machine has read the value itself.
-        ("observed", [what, _]) => vec![what],
-        // The error of a malformed request shows its options, and another run finds it again.
-        ("http", [url, options, ..]) if synod_http::Request::read(url, options).is_ok() => {
+        Request::Observed(what, _) => vec![what],
+        Request::Http(url, options, _) => {
+            // The error of a malformed request shows its options, and another run finds it again.
+            synod_http::Request::read(url, options).ok()?;
             let is_sent = |it: &&Term| it.predicate() != Some(("timeout", 1));
-            items(options).iter().filter(is_sent).chain([url]).collect()
+            items(options).iter().filter(is_sent).chain([&**url]).collect()
         }
-        ("call_all", [calls, wanted, _]) => items(calls).iter().chain([wanted]).collect(),
-        ("about", [what]) if matches!(what.predicate()?.0, "old_facts" | "new_facts") => {
-            return None;
-        }
-        ("about" | "fate" | "capability" | "caller_claim", _) => args.iter().collect(),
-        _ => return None,
+        Request::CallAll(calls, wanted, _) => items(calls).iter().chain([&**wanted]).collect(),
+        _ => request.arguments(),
     };
+    if parts.is_empty() {
+        return Some(Key::named(request.name()));
+    }
     let parts: Option<Vec<_>> = parts.into_iter().map(|it| it.encode().ok()).collect();
-    Some(Key::hashed(name, parts?))
+    Some(Key::hashed(request.name(), parts?))
 }
 
 /// Says what such a request asks for, without any data of the run.
-pub(super) fn described(name: &str, args: &[Term]) -> String {
-    let first = args.first().unwrap_or(const { &Term::EMPTY });
-    match (name, first.predicate().map_or("", |it| it.0)) {
-        ("observed", "uuid" | "uuid_bytes") => "random UUIDs".to_owned(),
-        ("observed", "seed") => chance::RANDOM_NUMBERS.to_owned(),
-        ("observed", "statistics") => "statistics/2".to_owned(),
-        ("time" | "observed", _) => "the clock".to_owned(),
-        ("node", _) => "this_node/1".to_owned(),
-        ("http", _) => "HTTP requests".to_owned(),
-        ("call_all", _) => {
-            let agent = items(first).first().and_then(|call| arguments(call).first());
+pub(super) fn described(request: &Request<'_>) -> String {
+    let subject = request.arguments().first().and_then(|it| it.predicate()).map(|it| it.0);
+    match (request, subject) {
+        (Request::Observed(..), Some("uuid" | "uuid_bytes")) => "random UUIDs".to_owned(),
+        (Request::Observed(..), Some("seed")) => chance::RANDOM_NUMBERS.to_owned(),
+        (Request::Observed(..), Some("statistics")) => "statistics/2".to_owned(),
+        (Request::Time | Request::Observed(..), _) => "the clock".to_owned(),
+        (Request::Node, _) => "this_node/1".to_owned(),
+        (Request::Http(..), _) => "HTTP requests".to_owned(),
+        (Request::CallAll(calls, ..), _) => {
+            let agent = items(calls).first().and_then(|call| arguments(call).first());
             format!("calls to {}", agent.map(chars).unwrap_or_default())
         }
-        ("fate", _) => "outcome/2".to_owned(),
-        ("caller_claim", _) => "the caller's claims".to_owned(),
-        (_, question) => format!("the node's answer to {question}"),
+        (Request::Fate(_), _) => "outcome/2".to_owned(),
+        (Request::CallerClaim(_), _) => "the caller's claims".to_owned(),
+        _ => format!("the node's answer to {}", subject.unwrap_or(request.name())),
     }
 }

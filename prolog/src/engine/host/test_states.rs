@@ -7,12 +7,13 @@ use super::ids::Ids;
 use super::{Reply, role};
 use crate::engine::facts::Facts;
 use crate::engine::output::{self, Output};
+use crate::engine::request::ExploreRequest as R;
 use crate::engine::run::RunState;
 use crate::engine::test_actors::{Actors, Thing};
 use crate::engine::test_agenda::TestAgenda;
 use crate::engine::watchdog::Watchdog;
 use crate::frame::Start;
-use crate::terms::arguments::{arguments, encoded, index, parts, take};
+use crate::terms::arguments::{arguments, encoded, index, take};
 use crate::terms::errors::{self, Ball};
 use crate::workflow::facts_of;
 use bytes::Bytes;
@@ -91,19 +92,19 @@ pub(super) struct Tested<'a> {
 pub(super) fn request(
     running: &mut Option<Box<Search>>,
     test: &mut Tested<'_>,
-    request: Term,
+    request: R<'_>,
 ) -> Result<Reply, Ball> {
-    let (name, mut args) = parts(request)?;
     let Some(mut search) = running.take() else {
-        if let ("begin", [max_states, seconds]) = (&*name, &*args) {
+        if let R::Begin(max_states, seconds) = request {
             let (max_states, budget) =
                 (index(max_states)?, Duration::from_secs(index(seconds)? as u64));
             *running = Some(Box::new(Search::begin(test, max_states, budget)?));
         }
         return Ok(Reply::Done);
     };
-    let reply = search.continue_search(test, &name, &mut args);
-    *running = (&*name != "end").then_some(search);
+    let goes_on = !matches!(request, R::End);
+    let reply = search.continue_search(test, request);
+    *running = goes_on.then_some(search);
     reply
 }
 
@@ -178,17 +179,12 @@ impl Search {
         })
     }
 
-    fn continue_search(
-        &mut self,
-        test: &mut Tested<'_>,
-        name: &str,
-        args: &mut [Term],
-    ) -> Result<Reply, Ball> {
+    fn continue_search(&mut self, test: &mut Tested<'_>, request: R<'_>) -> Result<Reply, Ball> {
         let word = |it: &str| Ok(Reply::Term(Term::atom(it)));
-        match (name, args) {
-            ("begin", _) => return Err(misplaced()),
+        match request {
+            R::Begin(..) => return Err(misplaced()),
             // `key` is what the search itself knows of the state.
-            ("visit", [key]) => {
+            R::Visit(key) => {
                 let state = test.test_state(Some(&self.current))?;
                 self.take_uses(test);
                 let digest = self.digest(&state, key)?;
@@ -202,45 +198,45 @@ impl Search {
                 self.queue.push_back((state, Bytes::new()));
                 return word("new");
             }
-            ("describe", [term]) => {
+            R::Describe(term) => {
                 if let Some((_, kept)) = self.queue.back_mut() {
                     *kept = encoded(term)?;
                 }
             }
-            ("next", []) if self.is_late() => return word("late"),
-            ("next", []) if self.is_outdated || self.actors.has_joined => {
+            R::Next if self.is_late() => return word("late"),
+            R::Next if self.is_outdated || self.actors.has_joined => {
                 self.actors.has_joined = false;
                 (self.seen, self.queue, self.counts, self.is_outdated) = Default::default();
                 self.current = Arc::clone(&self.first);
                 return word("again");
             }
-            ("next", []) => {
+            R::Next => {
                 let Some((state, kept)) = self.queue.pop_front() else { return word("none") };
                 self.current = Arc::new(state);
                 self.show_progress();
                 return spelled(&kept).map(Reply::Term);
             }
-            ("restore", []) => self.restore_test_state(test, &Arc::clone(&self.current))?,
+            R::Restore => self.restore_test_state(test, &Arc::clone(&self.current))?,
             // The time limit applies to each step, as it does on a node.
-            ("step", []) => test.watchdog.start_timer(),
-            ("reads", [effect]) => {
+            R::Step => test.watchdog.start_timer(),
+            R::Reads(effect) => {
                 self.has_read_effects = true;
                 self.is_outdated |= self.read_effects.insert(outline(&take(effect).normalized()));
             }
-            ("count", [what]) => *self.counts.entry(encoded(what)?).or_default() += 1,
-            ("counts", []) => {
+            R::Count(what) => *self.counts.entry(encoded(what)?).or_default() += 1,
+            R::Counts => {
                 let pair = |(what, count): (&Bytes, &u64)| {
                     Ok(Term::structure("-", [spelled(what)?, Term::integer(*count)]))
                 };
                 let all = self.counts.iter().map(pair).collect::<Result<_, Ball>>()?;
                 return Ok(Reply::Term(Term::List(all)));
             }
-            ("end", []) => {
+            R::End => {
                 self.restore_test_state(test, &Arc::clone(&self.first))?;
                 test.facts.allow_copies(true);
                 output::put(&self.output).map_err(|why| errors::system(why.to_string()))?;
             }
-            (name, args) => return self.use_actors(test, name, args).map(Reply::Term),
+            request => return self.use_actors(test, request).map(Reply::Term),
         }
         Ok(Reply::Done)
     }

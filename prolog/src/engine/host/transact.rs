@@ -142,10 +142,11 @@ pub(super) fn as_of(host: &mut Host, index: u64) -> Result<Reply, Ball> {
     if host.run.phase != Phase::Goal && !host.goals.attempt.is_atomic() || host.facts.is_past() {
         return Err(errors::permission("access", "past", Term::atom("transaction")));
     }
-    let base = chars(&asking::ask(&mut host.link, Ask::AsOf { index })?);
     let link = &mut host.link;
+    let ask = || asking::ask(link, Ask::AsOf { index }).map(|it| PathBuf::from(chars(&it)));
+    let base = host.taking.past_base(index, ask)?;
     let keys = &mut |ids| subject_keys(link, ids);
-    let past = host.facts.replica.load_past(&PathBuf::from(base), keys)?;
+    let past = host.facts.replica.load_past(&base, keys)?;
     host.facts.enter_past(past);
     Ok(Reply::Done)
 }

@@ -13,6 +13,7 @@ use crate::engine::explain::tables::Tables;
 use crate::engine::explain::text::{readable, shortened};
 use crate::engine::explain::trace::{ROLLBACK, Trace};
 use crate::engine::explain::tree::Tree;
+use crate::engine::request::{Callee, Class, Request as R};
 use crate::engine::run::{Mark, Phase};
 use crate::frame::{
     Effect, Finding, Frame, PastWrite, Place, ProofReader, Role, StepKind, Trigger, Verdict,
@@ -73,22 +74,25 @@ impl Purpose {
     }
 }
 
-/// Whether a request is answered from outside of the engine.
-fn is_outward(name: &str) -> bool {
-    matches!(
-        name,
-        "call"
-            | "call_more"
-            | "call_all"
-            | "udp_request"
-            | "http"
-            | "outside"
-            | "other_outside"
-            | "failed_outside"
-            | "capability"
-            | "about"
-            | "fate"
-    )
+/// Whether a request is answered from outside of the engine, in a way that may differ from run to run.
+fn is_outward(class: Class) -> bool {
+    match class {
+        Class::Question(_) | Class::Call(..) => true,
+        Class::Control
+        | Class::Exclusive
+        | Class::Conversion
+        | Class::Read
+        | Class::Table
+        | Class::Identity
+        | Class::Run
+        | Class::Savepoint
+        | Class::Write(_)
+        | Class::Effect(_)
+        | Class::Input(_)
+        | Class::Past
+        | Class::Newest
+        | Class::Exit => false,
+    }
 }
 
 /// The state of a copy.
@@ -167,38 +171,31 @@ impl Trial {
         self.purpose.shown().is_some() && self.triggers.is_empty() && self.root.is_none()
     }
 
-    fn request_of_program(
-        &mut self,
-        host: &mut Host,
-        name: &str,
-        args: &mut [Term],
-    ) -> Result<Reply, Ball> {
+    fn request_of_program(&mut self, host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
         let is_for_caller = matches!(self.purpose, Purpose::Verdict { .. } | Purpose::Proof { .. });
         let is_goal =
             is_for_caller || matches!(self.purpose, Purpose::Thrown(_) | Purpose::Follow(_));
-        match (name, &self.purpose) {
+        let class = request.class();
+        match (&request, &self.purpose) {
             // The node has brought the replica up to date, and both runs have to see the same.
-            ("linearizable", _) if is_goal => return Ok(Reply::Done),
+            (R::Linearizable, _) if is_goal => return Ok(Reply::Done),
             // The handler of a test runs again here without its transaction.
-            ("in_test_body", _) => return Ok(false.into()),
-            ("call_close", _) if !is_goal => return Ok(Reply::Done),
-            ("other_outside", _) if !is_goal => return Ok(Reply::Done),
-            _ if host.taking.is_on_tape(name, args) => {}
-            (_, Purpose::Failure { .. } | Purpose::Overrun { .. }) if is_outward(name) => {
+            (R::InTestBody, _) => return Ok(false.into()),
+            (R::CallClose(_) | R::OtherOutside, _) if !is_goal => return Ok(Reply::Done),
+            _ if host.taking.is_on_tape(&request) => {}
+            (_, Purpose::Failure { .. } | Purpose::Overrun { .. }) if is_outward(class) => {
                 exit::success()
             }
-            ("http" | "udp_request", _) => self.stop("call another system"),
-            ("call" | "call_more" | "call_all", Purpose::Trace { .. }) => {
-                self.stop("call another agent")
-            }
-            ("capability", _) if args.len() > 1 => self.stop("store a file"),
-            ("outside", _) if is_goal => self.stop("call once_outside/2"),
-            ("as_of", _) if is_goal => host.run.phase = Phase::Goal,
+            (R::BeginOutside(_), _) if is_goal => self.stop("call once_outside/2"),
+            (R::AsOf(_), _) if is_goal => host.run.phase = Phase::Goal,
+            _ if let Class::Call(callee, _) = class => self.check_call(callee),
             _ => {}
         }
-        let asked = self.is_tracing().then(|| args.to_vec());
+        let asked = self.is_tracing().then(|| action(&request));
+        let is_outside = matches!(request, R::BeginOutside(_));
+        let is_always_shown = matches!(request, R::Reply(_) | R::Rollback(_));
         let before = host.run.mark(&host.facts);
-        let reply = copy::talking(|| host.carry_out(name, args));
+        let reply = copy::talking(|| host.carry_out(request, class));
         let has_written = host.facts.savepoint() != before.savepoint;
         if is_goal {
             host.run.phase = Phase::Transaction;
@@ -207,18 +204,35 @@ impl Trial {
                 self.stop("write");
             }
         }
-        if name == "outside" && !matches!(&reply, Ok(Reply::Term(it)) if *it != Term::atom("none"))
-        {
+        if is_outside && !matches!(&reply, Ok(Reply::Term(it)) if *it != Term::atom("none")) {
             self.stop("call once_outside/2, whose answer is not kept");
         }
-        if let (Some(args), Ok(reply)) = (asked, &reply) {
+        if let (Some((kind, goal)), Ok(reply)) = (asked, &reply) {
             let effect = host.run.effects_since(before).first();
-            if has_written || effect.is_some() || matches!(name, "reply" | "rollback") {
-                let (kind, goal) = action(name, args, reply, effect);
+            if has_written || effect.is_some() || is_always_shown {
+                let goal = match reply {
+                    Reply::Facts(page) => {
+                        let facts = page.facts.iter().map(|it| Term::decode_spelled(&it.fact));
+                        Term::Compound("retract".into(), facts.flatten().collect())
+                    }
+                    _ => effect.and_then(Effect::goal).unwrap_or(goal),
+                };
                 self.trace.act(&self.tree, kind, shortened(goal.to_string()));
             }
         }
         reply
+    }
+
+    /// Ends the copy before a call that is not on the tape, unless making it again does no harm.
+    fn check_call(&mut self, callee: Callee) {
+        match callee {
+            Callee::System => self.stop("call another system"),
+            Callee::Store => self.stop("store a file"),
+            Callee::Agent if matches!(self.purpose, Purpose::Trace { .. }) => {
+                self.stop("call another agent")
+            }
+            Callee::Agent | Callee::Node => {}
+        }
     }
 
     fn next_task(&mut self, host: &mut Host) -> Term {
@@ -363,40 +377,36 @@ pub(super) fn begin_trial(host: &mut Host, mut trial: Trial) {
     host.trial = Some(Box::new(trial));
 }
 
-pub(super) fn request_in_trial(
-    host: &mut Host,
-    name: &str,
-    args: &mut [Term],
-) -> Result<Reply, Ball> {
+pub(super) fn request_in_trial(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
     let Some(mut trial) = host.trial.take() else { exit::success() };
     let mut done = |finding: Option<Finding>| {
         finding.iter().for_each(|it| trial.tell(it));
         Ok(Reply::Done)
     };
-    let reply = match (name, args) {
-        ("unsure", []) => done(Some(Finding::Unsure)),
-        ("step", [step, term @ ..]) => trial
+    let reply = match request {
+        R::Unsure => done(Some(Finding::Unsure)),
+        R::Step(step, term) => trial
             .step(&host.start, &mut host.facts, &mut host.proof_parts, step, term.first_mut())
             .map(Reply::Term),
-        ("task", []) => Ok(Reply::Term(trial.next_task(host))),
-        ("trigger", []) => Ok(Reply::Triggers(0..1)),
-        ("needs_clauses", []) => Ok((!matches!(trial.purpose, Purpose::Verdict { .. })).into()),
-        ("first", [outcome]) => {
+        R::Task => Ok(Reply::Term(trial.next_task(host))),
+        R::Trigger => Ok(Reply::Triggers(0..1)),
+        R::NeedsClauses => Ok((!matches!(trial.purpose, Purpose::Verdict { .. })).into()),
+        R::First(outcome) => {
             trial.first.0 = ending(outcome).2;
             Ok(Reply::Done)
         }
-        ("ended", [outcome, point]) => {
+        R::Ended(outcome, point) => {
             trial.end_run(host, outcome, index(point).unwrap_or(0));
             Ok(Reply::Done)
         }
-        ("opens", [path]) if std::fs::metadata(chars(path)).is_ok_and(|it| !it.is_file()) => {
+        R::Opens(path) if std::fs::metadata(chars(path)).is_ok_and(|it| !it.is_file()) => {
             trial.stop("take input from a pipe or a device")
         }
-        ("opens", [_]) => Ok(Reply::Done),
-        ("give_up", []) => exit::success(),
-        ("undefined", []) => trial.stop("be neither true nor false, but undefined"),
-        ("halt", _) => trial.stop("halt"),
-        (_, args) => trial.request_of_program(host, name, args),
+        R::Opens(_) => Ok(Reply::Done),
+        R::GiveUp => exit::success(),
+        R::Undefined => trial.stop("be neither true nor false, but undefined"),
+        R::Halt(_) => trial.stop("halt"),
+        request => trial.request_of_program(host, request),
     };
     trial.send_trace();
     host.trial = Some(trial);
@@ -414,36 +424,28 @@ fn ending(outcome: &Term) -> (Verdict, String, String) {
     (verdict, shortened(text(0)), essence)
 }
 
-/// Returns the goal that stands for a request with a write or an effect.
-fn action(
-    name: &str,
-    mut args: Vec<Term>,
-    reply: &Reply,
-    effect: Option<&Effect>,
-) -> (StepKind, Term) {
-    let (kind, name) = match (name, reply) {
-        ("add", _) if chars(&args.remove(0)) == "a" => (StepKind::Write, "asserta"),
-        ("add", _) => (StepKind::Write, "assertz"),
-        ("take_all", _) => {
-            args.truncate(1);
-            (StepKind::Write, "retractall")
-        }
-        ("take_range", _) => {
-            args = vec![args[0].clone(), args[3].clone()];
-            (StepKind::Write, "retract_range")
-        }
-        ("take_handle", _) => {
-            args = arguments(&args[0])[..1].to_vec();
-            (StepKind::Write, "retract")
-        }
-        (_, Reply::Facts(page)) => {
-            args = page.facts.iter().filter_map(|it| Term::decode_spelled(&it.fact).ok()).collect();
-            (StepKind::Write, "retract")
-        }
-        ("rollback" | "keep", _) => return (StepKind::Write, Term::atom(ROLLBACK)),
-        ("emit", _) => (StepKind::Effect, "broadcast"),
-        ("log", _) => (StepKind::Effect, "agent_log"),
-        _ => (StepKind::Effect, name),
+/// Returns the goal that stands for a request, if that turns out to write or to have an effect.
+fn action(request: &R<'_>) -> (StepKind, Term) {
+    let goal = |name: &str, arguments: Vec<&Term>| {
+        let arguments = arguments.into_iter().cloned().collect();
+        Term::compound(name, arguments).unwrap_or_else(|_| Term::atom(name))
     };
-    (kind, effect.and_then(Effect::goal).unwrap_or(Term::Compound(name.into(), args)))
+    let write = |name, arguments| (StepKind::Write, goal(name, arguments));
+    let effect = |name| (StepKind::Effect, goal(name, request.arguments()));
+    match request {
+        R::Add(end, fact) if chars(end) == "a" => write("asserta", vec![&**fact]),
+        R::Add(_, fact) => write("assertz", vec![&**fact]),
+        R::Take(_) | R::TakeMore(_) => write("retract", Vec::new()),
+        R::TakeAll(head) | R::TakeChosen(head, _) => write("retractall", vec![&**head]),
+        R::TakeRange(head, _, _, bounds, _) => write("retract_range", vec![&**head, &**bounds]),
+        R::TakeHandle(handle) => write("retract", handle.parts().take(1).collect()),
+        R::Rollback(_) | R::Keep(_) => write(ROLLBACK, Vec::new()),
+        R::Emit(_) => effect("broadcast"),
+        R::Log(..) => effect("agent_log"),
+        R::Workflow(inner) => {
+            let inner = goal(inner.name(), inner.arguments());
+            (StepKind::Effect, Term::structure(request.name(), [inner]))
+        }
+        _ => effect(request.name()),
+    }
 }

@@ -12,10 +12,11 @@ mod steps;
 use super::lists::Batch;
 use super::{Host, Reply, cause, role, writes};
 use crate::engine::facts::Facts;
+use crate::engine::request::WorkflowRequest as R;
 use crate::engine::run::RunState;
-use crate::frame::{Effect, Start, Trigger};
+use crate::frame::{self, Effect, Start, Trigger};
 use crate::invariant::KEY_RULE;
-use crate::terms::arguments::{arguments, chars, encoded, index, parts, take};
+use crate::terms::arguments::{arguments, chars, encoded, index, take};
 use crate::terms::errors::Ball;
 use crate::workflow::branch::exceeds;
 use crate::workflow::{Compiled, Source, brief};
@@ -49,68 +50,65 @@ impl Workflows {
     }
 }
 
-pub(super) fn request(host: &mut Host, request: Term) -> Result<Reply, Ball> {
-    let (name, mut args) = parts(request)?;
-    if let ("is_own", [agent, what]) = (&*name, &*args) {
+pub(super) fn request(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
+    if let R::IsOwn(agent, what) = &request {
         // A program without workflows has no facts of them to remove.
         let is_needed =
             host.workflows.compiled.is_some() || what.predicate() != Some(("expire", 0));
         return Ok((agent.predicate() == Some((role::agent(&host.start), 0)) && is_needed).into());
     }
     let Some(program) = &host.workflows.compiled else {
-        return loading::load_workflows(host, &name, &mut args);
+        return loading::load_workflows(host, request);
     };
-    let term = match (&*name, &mut *args) {
-        ("kind", [Term::Atom(module), name, arity]) => {
+    let term = match request {
+        R::Kind(Term::Atom(module), name, arity) => {
             program.kind(module, (&chars(name), index(arity)?))
         }
-        ("is_local", [name, arity]) => {
+        R::IsLocal(name, arity) => {
             return Ok(program.source.is_local((&chars(name), index(arity)?)).into());
         }
-        ("rules", [Term::Atom(module), name, arity]) => {
+        R::Rules(Term::Atom(module), name, arity) => {
             Term::List(program.rules(module, (&chars(name), index(arity)?)).to_vec())
         }
-        ("module", []) => Term::atom(&*program.source.main),
-        ("handlers", []) => Term::List(program.handlers.clone()),
+        R::Module => Term::atom(&*program.source.main),
+        R::Handlers => Term::List(program.handlers.clone()),
         // Short, so that it tells nothing about work that is encrypted.
-        ("digest", [term]) => Term::Integer(digest(term)? & 0xffff),
-        ("long_digest", [term]) => Term::Integer(digest(term)?),
-        ("fits", [term]) => return Ok((encoded(term)?.len() <= MAX_STORED_BYTES).into()),
-        ("shown", [goal]) if exceeds(goal, MAX_SHOWN_BYTES) => brief(goal),
-        ("shown", [goal]) => take(goal),
-        ("is_current", []) => {
+        R::Digest(term) => Term::Integer(digest(term)? & 0xffff),
+        R::LongDigest(term) => Term::Integer(digest(term)?),
+        R::Fits(term) => return Ok((encoded(term)?.len() <= MAX_STORED_BYTES).into()),
+        R::Shown(goal) if exceeds(goal, MAX_SHOWN_BYTES) => brief(goal),
+        R::Shown(goal) => take(goal),
+        R::IsCurrent => {
             return Ok(has_current_workflows(&host.facts, &host.run, &host.batch).into());
         }
-        ("has_holder", []) => {
+        R::HasHolder => {
             return Ok((has_current_workflows(&host.facts, &host.run, &host.batch)
                 && host.run.recorded.is_none())
             .into());
         }
         // No program sees this time, so it is no reason for `explore/2` to try more orders.
-        ("time", []) => cause::event_seconds(host)?,
-        ("locates", []) => return Ok(faults::is_wanted(host).into()),
-        ("is_loaded", []) => return Ok(Reply::Done),
-        ("may_start", [key, goal]) => {
+        R::Time => cause::event_seconds(host)?,
+        R::Locates => return Ok(faults::is_wanted(host).into()),
+        R::IsLoaded => return Ok(Reply::Done),
+        R::MayStart(key, goal) => {
             return host
                 .workflows
                 .slots
                 .check_start(&program.source, key, goal)
                 .map(|()| Reply::Done);
         }
-        ("may_link", [one, other]) => {
+        R::MayLink(one, other) => {
             check_level(&host.facts, &host.run, Term::atom("linked_workflows"))?;
             return host.workflows.slots.check_link(one, other).map(|()| Reply::Done);
         }
-        ("needs_level", [what]) => {
+        R::NeedsLevel(what) => {
             return check_level(&host.facts, &host.run, take(what)).map(|()| Reply::Done);
         }
-        ("warn", [how, key, ending]) => {
+        R::Warn(how, key, ending) => {
             return warn(host, &chars(how), key, ending).map(|()| Reply::Done);
         }
-        (name @ ("stamp" | "remember" | "recall"), args) => {
-            return mail::use_memo(host, name, args);
-        }
-        (name, args) => return step_requests::carry_out_step(host, name, args),
+        R::Stamp(_) | R::Remember(..) | R::Recall(..) => return mail::use_memo(host, request),
+        request => return step_requests::carry_out_step(host, request),
     };
     Ok(Reply::Term(term))
 }
@@ -128,10 +126,7 @@ fn warn(host: &mut Host, how: &str, key: &Term, ending: &Term) -> Result<(), Bal
             "the workflow {key} has ended with error({why}), which no clause of on/1 matches"
         ),
     };
-    writes::add_effect(
-        host,
-        Effect::requested("log", &[Term::atom("warning"), Term::string(text)])?,
-    )
+    writes::add_effect(host, Effect::Log { level: frame::Level::Warning, text })
 }
 
 /// Whether no member can run Synod 0.4.0, which knows only the first version of workflows.

@@ -15,6 +15,7 @@ mod kept;
 pub(crate) mod purity;
 mod requests;
 
+use super::request::Class;
 use bytes::Bytes;
 use completion::Completion;
 use kept::{FactCall, Kept, Table, UnitId};
@@ -123,13 +124,24 @@ impl Tables {
     }
 
     /// Notes a host call. One that no pure predicate makes shows that the text of the program has misled the analysis.
-    pub(super) fn requested(&mut self, name: &str) {
-        if !self.fills.is_empty()
-            && !matches!(
-                name,
-                "table" | "find" | "more" | "range" | "count" | "json_get" | "json_text"
-            )
-        {
+    pub(super) fn requested(&mut self, class: Class) {
+        let is_pure = match class {
+            Class::Conversion | Class::Read | Class::Table => true,
+            Class::Identity
+            | Class::Run
+            | Class::Savepoint
+            | Class::Write(_)
+            | Class::Effect(_)
+            | Class::Input(_)
+            | Class::Question(_)
+            | Class::Call(..)
+            | Class::Past
+            | Class::Newest
+            | Class::Exit
+            | Class::Control
+            | Class::Exclusive => false,
+        };
+        if !is_pure {
             self.spoil();
         }
     }

@@ -4,6 +4,7 @@
 use super::Tables;
 use super::completion::{Called, Next};
 use super::purity::{PureTable, Purity, Rules, defined_by, predicates};
+use crate::engine::request::TableRequest as R;
 use crate::terms::arguments::{
     arguments, encoded, index, indicator, is_true, items, predicate, take, unknown,
 };
@@ -30,43 +31,36 @@ impl Tables {
     /// Carries out a request. `facts` lists the replicated predicates.
     pub(in crate::engine) fn request(
         &mut self,
-        request: &mut Term,
+        request: R<'_>,
         view: &mut View,
         facts: impl FnOnce() -> BTreeSet<Indicator>,
     ) -> Result<Term, Ball> {
-        let (name, given) = match request {
-            Term::Compound(name, given) => (&**name, given.as_mut_slice()),
-            Term::Atom(name) => (&**name, &mut [][..]),
-            _ => ("", &mut [][..]),
-        };
         let done = || Term::atom("k");
-        let reply = match (name, given) {
-            ("call", [goal]) => Some(self.call(goal, Runner::Machine)?),
-            ("solver_call", [goal]) => Some(self.call(goal, Runner::Solver)?),
-            ("next", []) => self.next(Runner::Machine),
-            ("solver_next", []) => self.next(Runner::Solver),
-            ("run", []) => Some(done()),
-            ("answer", [id, answer]) => {
+        let reply = match request {
+            R::Call(goal) => Some(self.call(goal, Runner::Machine)?),
+            R::SolverCall(goal) => Some(self.call(goal, Runner::Solver)?),
+            R::Next => self.next(Runner::Machine),
+            R::SolverNext => self.next(Runner::Solver),
+            R::Run => Some(done()),
+            R::Answer(id, answer) => {
                 self.completion.add(index(id)?, encoded(answer)?, take(answer)).map(|()| done())
             }
-            ("wait", [id, rest @ ..]) => {
-                self.completion.wait(index(id)?, rest.first()).map(|()| done())
-            }
-            ("clauses", [id, clauses]) => {
+            R::Wait(id, rest) => self.completion.wait(index(id)?, rest.first()).map(|()| done()),
+            R::Clauses(id, clauses) => {
                 self.completion.set_clauses(index(id)?, take(clauses)).map(|()| done())
             }
-            ("answers", [id, from]) => self.completion.answers(index(id)?, index(from)?),
-            ("depth", []) => Some(Term::integer(self.completion.depth() as u64)),
-            ("abandon", [id]) => {
+            R::Answers(id, from) => self.completion.answers(index(id)?, index(from)?),
+            R::Depth => Some(Term::integer(self.completion.depth() as u64)),
+            R::Abandon(id) => {
                 let depth = self.completion.depth_of(index(id)?);
                 self.abandon_from(depth.unwrap_or(usize::MAX));
                 Some(done())
             }
-            ("abandon_from", [depth]) => {
+            R::AbandonFrom(depth) => {
                 self.abandon_from(index(depth)?);
                 Some(done())
             }
-            ("drop", []) => {
+            R::Drop => {
                 let is_idle = self.completion.depth() == 0;
                 if is_idle {
                     self.completion.clear();
@@ -74,7 +68,7 @@ impl Tables {
                 Some(Term::atom(is_idle.to_string()))
             }
 
-            ("rules", [tabled, clauses, opaque]) => {
+            R::Rules(tabled, clauses, opaque) => {
                 let (tabled, opaque) = (predicates(tabled), predicates(opaque));
                 let clauses = items(clauses).iter().collect();
                 self.set_purity(
@@ -83,31 +77,30 @@ impl Tables {
                 );
                 Some(self.components())
             }
-            ("enter", [depth, component, has_tables, goal @ ..]) => {
+            R::Enter(depth, component, has_tables, goal) => {
                 self.unwind(index(depth)?);
                 Some(self.enter(index(component)?, is_true(has_tables), goal.first()))
             }
-            ("leave", [depth, answers @ ..]) => {
+            R::Leave(depth, answers) => {
                 self.unwind(index(depth)?.saturating_add(1));
                 self.leave(answers.first_mut().map(take))
             }
 
-            ("abolish", []) => {
+            R::Abolish => {
                 self.clear(view);
                 Some(done())
             }
-            ("defines", [name, arity]) if !self.purity.rules.contains(&predicate(name, arity)?) => {
+            R::Defines(name, arity) if !self.purity.rules.contains(&predicate(name, arity)?) => {
                 Some(done())
             }
-            ("defines", [_, _]) | ("changed", []) => {
+            R::Defines(_, _) | R::Changed => {
                 self.set_purity(Purity::default(), view);
                 Some(Term::atom("changed"))
             }
-            ("counters", []) => {
+            R::Counters => {
                 let counters = [self.filled, self.reused, self.kept.bytes() as u64];
                 Some(Term::structure("tables", counters.map(Term::integer)))
             }
-            _ => None,
         };
         reply.ok_or_else(|| unknown("table"))
     }

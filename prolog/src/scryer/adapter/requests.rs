@@ -2,6 +2,7 @@
 
 use super::Adapter;
 use crate::engine::host::{Host, Reply};
+use crate::engine::request::Request;
 use crate::frame::Role;
 use crate::invariant::{Dialect, Meaning, Source};
 use crate::scryer::copies::{Copies, most_general};
@@ -46,7 +47,6 @@ impl Adapter {
                 self.invariant(name, goal, [opaque, foreign, plain])
             }
             ("loaded", []) => return Ok(self.loaded().into()),
-            ("table", [request]) => host.facts.table(request)?,
             ("store", [request]) => self.store.request(request)?,
             ("store_changes", []) => Term::integer(self.store.changes()),
             ("source", [file]) => files.source(host, &chars(file))?,
@@ -110,7 +110,13 @@ impl Adapter {
             }
             ("library_text", [name, text]) => self.pure.receive(&chars(name), &chars(text)),
             ("clauses", [traits, opaque, files]) => self.compile_clauses(traits, opaque, files),
-            (_, args) => return self.host.request(name, args),
+            (_, args) => {
+                return match Request::parse(name, args)? {
+                    // This machine has the host do all its tabling, also in an explanation, where that is no step of the program.
+                    Request::Table(request) => self.host.facts.table(request).map(Reply::Term),
+                    request => self.host.request(request),
+                };
+            }
         }
         Ok(Reply::Done)
     }

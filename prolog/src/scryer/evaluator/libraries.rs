@@ -120,7 +120,7 @@ impl<'a> Sources<'a> {
         }
         for (library, named) in &module.libraries {
             let names = named.clone().unwrap_or_else(|| exports_of(library));
-            match ["synod", "swi"].into_iter().find(|own| own == library) {
+            match ["synod", "cbor", "swi"].into_iter().find(|own| own == library) {
                 Some(own) => imports.extend(names.into_iter().map(|name| (name, own))),
                 None if self.has_library => imports.extend(self.import(library, names)),
                 None => {}

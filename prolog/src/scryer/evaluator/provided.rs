@@ -28,9 +28,9 @@ pub(super) fn is_provided_name(name: &str) -> bool {
 pub(super) fn clauses_of(library: &Evaluated) -> Vec<Term> {
     let (own, mut clauses) = (read_clauses(library.own).0, read_clauses(library.shared).0);
     let replaced: BTreeSet<_> = own.iter().filter_map(predicate).collect();
-    // The others are hooks for the loader.
+    // The others are directives, and hooks for the loader.
     clauses.retain(|clause| {
-        predicate(clause).is_some_and(|it| it.0 != ":" && !replaced.contains(&it))
+        predicate(clause).is_some_and(|it| ![":", ":-"].contains(&it.0) && !replaced.contains(&it))
     });
     clauses.extend(own);
     clauses

@@ -3,6 +3,7 @@
 use super::{Keeping, Taking};
 use crate::engine::host::open_calls::{Question, SomeAnswers};
 use crate::engine::host::tape::{Key, Value};
+use crate::engine::request::Request;
 use crate::terms::arguments::{chars, number};
 use synod_term::Term;
 
@@ -89,12 +90,12 @@ impl Taking {
     }
 
     /// Returns the key of a request for answers.
-    pub(super) fn key_of_call(&self, name: &str, args: &[Term]) -> Option<Key> {
-        match (name, args) {
-            ("call" | "udp_request", [callee, goal, ..]) => {
-                Some(key_of(name, &chars(callee), &goal.encode().ok()?))
+    pub(super) fn key_of_call(&self, request: &Request<'_>) -> Option<Key> {
+        match request {
+            Request::Call(callee, goal, ..) | Request::CallUdp(callee, goal, _) => {
+                Some(key_of(request.name(), &chars(callee), &goal.encode().ok()?))
             }
-            ("call_more", [call]) => Some(self.open.get(&number(call).ok()?)?.key.clone()),
+            Request::CallMore(call) => Some(self.open.get(&number(call).ok()?)?.key.clone()),
             _ => None,
         }
     }

@@ -3,6 +3,7 @@
 use super::{Search, State, Tested};
 use crate::engine::facts::Facts;
 use crate::engine::host::role;
+use crate::engine::request::ExploreRequest as R;
 use crate::engine::test_actors::{CONDITIONS, Thing, Uses, interleavings};
 use crate::terms::arguments::{index, unknown};
 use crate::terms::errors::Ball;
@@ -19,19 +20,18 @@ impl Search {
     pub(super) fn use_actors(
         &mut self,
         test: &mut Tested<'_>,
-        name: &str,
-        args: &[Term],
+        request: R<'_>,
     ) -> Result<Term, Ball> {
-        match (name, args) {
-            ("group", [actor]) => return Ok(Term::integer(self.actors.group(index(actor)?))),
-            ("join", [one, other]) => self.actors.join(index(one)?, index(other)?),
-            ("used_by", [actor]) => self.note_step(test, index(actor)?),
-            ("used_always", []) => {
+        match request {
+            R::Group(actor) => return Ok(Term::integer(self.actors.group(index(actor)?))),
+            R::Join(one, other) => self.actors.join(index(one)?, index(other)?),
+            R::UsedBy(actor) => self.note_step(test, index(actor)?),
+            R::UsedAlways => {
                 let reads = self.take_uses(test).reads;
                 self.actors.note(CONDITIONS, Uses { reads, ..Uses::default() });
             }
             // Every order of independent actors ends with the same facts, and only with recurring entries in the agenda.
-            ("used_finally", []) => {
+            R::UsedFinally => {
                 let reads = self.take_uses(test).reads;
                 let is_effects = |it: &&Thing| **it == Thing::Effects;
                 let is_clock =
@@ -42,25 +42,25 @@ impl Search {
                 self.final_reads.extend(reads);
             }
             // Replies `Count-Most`, where Most is `all` unless there are further orders.
-            ("fact_orders", []) => {
+            R::FactOrders => {
                 let is_whole = self.find_fact_orders(test);
                 let most =
                     if is_whole { Term::atom("all") } else { Term::integer(MAX_FACT_ORDERS) };
                 return Ok(Term::structure("-", [Term::integer(self.fact_orders.len()), most]));
             }
-            ("next_fact_order", []) => {
+            R::NextFactOrder => {
                 if let Some(state) = self.fact_orders.pop() {
                     self.restore_test_state(test, &state)?;
                 }
             }
-            ("join_authors", []) => {
+            R::JoinAuthors => {
                 let authors = std::mem::take(&mut self.final_authors);
                 authors
                     .iter()
                     .zip(authors.iter().skip(1))
                     .for_each(|(a, b)| self.actors.join(*a, *b));
             }
-            _ => return Err(unknown(name)),
+            _ => return Err(unknown(request.name())),
         }
         Ok(Term::EMPTY)
     }

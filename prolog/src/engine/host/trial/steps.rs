@@ -8,8 +8,9 @@ use crate::engine::explain::place::place;
 use crate::engine::explain::text::shortened;
 use crate::engine::explain::tree::{Attempt, Exit, Kind};
 use crate::engine::facts::Facts;
+use crate::engine::request::StepRequest as R;
 use crate::frame::{Explanation, Finding, Start, Step, StepKind};
-use crate::terms::arguments::{arguments, arity_of, chars, index, take, unknown};
+use crate::terms::arguments::{arity_of, chars, index, take};
 use crate::terms::errors::Ball;
 use std::time::{Duration, Instant};
 use synod_term::Term;
@@ -29,14 +30,14 @@ impl Trial {
         start: &Start,
         facts: &mut Facts,
         parts: &mut Parts,
-        step: &Term,
+        step: R<'_>,
         term: Option<&mut Term>,
     ) -> Result<Term, Ball> {
         let (term, is_tracing) = (term.map(take), self.is_tracing());
         parts.set_calling(None);
         let number = |n: usize| Term::integer(n as u64);
-        let (call, reply) = match (step.functor().map_or("", |it| it.0), arguments(step)) {
-            ("call", [at, kind, goal, name, arity]) => {
+        let (call, reply) = match step {
+            R::Call(at, kind, goal, name, arity) => {
                 let (kind, goal) = (Kind::named(&chars(kind)), shortened(chars(goal)));
                 let predicate = format!("{}/{}", chars(name), arity_of(arity)?);
                 let call = self.tree.call(index(at)?, kind, goal, predicate.into());
@@ -45,7 +46,7 @@ impl Trial {
                 parts.set_calling((kind == Kind::Remote).then_some(call));
                 (call, Term::structure("-", [number(call), Term::atom(how)]))
             }
-            ("enter", [call, file, line]) => {
+            R::Enter(call, file, line) => {
                 let (call, file, line) = (index(call)?, chars(file).into(), index(line)? as u32);
                 let point =
                     self.tree.enter(Attempt { call: Some(call), file, line, ..Attempt::default() });
@@ -54,7 +55,7 @@ impl Trial {
                 }
                 (call, number(point))
             }
-            ("exit", [call, body, goal]) => {
+            R::Exit(call, body, goal) => {
                 let (call, body) = (index(call)?, Some(index(body)?).filter(|it| *it > 0));
                 let mut exit = Exit { call, goal: shortened(chars(goal)), body, ..Exit::default() };
                 match self.tree.calls[call].kind {
@@ -75,7 +76,7 @@ impl Trial {
                 (call, number(self.exit(exit)))
             }
             // A negated goal or a condition has no further answer.
-            ("none", [call]) => {
+            R::NoAnswer(call) => {
                 let call = index(call)?;
                 if self.tree.calls[call].has_exited {
                     return Ok(Term::atom("no"));
@@ -83,17 +84,25 @@ impl Trial {
                 let goal = self.tree.calls[call].goal.clone();
                 (call, number(self.exit(Exit { call, goal, ..Exit::default() })))
             }
-            (name, [of]) => {
-                match (name, index(of)?) {
-                    ("taken", call) => parts.take(call),
-                    ("answer", point) => self.answer(point),
-                    ("redo", call) if is_tracing => self.trace.redo(&self.tree, call),
-                    ("redo", call) => self.note_place(call, start),
-                    (_, call) => self.tree.thrower = self.tree.thrower.or(Some(call)),
+            R::Taken(call) => {
+                parts.take(index(call)?);
+                return Ok(Term::EMPTY);
+            }
+            R::Answer(point) => {
+                self.answer(index(point)?);
+                return Ok(Term::EMPTY);
+            }
+            R::Redo(call) => {
+                match is_tracing {
+                    true => self.trace.redo(&self.tree, index(call)?),
+                    false => self.note_place(index(call)?, start),
                 }
                 return Ok(Term::EMPTY);
             }
-            _ => return Err(unknown("step")),
+            R::Threw(call) => {
+                self.tree.thrower = self.tree.thrower.or(Some(index(call)?));
+                return Ok(Term::EMPTY);
+            }
         };
         self.tree.thrower = None;
         self.check_size(call, start);

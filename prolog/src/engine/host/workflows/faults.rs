@@ -4,7 +4,7 @@
 use crate::engine::host::explaining::{self, MAX_TIME};
 use crate::engine::host::trial::Purpose;
 use crate::engine::host::{Host, Reply, writes};
-use crate::frame::{Effect, Place};
+use crate::frame::{Effect, Level, Place};
 use crate::terms::errors::Ball;
 use crate::workflow::brief;
 use std::ops::ControlFlow::{Break, Continue};
@@ -44,8 +44,7 @@ pub(in crate::engine::host) fn locate(
     if is_test {
         host.examining.note_fault(text);
     } else {
-        let line = Effect::requested("log", &[Term::atom("warning"), Term::string(text)])?;
-        writes::add_effect(host, line)?;
+        writes::add_effect(host, Effect::Log { level: Level::Warning, text })?;
     }
     Ok(Reply::Term(Term::EMPTY))
 }

@@ -2,50 +2,47 @@
 
 use super::layout::Slots;
 use crate::engine::host::{Host, Reply, role, versions};
+use crate::engine::request::WorkflowRequest as R;
 use crate::engine::run::Phase;
 use crate::frame::Role;
 use crate::lint::places::directive_place;
 use crate::terms::arguments::{arity_of, chars, indicators, is_true, take};
 use crate::terms::errors::Ball;
-use crate::workflow::{Clause, Source, facts_of};
+use crate::workflow::{Clause, Predicate, Source, facts_of};
 use synod_core::kb::Indicator;
 use synod_term::Term;
 
-pub(super) fn load_workflows(
-    host: &mut Host,
-    name: &str,
-    args: &mut [Term],
-) -> Result<Reply, Ball> {
-    if name == "declare" && host.run.phase == Phase::Loading {
+pub(super) fn load_workflows(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
+    if matches!(request, R::Declare(..)) && host.run.phase == Phase::Loading {
         host.workflows.source.get_or_insert_default();
     }
     let Some(source) = &mut host.workflows.source else {
-        return if name == "is_declared" { Ok(false.into()) } else { Err(undeclared()) };
+        return if matches!(request, R::IsDeclared) { Ok(false.into()) } else { Err(undeclared()) };
     };
-    match (name, args) {
-        ("is_declared", []) => return Ok(true.into()),
-        ("module", []) => return Ok(Reply::Term(Term::atom(&*source.main))),
-        ("declare", [module, predicates]) => {
+    let listed = |predicate: &mut Term| Term::List(vec![take(predicate)]);
+    match request {
+        R::IsDeclared => return Ok(true.into()),
+        R::Module => return Ok(Reply::Term(Term::atom(&*source.main))),
+        R::Declare(module, predicates) => {
             source.main = chars(module);
             source.declared.extend(indicators(predicates));
         }
-        ("rule", [module, head, body, file, line]) => {
+        R::Rule(module, head, body, file, line) => {
             let (file, line) = (chars(file), arity_of(line)?);
             let clause = Clause { head: head.clone(), body: take(body), file, line };
             if let Some(key) = head.predicate().filter(|it| it.0 != ":") {
                 source.define(&chars(module), key).clauses.push(clause);
             }
         }
-        ("defined" | "opaque" | "exports", [module, given]) => {
-            let list = if name == "exports" { take(given) } else { Term::List(vec![take(given)]) };
-            for (predicate, arity) in indicators(&list) {
-                let it = source.define(&chars(module), (&predicate, arity as usize));
-                it.is_opaque |= name == "opaque";
-                it.is_exported |= name == "exports";
-            }
+        R::Defined(module, predicate) => define(source, module, &listed(predicate), |_| {}),
+        R::Opaque(module, predicate) => {
+            define(source, module, &listed(predicate), |it| it.is_opaque = true)
         }
-        ("meta", [modes]) => source.modes.push(take(modes)),
-        ("compile", [module, is_test]) => {
+        R::Exports(module, predicates) => {
+            define(source, module, predicates, |it| it.is_exported = true)
+        }
+        R::Meta(modes) => source.modes.push(take(modes)),
+        R::Compile(module, is_test) => {
             let is_in_place = is_true(is_test) || source.main == chars(module);
             let source = std::mem::take(source);
             compile_workflows(host, source, is_in_place);
@@ -54,6 +51,13 @@ pub(super) fn load_workflows(
         _ => return Err(undeclared()),
     }
     Ok(Reply::Done)
+}
+
+/// Notes that a module has the predicates of a list, and something more about each.
+fn define(source: &mut Source, module: &Term, list: &Term, note: impl Fn(&mut Predicate)) {
+    for (name, arity) in indicators(list) {
+        note(source.define(&chars(module), (&name, arity as usize)));
+    }
 }
 
 fn compile_workflows(host: &mut Host, mut source: Source, is_in_place: bool) {

@@ -3,22 +3,23 @@
 use super::{digest, has_current_workflows};
 use crate::activity::cause_of;
 use crate::engine::host::{Host, Reply, cause};
+use crate::engine::request::WorkflowRequest as R;
 use crate::frame::Position;
 use crate::terms::arguments::{encoded, take, unknown};
 use crate::terms::errors::Ball;
 use synod_term::Term;
 
-pub(super) fn use_memo(host: &mut Host, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-    match (name, args) {
-        ("stamp", [key]) => stamp(host, key).map(Reply::Term),
-        ("recall", [key, kind]) => {
+pub(super) fn use_memo(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
+    match request {
+        R::Stamp(key) => stamp(host, key).map(Reply::Term),
+        R::Recall(key, kind) => {
             Ok(Reply::Term(Term::List(host.run.memo.get(&memo_key(key, kind)?).to_vec())))
         }
-        ("remember", [key, kind, term]) => {
+        R::Remember(key, kind, term) => {
             host.run.memo.add(memo_key(key, kind)?, take(term));
             Ok(Reply::Done)
         }
-        _ => Err(unknown(name)),
+        _ => Err(unknown(request.name())),
     }
 }
 

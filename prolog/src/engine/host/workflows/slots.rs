@@ -5,6 +5,7 @@ use super::{has_current_workflows, has_fourth_level};
 use crate::activity::cause_of;
 use crate::engine::facts::Page;
 use crate::engine::host::{Host, Reply, cause, writes};
+use crate::engine::request::WorkflowRequest as R;
 use crate::frame::Position;
 use crate::terms::arguments::{
     arguments, chars, encoded, index, items, number, renumber_variables, take, unknown,
@@ -22,9 +23,9 @@ const MAX_PURGED: usize = 100_000;
 /// The most entries of a timeline.
 const MAX_ENTRIES: usize = 50;
 
-pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result<Reply, Ball> {
-    match (name, args) {
-        ("first", [key, slot, pattern]) => {
+pub(super) fn use_slot(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
+    match request {
+        R::First(key, slot, pattern) => {
             return Ok(found(host.workflows.slots.first_in(
                 &mut host.facts,
                 key,
@@ -32,7 +33,7 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
                 take(pattern),
             )?));
         }
-        ("whole", [key, slot, pattern]) => {
+        R::Whole(key, slot, pattern) => {
             let value = host.workflows.slots.first_in(&mut host.facts, key, slot, take(pattern))?;
             return Ok(found(
                 value
@@ -40,7 +41,7 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
                     .transpose()?,
             ));
         }
-        ("take", [key, slot, pattern]) => {
+        R::Take(key, slot, pattern) => {
             let pattern = host.workflows.slots.pattern(key, slot, Some(take(pattern)));
             let Some(taken) = writes::write_facts(host, |facts| facts.retract_first(pattern))?
             else {
@@ -57,7 +58,7 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
                 value,
             )?)));
         }
-        ("values", [key, slot, max]) => {
+        R::Values(key, slot, max) => {
             let all = host.workflows.slots.facts_in(
                 &mut host.facts,
                 key,
@@ -66,11 +67,11 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
             )?;
             return list_of(all.iter().map(|it| value_of(&it.fact))).map(Reply::Term);
         }
-        ("count", [key, slot, pattern]) => {
+        R::Count(key, slot, pattern) => {
             let pattern = host.workflows.slots.pattern(key, slot, Some(take(pattern)));
             return Ok(Reply::Term(Term::integer(host.facts.count(pattern)?)));
         }
-        ("runs", [key]) => {
+        R::Runs(key) => {
             let page = host.facts.find_here(host.workflows.slots.pattern(
                 key,
                 &Term::atom("run"),
@@ -78,12 +79,12 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
             ))?;
             return page_of_runs(&page);
         }
-        ("more_runs", [more]) => return page_of_runs(&host.facts.more(number(more)?)?),
-        ("clear", [key, slot]) => {
+        R::MoreRuns(more) => return page_of_runs(&host.facts.more(number(more)?)?),
+        R::Clear(key, slot) => {
             let pattern = host.workflows.slots.pattern(key, slot, None);
             writes::write_facts(host, |facts| facts.retract_all(pattern))?;
         }
-        ("purge", [key, slot, pattern]) => {
+        R::Purge(key, slot, pattern) => {
             let all = host.workflows.slots.pattern(key, slot, Some(pattern.clone()));
             let max = if has_current_workflows(&host.facts, &host.run, &host.batch) {
                 MAX_PURGED
@@ -98,7 +99,7 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
                 .is_none()
                 .into());
         }
-        ("add", [end, key, slot, value]) => {
+        R::Add(end, key, slot, value) => {
             let end = if chars(end) == "a" { End::First } else { End::Last };
             if slot.predicate() == Some(("branch", 1))
                 && has_fourth_level(&host.facts, &host.run)
@@ -108,19 +109,19 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
             }
             add_to_slot(host, end, key, slot, take(value))?;
         }
-        ("queue", [key, slot, goals, size]) => queue_goals(host, key, slot, goals, index(size)?)?,
+        R::Queue(key, slot, goals, size) => queue_goals(host, key, slot, goals, index(size)?)?,
         // A test sends no requests, and needs no trace.
-        ("keep_cause", [_]) if host.run.recorded.is_some() => {
+        R::KeepCause(_) if host.run.recorded.is_some() => {
             return Ok(Reply::Term(Term::Integer(0)));
         }
-        ("keep_cause", [key]) => {
+        R::KeepCause(key) => {
             let cause = cause_of(&cause::position(host)?);
             add_to_slot(host, End::Last, key, &Term::atom("cause"), cause)?;
             return Ok(Reply::Term(Term::Integer(
                 has_current_workflows(&host.facts, &host.run, &host.batch).into(),
             )));
         }
-        ("record", [key, place, what, outcome]) => {
+        R::Record(key, place, what, outcome) => {
             let (slot, time) = (Term::atom("timeline"), Term::integer(cause::position(host)?.time));
             let pattern = host.workflows.slots.pattern(key, &slot, None);
             if host.facts.count(pattern.clone())? >= MAX_ENTRIES {
@@ -129,7 +130,7 @@ pub(super) fn use_slot(host: &mut Host, name: &str, args: &mut [Term]) -> Result
             let entry = Term::structure("entry", [time, take(place), brief(what), brief(outcome)]);
             add_to_slot(host, End::Last, key, &slot, entry)?;
         }
-        _ => return Err(unknown(name)),
+        _ => return Err(unknown(request.name())),
     }
     Ok(Reply::Done)
 }

@@ -2,20 +2,17 @@
 
 use super::{alternatives, has_current_workflows, slots};
 use crate::engine::host::{Host, Reply, cause, invariants};
+use crate::engine::request::WorkflowRequest as R;
 use crate::frame::Trigger;
 use crate::terms::arguments::{index, is_true, number, take};
 use crate::terms::errors::{self, Ball};
 use synod_core::agenda::Entry;
 use synod_term::Term;
 
-pub(super) fn carry_out_step(
-    host: &mut Host,
-    name: &str,
-    args: &mut [Term],
-) -> Result<Reply, Ball> {
+pub(super) fn carry_out_step(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> {
     let steps = &mut host.workflows.steps;
-    match (name, args) {
-        ("begin_search", [prints]) => {
+    match request {
+        R::BeginSearch(prints) => {
             host.workflows.steps.begin_search(
                 &mut host.facts,
                 &host.run,
@@ -25,7 +22,7 @@ pub(super) fn carry_out_step(
             );
             return Ok(true.into());
         }
-        ("searched", []) => {
+        R::Searched => {
             let has_written = steps.has_search_acted(&host.facts, &host.run);
             return alternatives::describe_search(
                 &mut host.facts,
@@ -35,27 +32,27 @@ pub(super) fn carry_out_step(
             )
             .map(Reply::Term);
         }
-        ("has_changed", [read]) => {
+        R::HasChanged(read) => {
             return alternatives::have_other_answers(&mut host.facts, read).map(Reply::from);
         }
-        ("undo_search", []) => {
+        R::UndoSearch => {
             host.workflows.steps.undo_search(&mut host.facts, &mut host.run, &mut host.handler)
         }
-        ("end_search", []) => host.workflows.steps.end_search(
+        R::EndSearch => host.workflows.steps.end_search(
             &mut host.facts,
             &mut host.run,
             &mut host.handler,
             &mut host.output,
         )?,
-        ("begin_trigger", []) => steps.begin_trigger(host.facts.savepoint().bytes()),
-        ("end_trigger", []) => slots::remove_unused_parts(host)?,
-        ("spend", []) => {
+        R::BeginTrigger => steps.begin_trigger(host.facts.savepoint().bytes()),
+        R::EndTrigger => slots::remove_unused_parts(host)?,
+        R::Spend => {
             let has_room = steps.spend(host.facts.savepoint().bytes());
             return Ok(
                 (has_room || !has_current_workflows(&host.facts, &host.run, &host.batch)).into()
             );
         }
-        ("step", [key, trace]) => {
+        R::Step(key, trace) => {
             steps.begin_step(take(key), number(trace)?);
             host.run.memo = Default::default();
             // The budget bounds the steps of a trigger, so each can have the whole time limit.
@@ -68,23 +65,23 @@ pub(super) fn carry_out_step(
             host.run.begin_nested(&host.facts);
             return Ok(Reply::Term(Term::integer(level)));
         }
-        ("running_key", []) => {
+        R::RunningKey => {
             let outside = || errors::permission("start", "child", Term::atom("outside_workflow"));
             return steps.running().map(|it| Reply::Term(it.0.clone())).ok_or_else(outside);
         }
         // A refusal or a broken invariant would otherwise undo the whole handler, and lose its trigger.
-        ("keep", [level]) => {
+        R::Keep(level) => {
             steps.end_step();
             host.run.check_unrefused()?;
             invariants::check_invariants(host, host.run.nested_since(index(level)?))?;
             host.run.keep_nested(index(level)?);
         }
-        ("undo", [level]) => {
+        R::Undo(level) => {
             steps.abandon_step();
             (host.run.refusal, host.facts.calls) = (None, None);
             host.run.roll_back_nested(&mut host.facts, index(level)?);
         }
-        (name, args) => return slots::use_slot(host, name, args),
+        request => return slots::use_slot(host, request),
     }
     Ok(Reply::Done)
 }

@@ -1,13 +1,10 @@
 //! What a run does beside writing facts, and the node carries out.
 
+use super::Trigger;
 use super::heard::{Cause, endpoint};
 use super::shared::Level;
 use super::wire::wire_enum;
-use super::{MAX_PUBLISHED_BYTES, MAX_SENT_BYTES, Trigger};
-use crate::terms::arguments::{
-    arity_of, chars, encoded, encoded_within, indicator, is_true, number, unknown,
-};
-use crate::terms::errors::Ball;
+use crate::terms::arguments::indicator;
 use synod_core::datagrams::octets;
 use synod_term::Term;
 use synod_term::spelling::normal;
@@ -128,45 +125,6 @@ wire_enum! {
 }
 
 impl Effect {
-    /// Returns the effect that a host call requests.
-    pub fn requested(name: &str, arguments: &[Term]) -> Result<Self, Ball> {
-        let bytes = |term| encoded(term).map(Vec::from);
-        let sent = |term, max| encoded_within(term, max, "sent_term_bytes");
-        Ok(match (name, arguments) {
-            ("publish", [topic, term]) => {
-                let term = encoded_within(term, MAX_PUBLISHED_BYTES, "published_term_bytes")?;
-                Self::Publish { topic: chars(topic), term }
-            }
-            ("send", [agent, term]) => {
-                Self::Send { agent: chars(agent), term: sent(term, MAX_SENT_BYTES)? }
-            }
-            ("after", [time, term]) => Self::After { micros: number(time)?, term: bytes(term)? },
-            ("every", [time, term]) => Self::Every { micros: number(time)?, term: bytes(term)? },
-            ("cancel", [term]) => Self::Cancel { term: bytes(term)? },
-            ("watch", [name, arity, others]) => {
-                Self::Watch { name: chars(name), arity: arity_of(arity)?, others: is_true(others) }
-            }
-            ("unwatch", [name, arity]) => {
-                Self::Unwatch { name: chars(name), arity: arity_of(arity)? }
-            }
-            ("watch_goal", [goal]) => Self::WatchGoal { goal: bytes(goal)? },
-            ("unwatch_goal", [goal]) => Self::UnwatchGoal { goal: bytes(goal)? },
-            ("subscribe", [topic]) => Self::Subscribe { topic: chars(topic) },
-            ("unsubscribe", [topic]) => Self::Unsubscribe { topic: chars(topic) },
-            ("capability_later", [goal]) => Self::Capability { goal: bytes(goal)? },
-            ("log", [level, line]) => {
-                let level = match &*chars(level) {
-                    "debug" => Level::Debug,
-                    "info" => Level::Info,
-                    "warning" => Level::Warning,
-                    _ => Level::Error,
-                };
-                Self::Log { level, text: chars(line) }
-            }
-            _ => return Err(unknown(name)),
-        })
-    }
-
     /// Returns the goal that has caused it; none for output and lines of the log.
     pub fn goal(&self) -> Option<Term> {
         let term = |bytes: &[u8]| Term::decode_spelled(bytes).ok();
