@@ -104,7 +104,7 @@ obstacle('the size of the program') :- lost(_).
 % It puts clauses of its own before those of the program under test.
 obstacle('library(synod_test)') :- uses_files, synod_imports:imported(_, library(synod_test), _).
 % The machine does not load such a file.
-obstacle('an empty import list') :- synod_own:used(_, What, PIs, _), PIs == [], What \= library(_).
+obstacle('an empty import list') :- synod_own:used(_, What, PIs, _), PIs == [], is_file(What).
 obstacle('term or goal expansion') :- synod_calls:expanded(_, _).
 obstacle('library(swi) with modules') :- '$module_exists'(swi), \+ has_trait(swi).
 obstacle('no import of all of library(synod)') :- \+ synod_imports:imported(_, library(synod), all).
@@ -148,9 +148,13 @@ library_import(File, Library-PIs) :-
 
 uses_files :-
     synod_imports:imported(_, What, _),
-    What \= library(_),
-    What \= remote(_),
+    is_file(What),
     !.
+
+% Only of a file can the check pass fail to know what an import brings. That from an agent is a list of stubs.
+is_file(What) :-
+    What \= library(_),
+    What \= remote(_).
 
 % Its clauses change, or the host has none and would take it for the library's.
 is_opaque(Name, Arity) :-
@@ -180,7 +184,7 @@ changes_meaning(set_prolog_flag(Flag, Value)) :-
 % The names of library predicates mean these. A file that the check pass has not found may export others.
 has_trait(libraries) :-
     \+ synod_imports:no_imports,
-    \+ ( synod_own:used(_, What, _, Used), var(Used), What \= library(_) ).
+    \+ ( synod_own:used(_, What, _, Used), var(Used), is_file(What) ).
 % The expansions of library(swi) apply to all clauses, and to all goals that are built at run time.
 has_trait(swi) :-
     synod_terms:has_swi,
