@@ -197,8 +197,8 @@ pub(crate) const EVALUATED_SWI: &[Evaluated] = &[
 /// The libraries of the engine and their exports.
 pub(crate) const EXPORTS: &str = include_str!("../lib/scryer/libraries.txt");
 
-/// Whether a line of an engine's standard error is the warning of `warn_of_order/2` in library(synod_terms). That
-/// module does not use the host, so it sends no frame.
+/// Whether a line of an engine's standard error is the warning of `warn_of_order/2` in library(synod_terms), or the
+/// evaluator's. That module does not use the host, so it sends no frame.
 pub fn warns_of_order(line: &str) -> bool {
     line.contains("as all floats are before all integers")
 }

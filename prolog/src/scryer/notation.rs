@@ -16,6 +16,8 @@ pub(super) struct Notation {
     pub(super) operators: Arc<BTreeSet<String>>,
     /// Whether the program has declared none.
     pub(super) has_standard_operators: bool,
+    /// Whether `-` and the like are the standard's operators, and stay so.
+    pub(super) has_fixed_operators: bool,
     /// Whether the program reads `"…"` as something other than characters.
     pub(super) has_other_quotes: bool,
 }
@@ -42,7 +44,7 @@ impl Notation {
 impl host::Notation for Notation {
     fn write(&self, value: &Term) -> Option<String> {
         let mut text = String::new();
-        plain::write(value, &self.operators, &mut text).map(|()| text)
+        plain::write(value, self, &mut text).map(|()| text)
     }
 
     /// Removes the loader's warnings about singletons, which the check pass reports with columns, and about predicates that

@@ -1,15 +1,19 @@
-//! Answers whose text is the same whatever the machine knows: without variables, and without names that are operators or
-//! need escapes. To write them here is several times as fast as in the machine.
+//! Answers whose text is the same whatever the machine knows: without variables, without operators but that of pairs, and
+//! without names that need escapes. To write them here is several times as fast as in the machine.
 
+use super::notation::Notation;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use synod_solver::float_text;
 use synod_term::Term;
 
 /// Appends the text of a plain term.
-pub(super) fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String) -> Option<()> {
+pub(super) fn write(term: &Term, notation: &Notation, out: &mut String) -> Option<()> {
+    let operators = &*notation.operators;
     match term {
         // Writing to a string cannot fail.
         Term::Integer(n) => drop(write!(out, "{n}")),
+        Term::Float(f) => out.push_str(&float_text(*f)),
         Term::Atom(name) if &**name == "[]" => out.push_str("[]"),
         Term::Atom(name) if is_phrase(name) && !operators.contains(&**name) => {
             out.extend(["'", &**name, "'"]);
@@ -18,13 +22,20 @@ pub(super) fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String)
         Term::String(text) => write_string(text, out)?,
         Term::List(items) => {
             out.push('[');
-            write_all(items, operators, out)?;
+            write_all(items, notation, out)?;
             out.push(']');
+        }
+        Term::Compound(_, args) if is_pair(term) && notation.has_fixed_operators => {
+            write_operand(&args[0], notation, out)?;
+            out.push('-');
+            // It would need brackets.
+            (!is_pair(&args[1])).then_some(())?;
+            write_operand(&args[1], notation, out)?;
         }
         Term::Compound(name, args) => {
             out.push_str(plain_name(name, operators)?);
             out.push('(');
-            write_all(args, operators, out)?;
+            write_all(args, notation, out)?;
             out.push(')');
         }
         _ => return None,
@@ -32,12 +43,23 @@ pub(super) fn write(term: &Term, operators: &BTreeSet<String>, out: &mut String)
     Some(())
 }
 
-fn write_all(terms: &[Term], operators: &BTreeSet<String>, out: &mut String) -> Option<()> {
+fn is_pair(term: &Term) -> bool {
+    term.predicate() == Some(("-", 2))
+}
+
+/// A negative number may need a space or brackets beside an operator.
+fn write_operand(term: &Term, notation: &Notation, out: &mut String) -> Option<()> {
+    let start = out.len();
+    write(term, notation, out)?;
+    (!out[start..].starts_with('-')).then_some(())
+}
+
+fn write_all(terms: &[Term], notation: &Notation, out: &mut String) -> Option<()> {
     for (n, term) in terms.iter().enumerate() {
         if n > 0 {
             out.push(',');
         }
-        write(term, operators, out)?;
+        write(term, notation, out)?;
     }
     Some(())
 }

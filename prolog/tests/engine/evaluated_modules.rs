@@ -1,11 +1,14 @@
 //! The evaluator runs the clauses of all files of a program, and those of Scryer's pure libraries.
 
-use super::node::{Node, Options};
+use super::evaluator::needing_machine;
+use super::node::{Node, Options, term};
 
 crate::tests! {
     libraries_grammar_rules_and_dif_need_no_machine
     a_constraint_that_is_left_is_told_by_the_machine
     each_module_has_its_own_names
+    a_closure_may_name_its_module
+    an_import_from_an_agent_takes_nothing_from_the_evaluator
     a_name_that_depends_on_the_order_of_loading_is_left_to_the_machine
     a_predicate_that_a_handler_loads_anew_has_its_new_clauses
     a_replicated_predicate_hides_an_imported_one
@@ -94,6 +97,54 @@ fn each_module_has_its_own_names() {
     let wanted = ["[shop]", "[main]", "shop", "shop", "[1]", "plain", "none"];
     assert_eq!(answers, wanted.map(|it| format!("X = {it}")));
     assert_eq!(fallbacks, ["hidden/1"]);
+}
+
+fn a_closure_may_name_its_module() {
+    let text = "
+        :- use_module(shop).
+        :- use_module(library(lists)).
+        :- use_module(library(pairs), [pairs_keys/2]).
+        :- replicated(stock/1).
+        name_of(_, main).
+        add(N, S0, S) :- S is S0+N.
+        p(1). p(2).
+        run(G) :- G.";
+    let files = [("shop.pl", SHOP), ("plain.pl", "shared(plain).")];
+    let goals = r"
+        call(shop:name_of, 1, X) ;; maplist(shop:name_of, [1,2], X) ;; maplist(user:name_of, [1], X) ;; foldl(user:add, [1,2], 0, X) ;;
+        applied(user:name_of, X) ;; applied(shop:name_of, X) ;; run(user:shop:hidden(X)) ;; M = shop, M:hidden(X) ;; G = hidden(X), shop:G ;;
+        member(M, [user, shop]), call(M:name_of(1), X) ;; call(shop:prices, X) ;; call(user:prices, X) ;; run(user:stock(X)) ;;
+        findall(Z, shop:hidden(Z), X) ;; setof(Z, user:p(Z), X) ;; lists:append(X, Y, [1]) ;; maplist(lists:length, [[1], []], X) ;;
+        call(user:append([1]), [2], X) ;; maplist(pairs:pairs_values, [[a-1]], X) ;; lists:maplist(shop:name_of, [1], X) ;; synod:self(X) ;;
+        user:maplist(name_of, [1], X) ;; run(shop:atom_length(abc, X)) ;; run(shop:(X is 1+2)) ;; applied(user:(=), X) ;;
+        shop:(hidden(X), name_of(1, Y)) ;; run(shop:(hidden(X), name_of(1, Y))) ;; run(shop:( hidden(no) -> X = 1 ; hidden(X) )) ;;
+        run(shop:(\+ name_of(1, main))) ;; run((p(X), shop:(hidden(Y) ; name_of(1, Y)))) ;; run(user:(p(X), !)) ;; user:(p(X), !) ;;
+        user:( p(X) -> p(Y) ; true )";
+    assert_eq!(needing_machine(text, &files, goals), [""; 0]);
+    let of_machine = "
+        run(nowhere:p(X)) ;; run(shop:p(X)) ;; run(lists:p(X)) ;; run(shop:pairs_keys([a-1], X)) ;; run(ordsets:ord_union([1], [2], X)) ;;
+        lists:maplist(name_of, [1], X) ;; run(shop:maplist(name_of, [1], X)) ;; run(shop:findall(Z, hidden(Z), X)) ;; run(1:p(X)) ;;
+        run(_:p(X)) ;; run(shop:_) ;; M = user, M:(p(X), !) ;; run(user:succ_or_zero(1, X)) ;; run(user:between(1, 2, X))";
+    needing_machine(text, &files, of_machine);
+}
+
+fn an_import_from_an_agent_takes_nothing_from_the_evaluator() {
+    for (import, exports) in [
+        ("use_module(remote(rates), [rate/1])", "[rate/1]"),
+        ("consult(remote(rates))", "[rate/1]"),
+        ("consult(remote(rates)). :- use_module(library(swi))", "[rate/1]"),
+        // The program's own predicate leaves nothing to import.
+        ("use_module(remote(rates))", "[last_of/1]"),
+    ] {
+        let text = format!(
+            ":- use_module(library(synod)).\n:- {import}.\n\
+             last_of(X) :- append(_, [Y], [1, 2]), member(X, [Y]), forall(between(1, X, N), N > 0)."
+        );
+        let replies = vec![Ok(term(exports))];
+        let mut node = Node::start(&text, Options { replies, ..Options::side() });
+        assert_eq!(node.query("last_of(X)").0, ["X = 2"], "{import}");
+        assert_eq!(node.fallbacks, [""; 0], "{import}");
+    }
 }
 
 fn a_name_that_depends_on_the_order_of_loading_is_left_to_the_machine() {

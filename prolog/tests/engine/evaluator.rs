@@ -6,7 +6,8 @@ use super::node::{Node, Options, encoded};
 use super::oracle::{Random, seeds};
 use std::fmt::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use synod_prolog::frame::{End, Limits, ToEngine};
+use synod_prolog::frame::{End, GoalKind, Limits, ToEngine};
+use synod_term::Term;
 
 crate::tests! {
     generated_goals_have_the_answers_that_the_machine_gives
@@ -14,6 +15,10 @@ crate::tests! {
     answers_before_a_goal_needs_the_machine_are_sent_once
     a_handler_that_needs_the_machine_runs_there_after_others
     strings_have_the_same_order_in_both
+    lists_are_taken_apart_as_in_the_machine
+    integers_and_floats_have_the_machines_order
+    a_cut_in_a_goal_that_was_built_reaches_as_far_as_in_the_machine
+    floats_and_pairs_in_answers_are_written_as_by_the_machine
     an_engine_that_waits_has_no_time_limit
     a_call_of_another_agent_is_made_once
     a_program_that_changes_what_is_built_in_runs_in_the_machine
@@ -340,6 +345,108 @@ fn strings_have_the_same_order_in_both() {
     let mut there = Node::start(text, Options { evaluates: false, ..Options::side() });
     for goal in ["s(X)", "c(X)"] {
         assert_eq!(here.query(goal).0, there.query(goal).0, "{goal}");
+    }
+}
+
+/// Makes each goal the body of a clause of `text`, and compares its solutions with the machine's. Returns the goals that have
+/// needed the machine.
+pub(crate) fn needing_machine<'a>(
+    text: &str,
+    files: &[(&'static str, &str)],
+    goals: &'a str,
+) -> Vec<&'a str> {
+    let goals: Vec<_> = goals.split(";;").map(str::trim).collect();
+    let mut text = format!(
+        ":- use_module(library(synod)).\n{text}\n\
+         all(N, All) :- catch(findall(X-Y, goal(N, X, Y), All), error(All, _), true).\n"
+    );
+    for (n, goal) in goals.iter().enumerate() {
+        writeln!(text, "goal({n}, X, Y) :- {goal}.\ngoal({n}, last, clause).").unwrap();
+    }
+    let [mut here, mut there] = [true, false].map(|evaluates| {
+        let files = files.iter().map(|(name, text)| (*name, text.as_bytes().to_vec())).collect();
+        Node::start(&text, Options { evaluates, files, ..Options::side() })
+    });
+    let mut left = Vec::new();
+    for (n, goal) in goals.into_iter().enumerate() {
+        let [found, wanted] = [&mut here, &mut there].map(|node| {
+            let (answers, end) = node.answers(&format!("all({n}, All)"), GoalKind::Terms);
+            let answer = answers.first().unwrap_or_else(|| panic!("{goal}: {end:?}"));
+            Term::decode(answer.bindings[0].term.as_ref().unwrap()).unwrap().to_string()
+        });
+        assert_eq!(found, wanted, "{goal}");
+        left.extend(std::mem::take(&mut here.fallbacks).first().map(|_| goal));
+    }
+    left
+}
+
+fn lists_are_taken_apart_as_in_the_machine() {
+    let text = r#"list(L) :- member(L, [[1], [1,2|_], "a", "é€x", [a|b], [[]], [a,b|_], [1|"ab"], [f(_)]])."#;
+    let goals = r#"
+        list(L), functor(L, X, Y) ;; list(X), functor(X, '.', 2) ;; list(X), functor(X, f, _) ;; functor(X, '.', 2) ;;
+        list(L), between(0, 3, X), arg(X, L, Y) ;; list(X), arg(1, X, a) ;; list(X), arg(2, X, []) ;; list(X), arg(2, X, [Y|_]) ;;
+        list(L), L =.. X ;; list(L), L =.. [_, X, Y] ;; list(X), X =.. [f|Y] ;; list(X), X =.. [_, Y] ;; list(L), L =.. Y, X =.. Y ;;
+        X =.. ['.', a, "bc"], atom_chars(Y, X) ;; maplist(functor, ["ab", [1]], X, Y) ;; [] =.. X"#;
+    for imports in ["", ":- use_module(library(swi))."] {
+        assert_eq!(needing_machine(&format!("{imports}\n{text}"), &[], goals), [""; 0]);
+    }
+}
+
+fn integers_and_floats_have_the_machines_order() {
+    let text = "
+        n(N) :- member(N, [2, 9.5, -1, 2.0, 0, 0.0, -7.5, 1.0e30, 100000000000000000000, 9007199254740993, 9007199254740992.0]).
+        all(Ns) :- findall(N, n(N), Ns).";
+    let goals = "
+        n(A), n(B), X = A-B, compare(Y, A, B) ;; n(X), n(Y), X @< Y ;; n(X), n(Y), f(1, [X]) @>= f(1, [Y]) ;; all(L), sort(L, X) ;;
+        all(L), sort([a, f(2), f(9.5)|L], X) ;; findall(N-K, ( member(K, [b, a]), n(N) ), L), keysort(L, X) ;; setof(N, n(N), X) ;;
+        bagof(K, ( member(K, [b, a]), n(X) ), Y) ;; all(L), list_to_set([2|L], X) ;; all(L), list_to_ord_set(L, X), ord_union(X, [5.5, 3], Y) ;;
+        findall(N-N, n(N), L), list_to_assoc(L, A), assoc_to_keys(A, X), get_assoc(2.0, A, Y) ;; A is rdiv(1, 3), compare(X, 9.5, A)";
+    assert_eq!(needing_machine(text, &[], goals), [""; 0]);
+    let of_swi = format!(
+        "{goals} ;; all(L), msort(L, X), sort(0, @>=, L, Y) ;; all(L), predsort(compare, L, X), max_member(Y, L)"
+    );
+    let text = format!(":- use_module(library(swi)).\n{text}");
+    assert_eq!(needing_machine(&text, &[], &of_swi), [""; 0]);
+}
+
+fn a_cut_in_a_goal_that_was_built_reaches_as_far_as_in_the_machine() {
+    let text = "p(1). p(2). p(3).\nsame(G, G).\nrun(G) :- G.";
+    let goals = r"
+        G = (p(X), !), call(G) ;; G = (p(X), !, p(Y)), G ;; p(Y), run((p(X), !)) ;; run((p(X), ! ; X = 4)) ;; p(X), run(!) ;;
+        run((p(X), ( X > 1 -> ! ; true ), p(Y))) ;; run((p(X), ( X > 1 -> true ; ! ))) ;; run((p(X), ( p(Y), ! -> true ; fail ))) ;;
+        run((( !, fail -> X = 1 ; X = 2 ) ; X = 3)) ;; run((p(X), ( ! -> p(Y) ))) ;; run((p(X), \+ ( !, fail ))) ;; run((p(X), call(!))) ;;
+        run((p(X), findall(Z, ( p(Z), ! ), Y))) ;; run((p(X), catch(( p(Y), ! ), _, true))) ;; run((p(X), !, fail ; X = 4)) ;;
+        run((p(X), forall(( p(Z), ! ), Z = 1))) ;; same(C, !), run((p(X), C)) ;; C = !, G = (p(X), C), call(G) ;; same(C, !), p(X), C ;;
+        same(G, (p(X), !)), findall(X, G, Y) ;; same(G, (p(X), !, X > 1)), \+ G ;; same(G, (p(X), !, throw(X))), catch(G, Y, true) ;;
+        maplist(call, [(p(X), !), (p(Y), Y > 1, !)]) ;; call(',', p(X), !) ;; run((((p(X), !), p(Y)), !))";
+    assert_eq!(needing_machine(text, &[], goals), [""; 0]);
+    // The machine has these as terms, and sees a cut that is there when the call begins.
+    let bound_earlier = r"
+        same(C, !), call((p(X), C)) ;; same(C, !), findall(Z, (p(Z), C), X) ;; same(C, (!, fail)), \+ (C ; true) ;;
+        run((p(X), C = !, C)) ;; run((p(X), user:!)) ;; run((!, 1))";
+    needing_machine(text, &[], bound_earlier);
+}
+
+fn floats_and_pairs_in_answers_are_written_as_by_the_machine() {
+    let plain = r#"21.5 ;; -0.25 ;; 1.0e22 ;; 1.5e-7 ;; 0.0 ;; 1.0e15 ;; [fan-41.5, pump-23] ;; "a"-3 ;; a-b-c ;; f(k-[])-'B c' ;; []-[1-2] ;; 1-1.0e-9"#;
+    let others = "a-(b-c) ;; a-(-1) ;; (-1)-a ;; a-(-2.5) ;; (a=b)-c ;; (-)-a ;; mod-1";
+    let values: Vec<_> = plain.split(";;").chain(others.split(";;")).collect();
+    for operator in ["", ":- op(200, xfy, -)."] {
+        // With a variable beside it, the machine writes a value itself.
+        let mut text = format!(":- use_module(library(synod)).\n{operator}\n");
+        for (n, value) in values.iter().enumerate() {
+            writeln!(text, "value({n}, ({value}), Y) :- ( Y == none -> true ; Y = f(_) ).")
+                .unwrap();
+        }
+        let mut node = Node::start(&text, Options::side());
+        for (n, value) in values.iter().enumerate() {
+            let wanted = node.query(&format!("value({n}, X, Y)")).0.remove(0);
+            node.fallbacks.clear();
+            let found = node.query(&format!("value({n}, X, none)")).0.remove(0);
+            assert_eq!(format!("{found}, Y = f(_A)"), wanted, "{operator}");
+            let is_plain = operator.is_empty() && n < plain.split(";;").count();
+            assert!(!is_plain || node.fallbacks.is_empty(), "{value}");
+        }
     }
 }
 

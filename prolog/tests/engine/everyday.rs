@@ -161,7 +161,7 @@ macro_rules! example {
 }
 
 /// A program, its facts, events for it, and transactions, each between bars.
-const EXAMPLES: [[&str; 4]; 8] = [
+const EXAMPLES: [[&str; 4]; 9] = [
     [WALLET, "", "", "pay(1, 1000, Note)"],
     [
         example!("runtime/commands/bench/src/payments.pl"),
@@ -188,6 +188,12 @@ const EXAMPLES: [[&str; 4]; 8] = [
         "shop(\"http://127.0.0.1\", 900) | item(tea, 450, 10)",
         "order(1, tea, 2) | order(1, tea, 2) | order(2, ink, 1)",
         "",
+    ],
+    [
+        example!("examples/webhooks.pl"),
+        "",
+        "",
+        "stripe('payment_intent.succeeded', data(object([id=\"pi_1\", amount=450]))) | pushed(repository(\"a\"), \"9f\")",
     ],
     [example!("examples/words.pl"), "", "", "count_text(\"a rose is a rose\", [_, _, _])"],
 ];

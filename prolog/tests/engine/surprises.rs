@@ -14,6 +14,7 @@ crate::tests! {
     reading_the_terminal_is_a_warning
     handlers_in_a_file_that_is_loaded_are_warned_of
     an_order_against_the_values_is_a_warning
+    the_evaluator_warns_of_an_order_as_the_machine_does
     codes_for_a_grammar_with_text_are_a_warning
     generated_names_beside_facts_are_a_warning
     a_test_for_a_list_beside_events_is_a_warning
@@ -124,6 +125,24 @@ fn an_order_against_the_values_is_a_warning() {
         assert_eq!(log.matches(" is ordered before ").count(), count, "{goal}: {log}");
         assert_eq!(log.matches(warning).count(), count, "{goal}: {log}");
         assert_eq!(log.lines().any(synod_prolog::warns_of_order), count > 0, "{goal}: {log}");
+    }
+}
+
+fn the_evaluator_warns_of_an_order_as_the_machine_does() {
+    for goal in [
+        "sort([7, 8.5, 2, 9.5, 3], _), 1.5 @< 1",
+        "setof(P-I, member(I-P, [tea-2, cake-9.5]), _)",
+        "2 @> 9.5",
+        "sort([2, 1.5, 2.0], _), list_to_set([2, 9.5], _)",
+    ] {
+        let program = format!(":- use_module(library(synod)).\nq :- {goal}.\n");
+        let [found, wanted] = [true, false].map(|evaluates| {
+            let mut node = Node::start(&program, Options { evaluates, ..Options::side() });
+            assert_eq!((node.query("q").0.len(), node.query("q").0.len()), (1, 1), "{goal}");
+            assert!(!evaluates || node.fallbacks.is_empty(), "{goal}");
+            node.stderr()
+        });
+        assert_eq!(found, wanted, "{goal}");
     }
 }
 

@@ -1,5 +1,5 @@
 %%%% The predicates of synod_terms that the evaluator has in another way. Its terms need no corrections, and it gives up at a
-%%%% cyclic one and where the order of numbers needs a warning.
+%%%% cyclic one. Its comparisons note by themselves where the order of numbers needs a warning.
 
 variables(Term, Vars) :- term_variables(Term, Vars).
 is_ground(Term) :- ground(Term).

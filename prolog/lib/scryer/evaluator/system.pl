@@ -253,7 +253,7 @@ is_list(List) :-
 list_to_set(List, Set) :-
     ( is_list(List), ground(List) -> true ; '$beyond' ),
     findall(X-N, nth1(N, List, X), Numbered),
-    keysort(Numbered, Sorted),
+    '$grouped'(Numbered, Sorted),
     first_places(Sorted, Firsts),
     keysort(Firsts, InOrder),
     pairs_values(InOrder, Set).

@@ -206,7 +206,10 @@ impl Adapter {
     /// Compiles the clauses, none of which means something else in the machine. `traits` are those of `has_trait/1`.
     fn compile_clauses(&mut self, traits: &Term, opaque: &Term, files: &Term) {
         let has = |name: &str| items(traits).contains(&Term::atom(name));
-        self.change(|it| it.has_standard_operators = has("standard_operators"));
+        self.change(|it| {
+            it.has_standard_operators = has("standard_operators");
+            it.has_fixed_operators = has("fixed_operators");
+        });
         let (own, mut clauses) = (mem::take(&mut self.clauses), mem::take(&mut self.used_clauses));
         if !self.is_evaluated() {
             return;

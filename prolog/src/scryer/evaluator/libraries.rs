@@ -63,6 +63,7 @@ pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> 
     let sources = Sources { pure, has_library };
     let of_libraries: Vec<_> = pure.all().iter().map(|it| sources.of_library(it)).collect();
     let of_modules: Vec<_> = modules.iter().map(|it| sources.of_module(it)).collect();
+    let qualified = sources.qualified(&modules);
     let own = EVALUATED.iter().map(|it| it.name).zip(&*COMMON);
     let own = own.chain(further.iter().map(|(name, clauses)| (*name, clauses)));
     let own = own.map(|(name, clauses)| Library { name, clauses, imports: None });
@@ -98,6 +99,12 @@ pub(in crate::scryer) fn compile(program: Program<'_>, pure: &PureLibraries) -> 
     let setting = Setting {
         dialect: if has_swi { Dialect::ScryerSwi } else { Dialect::Scryer },
         libraries: own.chain(loaded).collect(),
+        qualified: (qualified.iter())
+            .map(|(name, imports)| {
+                let expanded = swi_goals.clone().filter(|_| *name == "user");
+                (*name, borrowed(imports).chain(expanded).collect())
+            })
+            .collect(),
         has_library,
         printing,
     };
@@ -118,15 +125,40 @@ impl<'a> Sources<'a> {
             imports
                 .extend(automatic().flat_map(|library| self.import(library, exports_of(library))));
         }
-        for (library, named) in &module.libraries {
-            let names = named.clone().unwrap_or_else(|| exports_of(library));
-            match ["synod", "cbor", "swi"].into_iter().find(|own| own == library) {
-                Some(own) => imports.extend(names.into_iter().map(|name| (name, own))),
-                None if self.has_library => imports.extend(self.import(library, names)),
-                None => {}
-            }
-        }
+        imports.extend(self.stated_by(module));
         imports
+    }
+
+    /// Returns the imports that stand in a module's text.
+    fn stated_by(&self, module: &modules::Module) -> impl Iterator<Item = (Name, &'a str)> {
+        module.libraries.iter().flat_map(|(library, named)| {
+            self.stated(library, named.clone().unwrap_or_else(|| exports_of(library)))
+        })
+    }
+
+    fn stated(&self, library: &str, names: Vec<Name>) -> Vec<(Name, &'a str)> {
+        match ["synod", "cbor", "swi"].into_iter().find(|own| *own == library) {
+            Some(own) => names.into_iter().map(|name| (name, own)).collect(),
+            None if self.has_library => self.import(library, names),
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns what may be called behind the name of each module and library. The machine imports nothing by itself for such
+    /// a goal, and of the libraries that no module imports, only `lists` is sure to be loaded.
+    fn qualified<'m>(
+        &self,
+        modules: &'m [modules::Module],
+    ) -> Vec<(&'m str, Vec<(Name, &'a str)>)> {
+        let imported = modules.iter().flat_map(|it| &it.libraries);
+        let loaded = imported.filter(|(_, named)| named.as_ref().is_none_or(|it| !it.is_empty()));
+        let loaded: BTreeSet<_> = loaded.map(|(name, _)| name.as_str()).chain(["lists"]).collect();
+        let of_modules = modules.iter().map(|module| {
+            (module.name.as_str(), built_in().into_iter().chain(self.stated_by(module)).collect())
+        });
+        let of_libraries =
+            loaded.into_iter().map(|name| (name, self.stated(name, exports_of(name))));
+        of_modules.chain(of_libraries).collect()
     }
 
     /// A library also imports those of its own exports that the evaluator has in another way.

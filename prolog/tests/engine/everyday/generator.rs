@@ -59,7 +59,12 @@ const GOALS: &str = r#"
     sum_list($l, $v) ;; foldl(add, $l, 0, $v) ;; list_max($l, $v) ;; keysort($p, $v) ;; sort($m, $v) ;; sort($l, $v) ;; length($v, $i) ;;
     length($m, $v) ;; nth1($v, $m, $v) ;; nth0($i, $m, $v) ;; numlist($i, 3, $v) ;; succ($i, $v) ;; succ($v, $i) ;; list_to_set($m, $v) ;;
     pairs_keys_values($p, $v, $v) ;; pairs_values($p, $v) ;; member($v, $m) ;; select($v, $l, $v) ;; between($i, 3, $v) ;; ground($t) ;;
-    term_variables(f(X, $t, Y), Z) ;; float($n) ;; integer($n) ;; copy_term(X-$t, $v) ;; compare($v, $t, $t) ;; $v = [a|_]
+    term_variables(f(X, $t, Y), Z) ;; float($n) ;; integer($n) ;; copy_term(X-$t, $v) ;; compare($v, $t, $t) ;; $v = [a|_] ;;
+    functor($m, $v, $v) ;; functor($s, $v, $i) ;; arg($i, $s, $v) ;; arg($i, $l, $v) ;; $s =.. $v ;; $m =.. [$v, $v|$v] ;; $v =.. ['.', $t, $s] ;;
+    compare($v, $n, $n) ;; setof(P-I, price(I, P), $v) ;; keysort([$n-a, $n-b, $n-c], $v) ;; list_to_set($l, $v) ;; f($n) @< f($n) ;;
+    G = ($g, !, $g), call(G) ;; G = ($g, ! ; $g), G ;; G = (member(X, $l), ( $g -> ! ; $g )), G ;; G = (( $g, ! -> $g ) ; $g), G ;;
+    maplist(lists:reverse, [$m], $v) ;; G = lists:append($l), call(G, $m, $v) ;; lists:length($m, $v) ;; foldl(user:add, $l, 0, $v) ;;
+    G = user, G:price($v, $v) ;; G = user:(price(X, Y), large(Y), !), call(G) ;; user:( large($i) -> $v = 1 ; price($v, _) )
 "#;
 
 /// Those for programs with `library(swi)`.
@@ -69,6 +74,7 @@ const SWI_GOALS: &str = r#"
     aggregate(count, I^owns($v, I, _), $v) ;; aggregate_all(r(count, sum(P / 2)), member(P, $l), $v) ;; msort($l, $v) ;; msort($m, $v) ;;
     sort(0, @>=, $l, $v) ;; sort(1, @<, $p, $v) ;; predsort(by_size, $m, $v) ;; max_list($l, $v) ;; max_member($v, $m) ;; last($m, $v) ;;
     sumlist($l, $v) ;; include(large, $l, $v) ;; exclude([E]>>(E > 1, true), $l, $v) ;; partition(large, $l, $v, $v) ;; ignore($g) ;;
+    maplist([E,D]>>(member(D, [E, 0]), !), $l, $v) ;; include(user:large, $l, $v) ;; $s =.. [_, _, S], write(S) ;; user:atom_length($t, $v) ;;
     maplist([E,D]>>(D is E * 2), $l, $v) ;; foldl({Z}/[E,S0,S]>>(S is S0 + E / 2), $l, 0, $v) ;; subtract($l, $l, $v) ;; flatten($m, $v) ;;
     delete($m, $t, $v) ;; distinct(W, owns(W, $v, _)) ;; order_by([desc(N)], owns($v, _, N)) ;; atom_number($a, $v) ;; atom_number($v, $n) ;;
     atom_string($a, $v) ;; atom_string($v, $s) ;; number_string($v, $s) ;; string_concat($s, $t, $v) ;; string_concat($v, $v, $s) ;;

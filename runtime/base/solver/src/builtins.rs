@@ -3,7 +3,7 @@
 use crate::dialect::Dialect;
 use crate::program::Builtin;
 use crate::stop::{Beyond, Stop};
-use crate::store::{Cell, EMPTY, Kind, Reason, Sorting, Store};
+use crate::store::{CELL, Cell, EMPTY, Kind, Reason, Sorting, Store};
 use std::cmp::Ordering;
 use std::collections::HashSet;
 use synod_term::{MAX_ARITY, Term};
@@ -57,7 +57,7 @@ impl Store {
                 let (Cell::Integer(n), compound) = (a, self.value(raw(self, 1))) else {
                     return Err(Stop::Beyond);
                 };
-                let Some((_, args)) = self.functor_of(compound) else { return Err(Stop::Beyond) };
+                let (_, args) = self.decomposed(compound).ok_or(Beyond)?;
                 match usize::try_from(n).ok().and_then(|n| args.get(n.checked_sub(1)?)) {
                     Some(arg) => self.unify(*arg, raw(self, 2))?,
                     None if n < 0 => return Err(Stop::Beyond),
@@ -231,6 +231,14 @@ impl Store {
         Some((name, (1..=arity).map(|n| self.at(at + n)).collect()))
     }
 
+    /// The same for any compound. A string is a list, and a list is its head and its tail under one name.
+    fn decomposed(&mut self, compound: Cell) -> Option<(u32, Vec<Cell>)> {
+        match self.parts(compound) {
+            Some((head, tail)) => Some((CELL, vec![head, tail])),
+            None => self.functor_of(compound),
+        }
+    }
+
     fn functor(&mut self, term: Cell, name: Cell, arity: Cell) -> Result<bool, Beyond> {
         let (own, count) = match term {
             Cell::Variable(_) => {
@@ -255,7 +263,7 @@ impl Store {
             }
             term if is_atomic(term) => (term, 0),
             term => {
-                let (name, args) = self.functor_of(term).ok_or(Beyond)?;
+                let (name, args) = self.decomposed(term).ok_or(Beyond)?;
                 (Cell::Atom(name), args.len() as i64)
             }
         };
@@ -287,7 +295,7 @@ impl Store {
             }
             term if is_atomic(term) => vec![term],
             term => {
-                let (name, args) = self.functor_of(term).ok_or(Beyond)?;
+                let (name, args) = self.decomposed(term).ok_or(Beyond)?;
                 std::iter::once(Cell::Atom(name)).chain(args).collect()
             }
         };

@@ -3,7 +3,7 @@
 mod goals;
 mod names;
 
-use crate::program::{Builtin, Clause, Instruction, Program, Shape};
+use crate::program::{Builtin, Clause, Instruction, Key, Program, Shape};
 use crate::stop::Beyond;
 use crate::store::{EMPTY, Store};
 pub(crate) use names::is_write;
@@ -89,6 +89,8 @@ struct Compiler<'a> {
     slots: u32,
     /// The mark to which a cut goes, in a goal to which it is local.
     cut: Option<u32>,
+    /// Whether the goal is within a control construct that is an argument.
+    is_part: bool,
 }
 
 impl<'a> Compiler<'a> {
@@ -101,7 +103,7 @@ impl<'a> Compiler<'a> {
     ) -> Self {
         let (slots, variables) =
             (variables.len() as u32, variables.iter().map(|it| it.0).collect());
-        Self { program, store, scope, variables, single, slots, cut: None }
+        Self { program, store, scope, variables, single, slots, cut: None, is_part: false }
     }
 
     fn clause(mut self, head: &Term, body: Option<&Term>, level: usize) -> Result<Clause, Beyond> {
@@ -114,7 +116,8 @@ impl<'a> Compiler<'a> {
             self.goal(body, level)?;
         }
         self.add(Instruction::Proceed);
-        Ok(Clause { head, variables: self.slots, body: first })
+        let key = head.first().and_then(|first| Key::of_shape(first, self.store));
+        Ok(Clause { head, key, variables: self.slots, body: first })
     }
 
     fn add(&mut self, instruction: Instruction) -> usize {
@@ -178,14 +181,15 @@ impl<'a> Compiler<'a> {
             self.add(Instruction::Beyond);
             return Ok(());
         }
-        let outer = self.cut;
+        let outer = (self.cut, self.is_part);
+        self.is_part = !matches!(goal, Term::Var(_));
         if has_cut(goal) {
             let mark = self.slot();
             self.add(Instruction::Mark(mark));
             self.cut = Some(mark);
         }
         self.goal(goal, level)?;
-        self.cut = outer;
+        (self.cut, self.is_part) = outer;
         Ok(())
     }
 
@@ -195,10 +199,7 @@ impl<'a> Compiler<'a> {
         }
         let level = level + 1;
         match goal {
-            Term::Var(_) => {
-                let goal = self.shapes(std::slice::from_ref(goal))?;
-                self.add_call(Instruction::Closure(goal), "call", 1);
-            }
+            Term::Var(_) => self.call_later(goal, "call", 1)?,
             Term::Atom(name) => match &**name {
                 "true" => {}
                 "fail" | "false" => drop(self.add(Instruction::Fail)),
@@ -256,11 +257,24 @@ impl<'a> Compiler<'a> {
                     self.goal(goal, level)?;
                     self.scope = outer;
                 }
-                (":", [Term::Atom(module), goal]) => self.call_in(module, goal)?,
+                (":", [module, inner]) => match distributed(module, inner) {
+                    Some(parts) => self.goal(&parts, level)?,
+                    None => self.call_in(module, inner, goal)?,
+                },
                 (name, args) => self.call(name, args, level)?,
             },
             _ => drop(self.add(Instruction::Beyond)),
         }
+        Ok(())
+    }
+
+    /// Compiles a goal whose predicate is found when it is reached.
+    fn call_later(&mut self, goal: &Term, name: &str, arity: usize) -> Result<(), Beyond> {
+        let instruction = match self.shape(goal, 0)? {
+            goal if self.is_part => Instruction::Part(goal),
+            goal => Instruction::Closure([goal].into()),
+        };
+        self.add_call(instruction, name, arity);
         Ok(())
     }
 
@@ -337,6 +351,22 @@ fn is_goal(goal: &Term, level: usize) -> bool {
     }
 }
 
+/// Returns a control construct with the module that stood before it before each of its parts.
+fn distributed(module: &Term, goal: &Term) -> Option<Term> {
+    let qualified = |part: &Term| match part.predicate() {
+        // It has to stay the condition of a disjunction.
+        Some(("->", 2)) => distributed(module, part),
+        _ => Some(Term::structure(":", [module.clone(), part.clone()])),
+    };
+    match (module, goal.predicate()?) {
+        (Term::Atom(_), ("!", 0)) => Some(goal.clone()),
+        (Term::Atom(_), (name @ ("," | ";" | "->"), 2)) => {
+            Some(Term::Compound(name.into(), goal.parts().map(qualified).collect::<Option<_>>()?))
+        }
+        _ => None,
+    }
+}
+
 /// Whether a goal has a cut of its own.
 fn has_cut(goal: &Term) -> bool {
     match goal {
@@ -344,7 +374,7 @@ fn has_cut(goal: &Term) -> bool {
         Term::Compound(name, args) if args.len() == 2 => match &**name {
             "," | ";" => args.iter().any(has_cut),
             // That of a condition is local to it.
-            "->" => has_cut(&args[1]),
+            "->" | ":" => has_cut(&args[1]),
             _ => false,
         },
         _ => false,

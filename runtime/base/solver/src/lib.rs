@@ -35,5 +35,6 @@ pub use solver::check::{Check, IS_NEW, is_provided};
 pub use solver::{Handled, Solver};
 pub use source::read_clauses;
 pub use stop::{Beyond, Stop};
+pub use text::float_text;
 pub use world::{Answers, End, Facts, World};
 pub use write::Printing;

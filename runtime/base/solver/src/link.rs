@@ -59,6 +59,8 @@ pub struct Setting<'a> {
     pub dialect: Dialect,
     /// Libraries beside the solver's own.
     pub libraries: Vec<Library<'a>>,
+    /// The modules and libraries whose names may stand before a goal, each with what it is sure to have of libraries.
+    pub qualified: Vec<(&'a str, Vec<Import<'a>>)>,
     /// Whether modules may also call the library `lists`, `between/3`, `forall/2` and `length/2`.
     pub has_library: bool,
     /// How terms are written.
@@ -79,8 +81,8 @@ pub(crate) fn link(
 ) -> Program {
     let mut program = Program {
         dialect: setting.dialect,
-        // A whole goal returns to this one.
-        code: vec![Instruction::Proceed],
+        // The instructions `END` and `ELSEWHERE` of a run.
+        code: vec![Instruction::Proceed; 2],
         has_library: setting.has_library,
         compiled: store.symbol(COMPILED),
         printing: setting.printing.clone(),
@@ -97,6 +99,14 @@ pub(crate) fn link(
         program.libraries[n].imported = library.imports.as_ref().map(imported);
     }
     program.interpreter = program.in_library(0, (store.symbol("$called"), 1));
+    for (module, imports) in &setting.qualified {
+        let numbered = imports.iter().map(|(name, arity, library)| {
+            let name = (store.symbol(name), *arity);
+            (name, program.in_library(program.library(library), name))
+        });
+        let numbered = numbered.collect();
+        program.qualified.entry(store.symbol(module)).or_insert(numbered);
+    }
     for module in modules {
         let names = names_of(&mut program, store, module);
         program.facts.extend(&names.facts);
@@ -116,7 +126,7 @@ pub(crate) fn link(
     for (n, module) in modules.iter().enumerate() {
         define(&mut program, store, module.clauses, Scope::Module(n));
     }
-    program.predicates.iter_mut().for_each(|predicate| predicate.index(store));
+    program.predicates.iter_mut().for_each(Predicate::index);
     program.len = (program.code.len(), program.predicates.len());
     program
 }

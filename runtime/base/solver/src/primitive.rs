@@ -11,6 +11,8 @@ pub(crate) enum Primitive {
     TermVariables,
     /// `'$dif'(?A, ?B)`.
     Differ,
+    /// `'$grouped'(+Pairs, -Sorted)`: `keysort/2` for a caller that only wants equal keys together, so it causes no warning.
+    Grouped,
     /// `host(+Request, -Answer)`.
     Host,
     /// `host_do(+Request)`.
@@ -55,6 +57,7 @@ impl Primitive {
     pub(crate) fn internal(name: &str, arity: usize) -> Option<Self> {
         Some(match (name, arity) {
             ("$dif", 2) => Self::Differ,
+            ("$grouped", 2) => Self::Grouped,
             ("host", 2) => Self::Host,
             ("host_do", 1) => Self::HostDo,
             ("$remember", 1) => Self::Remember,

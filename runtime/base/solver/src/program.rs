@@ -48,6 +48,9 @@ pub(crate) enum Instruction {
     Remote(Box<[Shape]>),
     /// `call/N`.
     Closure(Box<[Shape]>),
+    /// Calls a variable that is a part of a control construct in an argument. Whether a cut in its value is local to it
+    /// depends on when it was bound, so that is left to the machine.
+    Part(Shape),
     Unify(Shape, Shape),
     Evaluate(Dialect, Shape, Shape),
     /// Compares numbers.
@@ -121,6 +124,8 @@ pub(crate) type Indicator = (Symbol, u32);
 
 /// The name of a closure that was compiled with its clause. Its first argument is the number of its predicate.
 pub(crate) const COMPILED: &str = "\0compiled";
+/// What stands for a cut in a goal that was built at run time. Its argument is the number of alternatives that stay.
+pub(crate) const CUT: &str = "\0cut";
 
 #[derive(Debug, Default)]
 pub(crate) struct Program {
@@ -132,6 +137,8 @@ pub(crate) struct Program {
     pub(crate) modules: Vec<ModuleNames>,
     /// The first is `library.pl`.
     pub(crate) libraries: Vec<LibraryNames>,
+    /// What of libraries may be called behind the name of a module. One without a number here may be built in.
+    pub(crate) qualified: HashMap<Symbol, HashMap<Indicator, Option<usize>>>,
     /// Whether predicates of Scryer's libraries have their names.
     pub(crate) has_library: bool,
     /// The replicated predicates of all modules.
@@ -215,6 +222,8 @@ pub(crate) struct Predicate {
 #[derive(Debug)]
 pub(crate) struct Clause {
     pub(crate) head: Box<[Shape]>,
+    /// That of its first argument.
+    pub(crate) key: Option<Key>,
     pub(crate) variables: u32,
     /// The first instruction.
     pub(crate) body: usize,
@@ -252,7 +261,7 @@ impl Key {
         }
     }
 
-    fn of_shape(shape: &Shape, store: &Store) -> Option<Self> {
+    pub(crate) fn of_shape(shape: &Shape, store: &Store) -> Option<Self> {
         match shape {
             Shape::Constant(cell) => Self::of(*cell, store),
             Shape::Variable(_) => None,
@@ -262,20 +271,14 @@ impl Key {
     }
 }
 
-impl Clause {
-    fn key(&self, store: &Store) -> Option<Key> {
-        Key::of_shape(self.head.first()?, store)
-    }
-}
-
 impl Predicate {
     /// Prepares the search for clauses.
-    pub(crate) fn index(&mut self, store: &Store) {
+    pub(crate) fn index(&mut self) {
         if self.clauses.len() <= MAX_LINEAR {
             return;
         }
         let mut lists: HashMap<Key, Vec<u32>> = HashMap::default();
-        let keys: Vec<_> = self.clauses.iter().map(|clause| clause.key(store)).collect();
+        let keys: Vec<_> = self.clauses.iter().map(|clause| clause.key).collect();
         if keys.iter().filter(|key| key.is_none()).count() > MAX_ANY {
             return;
         }
@@ -297,12 +300,7 @@ impl Predicate {
     }
 
     /// Returns the next clause that may match, at a position or behind it, and the position behind that clause.
-    pub(crate) fn next(
-        &self,
-        key: Option<Key>,
-        from: usize,
-        store: &Store,
-    ) -> Option<(&Clause, usize)> {
+    pub(crate) fn next(&self, key: Option<Key>, from: usize) -> Option<(&Clause, usize)> {
         match (&self.index, key) {
             (Some(index), Some(key)) => {
                 let list = index.by_key.get(&key).unwrap_or(&index.others);
@@ -310,7 +308,7 @@ impl Predicate {
             }
             (_, key) => {
                 let mut clauses = self.clauses.iter().enumerate().skip(from);
-                let may_match = |clause: &Clause| match (key, clause.key(store)) {
+                let may_match = |clause: &Clause| match (key, clause.key) {
                     (Some(key), Some(known)) => key == known,
                     _ => true,
                 };

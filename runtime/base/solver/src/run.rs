@@ -1,5 +1,6 @@
 //! Runs instructions: calls, alternatives, and the facts of the space.
 
+mod bodies;
 mod checks;
 mod clauses;
 mod closures;
@@ -9,7 +10,7 @@ mod outside;
 mod primitives;
 
 use crate::arithmetic;
-use crate::program::{Call, Clause, Indicator, Instruction, Key, Program, Shape};
+use crate::program::{Clause, Indicator, Instruction, Key, Program, Shape};
 use crate::stop::{Beyond, Stop};
 use crate::store::{Cell, EMPTY, Level, Reason, Saved, Store, differences};
 use crate::world::{Answers, Facts, World};
@@ -22,6 +23,8 @@ const MAX_FRAMES: usize = 1 << 21;
 const NONE: u32 = u32::MAX;
 /// The instruction behind a whole goal.
 pub(crate) const END: usize = 0;
+/// The instruction behind a library's predicate that was called with the name of another module.
+const ELSEWHERE: usize = 1;
 
 /// What follows a call.
 #[derive(Clone, Copy, Debug)]
@@ -102,6 +105,8 @@ pub(crate) struct Run {
     barrier: u32,
     /// Whether an alternative may be a call of another agent.
     has_calls: bool,
+    /// Whether a frame may lead to [`ELSEWHERE`].
+    has_left_module: bool,
     /// The frame of the caller.
     next: u32,
     frames: Vec<Frame>,
@@ -133,7 +138,7 @@ impl Run {
         self.lookups.clear();
         self.output.clear();
         (self.ball, self.unknown, self.mixes_text, self.instruction) = (None, None, false, END);
-        (self.next, self.barrier, self.steps) = (NONE, 0, 0);
+        (self.next, self.barrier, self.steps, self.has_left_module) = (NONE, 0, 0, false);
     }
 
     /// Calls a goal, and returns whether it has a solution.
@@ -220,15 +225,15 @@ impl Run {
 
     /// Returns the call in the program's clauses within which the goal has given up.
     pub(crate) fn culprit(&self, program: &Program) -> Option<Indicator> {
-        self.unknown.or_else(|| Some(self.innermost_call(program)?.called))
+        let call = || self.places().find_map(|place| program.call_before(place));
+        self.unknown.or_else(|| Some(call()?.called))
     }
 
-    /// Returns the call of a module within which the goal is now.
-    fn innermost_call(&self, program: &Program) -> Option<Call> {
+    /// Returns the next instruction, and those to which the calls around it return.
+    fn places(&self) -> impl Iterator<Item = usize> {
         let caller = |next: u32| self.frames.get(next as usize);
-        let callers = std::iter::successors(caller(self.next), |frame| caller(frame.next));
-        let mut places = [self.instruction].into_iter().chain(callers.map(|it| it.instruction));
-        places.find_map(|place| program.call_before(place))
+        let callers = std::iter::successors(caller(self.next), move |frame| caller(frame.next));
+        [self.instruction].into_iter().chain(callers.map(|it| it.instruction))
     }
 
     /// Gives up because `dif/2` has left a constraint where only the machine can keep it.
@@ -284,8 +289,7 @@ impl Run {
             }
             Instruction::Library(predicate, args) => {
                 let arguments = self.arguments(args)?;
-                self.push_frame()?;
-                return Ok(self.enter(program, *predicate, arguments)?);
+                return Ok(self.call_library(program, *predicate, arguments)?);
             }
             Instruction::Fact(goal) => {
                 let goal = self.build(goal)?;
@@ -298,6 +302,13 @@ impl Run {
             Instruction::Closure(args) => {
                 let arguments = self.arguments(args)?;
                 return self.call_closure(program, world, arguments, args.len() as u32);
+            }
+            Instruction::Part(goal) => {
+                let arguments = self.arguments(std::slice::from_ref(goal))?;
+                if self.has_cut(self.store.at(arguments))? {
+                    return Err(Stop::Beyond);
+                }
+                return self.call_closure(program, world, arguments, 1);
             }
             Instruction::Unify(a, b) => {
                 let (a, b) = (self.build(a)?, self.build(b)?);
@@ -453,6 +464,17 @@ impl Run {
         if !matches!(program.code[self.instruction], Instruction::Proceed) {
             self.push_frame()?;
         }
+        self.enter(program, predicate, arguments)
+    }
+
+    /// The same for a library's predicate, whose call stays known until it returns.
+    fn call_library(
+        &mut self,
+        program: &Program,
+        predicate: usize,
+        arguments: u32,
+    ) -> Result<bool, Beyond> {
+        self.push_frame()?;
         self.enter(program, predicate, arguments)
     }
 

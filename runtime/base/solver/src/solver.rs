@@ -122,6 +122,11 @@ impl Solver {
         self.thrown.as_ref()
     }
 
+    /// Returns a float and a smaller number before which a goal has ordered it since the last call, as Scryer writes them.
+    pub fn take_misorder(&mut self) -> Option<[String; 2]> {
+        self.run.store.misorder.take()
+    }
+
     /// Returns what the goal has printed since the last call.
     pub fn take_output(&mut self) -> String {
         std::mem::take(&mut self.run.output)

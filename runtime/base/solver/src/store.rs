@@ -23,13 +23,15 @@ const MAX_ATOMS: usize = 1 << 16;
 /// Cells that stay allocated from one goal to the next.
 const KEPT_CELLS: usize = 1 << 16;
 
+const ASCII_CHARS: usize = 128;
+
 /// The number of an atom's name.
 pub(crate) type Symbol = u32;
 
 /// The atom `[]`.
 pub(crate) const EMPTY: Cell = Cell::Atom(0);
 /// The name of a list as a compound with two arguments.
-const CELL: Symbol = 1;
+pub(crate) const CELL: Symbol = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Cell {
@@ -84,6 +86,8 @@ pub(crate) struct Store {
     pub(crate) max_work: Option<u64>,
     /// Why the store has last given up.
     pub(crate) reason: std::cell::Cell<Option<Reason>>,
+    /// The texts of the first float that was ordered before a smaller number, and of that number.
+    pub(crate) misorder: Option<[String; 2]>,
     cells: Vec<Cell>,
     /// The variables that were bound, in this order.
     trail: Vec<u32>,
@@ -92,6 +96,10 @@ pub(crate) struct Store {
     differences: Differences,
     names: Vec<Arc<str>>,
     symbols: HashMap<Arc<str>, Symbol>,
+    /// The symbols of the ASCII characters that have been met in strings, by their codes.
+    chars: Vec<Option<Symbol>>,
+    /// Room for the parts that a unification has yet to look at.
+    unifying: Vec<(Cell, Cell)>,
     /// What belongs to the program.
     program: Level,
     program_names: usize,
@@ -122,10 +130,12 @@ impl Store {
         self.reason.set(None);
         self.cells.shrink_to(KEPT_CELLS);
         self.trail.shrink_to(KEPT_CELLS);
+        self.unifying.shrink_to(KEPT_CELLS);
         if self.names.len() > self.program_names + MAX_ATOMS {
             for name in self.names.drain(self.program_names..) {
                 self.symbols.remove(&name);
             }
+            self.chars.clear();
         }
     }
 
@@ -153,6 +163,19 @@ impl Store {
         let name: Arc<str> = name.into();
         self.names.push(name.clone());
         self.symbols.insert(name, symbol);
+        symbol
+    }
+
+    /// The same for a name of one character. Strings are taken apart often, so the common ones are not hashed again.
+    fn char_symbol(&mut self, char: char) -> Symbol {
+        if let Some(Some(symbol)) = self.chars.get(char as usize) {
+            return *symbol;
+        }
+        let symbol = self.symbol(char.encode_utf8(&mut [0; 4]));
+        if char.is_ascii() {
+            self.chars.resize(ASCII_CHARS, None);
+            self.chars[char as usize] = Some(symbol);
+        }
         symbol
     }
 
@@ -191,11 +214,10 @@ impl Store {
     /// Returns what a cell stands for: an unbound variable, or no variable.
     pub(crate) fn value(&self, mut cell: Cell) -> Cell {
         while let Cell::Variable(at) = cell {
-            let next = self.cells[at as usize];
-            if next == cell {
-                break;
+            match self.cells[at as usize] {
+                Cell::Variable(same) if same == at => break,
+                next => cell = next,
             }
-            cell = next;
         }
         cell
     }
@@ -236,6 +258,11 @@ impl Store {
         let at = self.next()?;
         self.cells.push(cell);
         Ok(at)
+    }
+
+    /// Adds copies of the cells at some addresses.
+    pub(crate) fn repeat(&mut self, first: u32, count: u32) {
+        self.cells.extend_from_within(first as usize..(first + count) as usize);
     }
 
     pub(crate) fn list(&mut self, head: Cell, tail: Cell) -> Result<Cell, Beyond> {
@@ -303,14 +330,13 @@ impl Store {
         match list {
             Cell::List(at) => Some((self.at(at), self.at(at + 1))),
             Cell::Text(text, from) => {
-                let whole = self.texts[text as usize].clone();
-                let rest = &whole[from as usize..];
-                let len = rest.chars().next().map_or(0, char::len_utf8);
-                let tail = match rest.len() > len {
-                    true => Cell::Text(text, from + len as u32),
-                    false => EMPTY,
+                let mut rest = self.rest(text, from).chars();
+                let first = rest.next()?;
+                let tail = match rest.as_str().is_empty() {
+                    true => EMPTY,
+                    false => Cell::Text(text, from + first.len_utf8() as u32),
                 };
-                Some((Cell::Atom(self.symbol(&rest[..len])), tail))
+                Some((Cell::Atom(self.char_symbol(first)), tail))
             }
             _ => None,
         }
@@ -319,6 +345,19 @@ impl Store {
     fn bind(&mut self, variable: u32, cell: Cell) {
         self.cells[variable as usize] = cell;
         self.trail.push(variable);
+    }
+
+    /// Unifies a variable of a clause with a value while the clause's head is matched. The variable is newer than every
+    /// alternative, so backtracking frees it, and need not undo its binding.
+    #[inline]
+    pub(crate) fn unify_new(&mut self, variable: u32, value: Cell) -> Result<bool, Beyond> {
+        let is_older = !matches!(value, Cell::Variable(at) if at >= variable);
+        let is_free = matches!(self.at(variable), Cell::Variable(at) if at == variable);
+        if is_free && is_older && self.differences.count().pending == 0 {
+            self.set(variable, value);
+            return Ok(true);
+        }
+        self.unify(Cell::Variable(variable), value)
     }
 
     /// Unifies two terms, unless that makes others equal which have to differ.
@@ -333,7 +372,7 @@ impl Store {
 
     /// The same without regard to `dif/2`.
     fn unify_freely(&mut self, a: Cell, b: Cell) -> Result<bool, Beyond> {
-        let mut pending = Vec::new();
+        self.unifying.clear();
         let (mut a, mut b) = (a, b);
         for _ in 0..MAX_STEPS {
             match (self.value(a), self.value(b)) {
@@ -350,8 +389,8 @@ impl Store {
                         return Ok(false);
                     }
                     if let Cell::Functor(_, arity) = functor {
-                        let args = (1..=arity).rev();
-                        pending.extend(args.map(|n| (self.at(x + n), self.at(y + n))));
+                        let at = |address: u32| self.cells[address as usize];
+                        self.unifying.extend((1..=arity).rev().map(|n| (at(x + n), at(y + n))));
                     }
                 }
                 (x @ Cell::Text(..), y @ Cell::Text(..))
@@ -365,8 +404,7 @@ impl Store {
                         && let (Some((head, tail)), Some((other, rest))) =
                             (self.parts(x), self.parts(y))
                     {
-                        pending.push((tail, rest));
-                        pending.push((head, other));
+                        self.unifying.extend([(tail, rest), (head, other)]);
                     }
                 }
                 (Cell::Number(x), Cell::Number(y)) => {
@@ -380,12 +418,12 @@ impl Store {
                     }
                 }
             }
-            match pending.pop() {
+            match self.unifying.pop() {
                 Some(next) => (a, b) = next,
                 None => return Ok(true),
             }
             self.spend(1)?;
-            if pending.len() > MAX_CELLS {
+            if self.unifying.len() > MAX_CELLS {
                 break;
             }
         }

@@ -188,10 +188,7 @@ impl Store {
     pub(crate) fn number_text(&self, number: Cell) -> Option<String> {
         match number {
             Cell::Integer(n) => Some(n.to_string()),
-            Cell::Float(f) => {
-                let text = ryu::Buffer::new().format(if f == 0.0 { 0.0 } else { f }).to_owned();
-                Some(if text.contains('.') { text } else { text.replace('e', ".0e") })
-            }
+            Cell::Float(f) => Some(float_text(f)),
             Cell::Number(_) => match self.export(number) {
                 Ok(Term::Big(n)) => Some(n.to_string()),
                 _ => None,
@@ -199,6 +196,12 @@ impl Store {
             _ => None,
         }
     }
+}
+
+/// Returns a finite float as Scryer writes it.
+pub fn float_text(f: f64) -> String {
+    let text = ryu::Buffer::new().format(if f == 0.0 { 0.0 } else { f }).to_owned();
+    if text.contains('.') { text } else { text.replace('e', ".0e") }
 }
 
 /// Reads a decimal number. Scryer also skips layout, and knows other notations.

@@ -79,7 +79,8 @@ impl Compiler<'_> {
         let single = if matches!(how, Called::Quantified) { &[] } else { self.single };
         let (predicate, jump) = (self.program.predicates.len(), self.add(Instruction::Fail));
         self.program.predicates.push(Predicate::default());
-        let inner = Compiler::new(self.program, self.store, self.scope, &variables, single);
+        let mut inner = Compiler::new(self.program, self.store, self.scope, &variables, single);
+        inner.is_part = true;
         let clause = inner.clause(&head, Some(&body), level + 1)?;
         self.program.predicates[predicate].clauses.push(clause);
         self.program.code[jump] = Instruction::Jump(self.here());

@@ -1,6 +1,6 @@
 //! What the name of a goal means: a predicate of the program or of a library, facts, or something built in.
 
-use super::{Compiler, Scope};
+use super::{Compiler, Scope, has_cut};
 use crate::dialect::Dialect;
 use crate::primitive::Primitive;
 use crate::program::{Builtin, Call, Comparison, Instruction, Shape};
@@ -19,15 +19,23 @@ impl Compiler<'_> {
         }
     }
 
-    /// Compiles `Module:Goal` in a module. The goal has to be a call of one of the program's predicates.
-    pub(super) fn call_in(&mut self, module: &str, goal: &Term) -> Result<(), Beyond> {
+    /// Compiles `whole`, which is `Module:Goal`.
+    pub(super) fn call_in(
+        &mut self,
+        module: &Term,
+        goal: &Term,
+        whole: &Term,
+    ) -> Result<(), Beyond> {
         let (name, arity) = goal.predicate().unwrap_or((":", 2));
         let predicate = (self.store.symbol(name), arity as u32);
-        let module = self.program.modules.iter().find(|it| *it.name == *module);
+        let mut modules = self.program.modules.iter();
+        let module = modules.find(|it| module.predicate() == Some((&it.name, 0)));
         let instruction = match (module.and_then(|it| it.own.get(&predicate).copied()), goal) {
             (Some(own), Term::Compound(_, args)) => Instruction::Call(own, self.shapes(args)?),
             (Some(own), Term::Atom(_)) => Instruction::Call(own, Box::default()),
-            _ => Instruction::Beyond,
+            // Behind a module that is a variable, only the machine knows how far it reaches.
+            _ if has_cut(goal) => Instruction::Beyond,
+            _ => return self.call_later(whole, name, arity),
         };
         self.add_call(instruction, name, arity);
         Ok(())

@@ -43,14 +43,15 @@ impl Run {
         predicate: usize,
         arguments: u32,
         key: Option<Key>,
-        mut from: usize,
+        from: usize,
     ) -> Result<bool, Beyond> {
         let called = &program.predicates[predicate];
         let cut = self.choices.len() as u32;
-        while let Some((clause, behind)) = called.next(key, from, &self.store) {
-            from = behind;
+        let mut next = called.next(key, from);
+        while let Some((clause, from)) = next {
             self.store.spend(1)?;
-            let has_next = called.next(key, from, &self.store).is_some();
+            next = called.next(key, from);
+            let has_next = next.is_some();
             let level = self.store.level();
             if has_next {
                 self.push(Alternative::Clauses { predicate, arguments, key, from })?;
@@ -88,7 +89,7 @@ impl Run {
     fn matches(&mut self, shape: &Shape, variables: u32, cell: Cell) -> Result<bool, Beyond> {
         match (shape, self.store.value(cell)) {
             (Shape::Constant(constant), value) => self.store.unify(*constant, value),
-            (Shape::Variable(n), value) => self.store.unify(Cell::Variable(variables + n), value),
+            (Shape::Variable(n), value) => self.store.unify_new(variables + n, value),
             (shape, Cell::Variable(_)) => {
                 let built = self.store.build(shape, variables)?;
                 self.store.unify(built, cell)

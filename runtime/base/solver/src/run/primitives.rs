@@ -4,7 +4,7 @@ use super::Run;
 use crate::arithmetic;
 use crate::dialect::Dialect;
 use crate::primitive::Primitive;
-use crate::program::Program;
+use crate::program::{Builtin, Program};
 use crate::stop::{Beyond, Stop};
 use crate::store::{Cell, EMPTY, Saved, differences};
 use crate::text::MAX_TEXT_BYTES;
@@ -43,6 +43,12 @@ impl Run {
             Primitive::Differ => {
                 let pair = [first, argument(self, 1)];
                 differences::differ(&mut self.store, pair)?
+            }
+            Primitive::Grouped => {
+                let earlier = self.store.misorder.take();
+                let is_sorted = self.store.test(Builtin::KeySort, arguments);
+                self.store.misorder = earlier;
+                is_sorted?
             }
             Primitive::Host => self.ask(world, first, argument(self, 1))?,
             Primitive::HostDo => self.perform(world, first).map(|()| true)?,

@@ -119,11 +119,30 @@ impl Store {
             _ => match (self.number_of(a), self.number_of(b)) {
                 (Some(x), Some(y)) => {
                     self.spend((x.bits() + y.bits()) as usize / 64)?;
-                    self.compare_numbers(&x, &y)?
+                    let order = self.compare_numbers(&x, &y)?;
+                    if order.is_ne() && x.is_float() != y.is_float() {
+                        self.note_misorder(if order.is_lt() { [a, b] } else { [b, a] });
+                    }
+                    order
                 }
                 _ => self.compare_compounds(a, b, pending)?,
             },
         })
+    }
+
+    /// Notes two numbers in the standard order if that is not the order of their values, for Scryer's warning.
+    fn note_misorder(&mut self, numbers: [Cell; 2]) {
+        if self.dialect == Dialect::Scryer
+            && !self.is_check
+            && self.misorder.is_none()
+            && let [Some(first), Some(second)] = numbers.map(|it| self.number_of(it))
+            && first.compare(&second) == Some(Ordering::Greater)
+        {
+            let text = |cell, number: Number| {
+                self.number_text(cell).unwrap_or_else(|| number.term().to_string())
+            };
+            self.misorder = Some([text(numbers[0], first), text(numbers[1], second)]);
+        }
     }
 
     fn rank(&self, value: Cell) -> u8 {
@@ -159,8 +178,6 @@ impl Store {
         };
         let is_greater = float.compare(b) == Some(Ordering::Greater);
         match self.dialect {
-            // The engine has to warn that this is not the order by value.
-            Dialect::Scryer if is_greater && !self.is_check => Err(Beyond),
             Dialect::Scryer | Dialect::Legacy => Ok(Ordering::Less),
             _ if is_greater => Ok(Ordering::Greater),
             // SWI-Prolog 9.0 rounds the other number to a float, and later versions do not.
@@ -219,7 +236,15 @@ impl Store {
             _ => Err(Beyond),
         };
         let keyed = items.into_iter().map(keyed).collect::<Result<Vec<_>, _>>()?;
-        Ok(self.merge_sorted(&keyed, how)?.into_iter().map(|(_, item)| item).collect())
+        let was_in_order = self.misorder.is_none();
+        let sorted = self.merge_sorted(&keyed, how)?;
+        // The engine's warning names the first such neighbours in the result.
+        if was_in_order && self.misorder.take().is_some() {
+            for [(a, _), (b, _)] in sorted.array_windows() {
+                self.compare(*a, *b)?;
+            }
+        }
+        Ok(sorted.into_iter().map(|(_, item)| item).collect())
     }
 
     /// A merge sort, since that of slices takes no comparison that can fail.
