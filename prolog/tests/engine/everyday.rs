@@ -4,14 +4,16 @@
 
 mod generator;
 
-use super::node::{Node, Options, term};
+use super::node::{Node, Options, encoded, term};
 use super::oracle::{Random, seeds};
 use generator::{Generator, HELPERS, IMPORTS, LIBRARY_HELPERS};
 use std::fmt::Write;
 use synod_core::command::Command;
 use synod_core::level::Level;
 use synod_prolog::frame::Loaded;
-use synod_prolog::frame::{Effect, End, FromEngine, GoalKind};
+use synod_prolog::frame::{
+    Effect, End, FromEngine, GoalContext, GoalKind, GoalText, Member, ToEngine,
+};
 use synod_term::Term;
 
 crate::tests! {
@@ -248,6 +250,11 @@ fn each_use_of_the_machine_is_reported_with_its_reason() {
     assert_eq!(node.query("member(X, [1,2]), write(X)").0, ["X = 1", "X = 2"]);
     assert_eq!(node.printed(), "12");
     assert_eq!(node.answers("operator", GoalKind::Terms).0.len(), 1);
+    // The node asks this for a toplevel, whatever the program does.
+    let goal = GoalText::Term { term: encoded("synod_names:visible_predicates(_)") };
+    let context = GoalContext::at(0);
+    node.send(&ToEngine::alone(Member { id: 99, goal, kind: GoalKind::Call, chunk: 1, context }));
+    assert!(matches!(node.next_frame(), FromEngine::Answers { answers, .. } if answers.len() == 1));
     assert_eq!(node.fallbacks, ["output between answers", "current_op/3"]);
 
     let expanded = format!("{text}\ngoal_expansion(nothing, true).");

@@ -6,7 +6,7 @@ use super::{Host, Reply, answers, member, rounds, secret_inputs};
 use crate::activity::attempt_in;
 use crate::engine::exports::{CallLimits, Exports};
 use crate::frame::{GoalKind, GoalText, Member};
-use crate::terms::arguments::indicators;
+use crate::terms::arguments::{arguments, indicators};
 use crate::terms::errors::{self, Ball};
 use synod_term::{Term, text};
 
@@ -45,7 +45,8 @@ impl Host {
             };
             self.goals.descriptors.begin();
             self.group.note_use_of_machine();
-            self.fallbacks.report(&mut self.link, usize::from(!self.goals.is_to_explain()));
+            let is_of_program = !self.goals.is_to_explain() && !asks_for_names(&term);
+            self.fallbacks.report(&mut self.link, usize::from(is_of_program));
             return Ok(Reply::Term(term));
         }
     }
@@ -197,6 +198,15 @@ pub(super) fn has_writer(access: &Exports, called: &Term) -> Reply {
     let called = indicators(called);
     let called = called.iter().map(|(name, arity)| (&**name, *arity as usize));
     access.writer_among(called).is_some().into()
+}
+
+/// Whether what the machine is to solve is the node's own question for the program's predicates, as for a toplevel's completion.
+fn asks_for_names(solved: &Term) -> bool {
+    let is_of_names = |goal: &Term| match (goal.predicate(), arguments(goal)) {
+        (Some((":", 2)), [module, _]) => module.predicate() == Some(("synod_names", 0)),
+        _ => false,
+    };
+    solved.parts().any(is_of_names)
 }
 
 fn word(kind: &GoalKind) -> Term {
