@@ -139,7 +139,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     ("synod-sim", "tests/sim", "agent-core api core engine-api term"),
     ("synod-solver", "runtime/base/solver", "term"),
     ("synod-space", "runtime/spaces/space", "api core store term"),
-    ("synod-store", "runtime/spaces/store", "api core term"),
+    ("synod-store", "runtime/spaces/store", "agent-core api core term"),
     (
         "synod-supervisor",
         "runtime/agents/supervisor",

@@ -11,8 +11,8 @@ use std::ops::RangeInclusive;
 
 /// The versions of the protocol that this build speaks. Version 3 has no other messages than version 2: it says that the
 /// peer knows the commands `rewind` and `exchange` of a space's log. Version 4 says the same of transactions of several
-/// clients.
-pub const VERSIONS: RangeInclusive<u16> = 1..=4;
+/// clients, and version 5 of agents that leave their cursors before events for which they have no clause.
+pub const VERSIONS: RangeInclusive<u16> = 1..=5;
 /// The first version that knows [`Kind::Duplicate`].
 const DUPLICATE_SINCE: u16 = 2;
 

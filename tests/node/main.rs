@@ -146,6 +146,7 @@ mod tunnel_lo;
 mod tunnel_tcp;
 mod tunnel_udp;
 mod tunnels;
+mod unmatched;
 mod upgrade;
 mod versions;
 mod weak_kernel;

@@ -23,6 +23,7 @@ may need anything that an earlier one has left. What has to be kept is with the 
 :- use_module(library(synod_warnings)).
 :- use_module(library(synod_writes)).
 
+:- dynamic(has_unreported_head/0).
 :- dynamic(dispatch/1).         % +Event: calls the program's on/1
 :- dynamic(has_permissions/0).  % the sandbox lets goals change files or use sockets
 :- dynamic(changes_last/0).     % later goals find what a goal has changed in the machine
@@ -81,7 +82,7 @@ after_loading(_, Module) :-
     dispatched(Module),
     report_datagrams(Module),
     report_events(Module),
-    report_handlers,
+    report_handlers(Module),
     findall(Name/Arity, synod_changes:changes(Name, Arity), Written),
     host_do(written(Written)),
     findall(Name/Arity, synod_calls:called(_, _, _, _, Name, Arity, _), Calls),
@@ -160,16 +161,30 @@ any_event(Trigger) :-
         var(Event)
     ).
 
-% The node compares these heads with those of the previous program.
-report_handlers :-
+% The node compares these heads with those of the previous program, and passes over the events that match none.
+report_handlers(Module) :-
     (   member(Trigger-Head, [
             start-start, event(_, From, Term)-event(From, Term),
-            activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why))
+            activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why)),
+            datagram(term(Term), _)-udp(Term), udp(_, _, _, Term)-udp(Term),
+            datagram(bytes(_), _)-datagram, datagram(_, _, _, _)-datagram
         ]),
         synod_program:handler_head(Trigger),
-        catch(synod_host:host_do(handler(Head)), _, true),
+        catch(synod_host:host_do(handler(Head)), _, assertz(synod_engine:has_unreported_head)),
         fail
-    ;   true
+    ;   may_have_other_handlers(Module) -> true
+    ;   host_do(handler(fixed))
+    ).
+
+may_have_other_handlers(Module) :-
+    (   has_unreported_head
+    ;   '$dynamic_property'(Module, on, 1)
+    ;   synod_calls:expanded(term, _)
+    ;   synod_calls:added(_, _, _, on, 1, _)
+    ;   synod_program:used_handler(_, _)
+    ;   synod_own:qualified(_, on/1)
+    ;   member(Name/Arity, [consult/1, ensure_loaded/1, load_files/2, use_module/1, use_module/2, '.'/2]),
+        synod_calls:called(_, _, _, _, Name, Arity, _)
     ).
 
 serve(agent, Inferences) :-

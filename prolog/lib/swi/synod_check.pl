@@ -1,6 +1,6 @@
 /** What the host is told about a loaded program, and warnings about what it will do. */
 
-:- module(synod_check, [check_program/1]).
+:- module(synod_check, [check_program/1, report_handlers/1]).
 
 :- use_module(library(lists), [member/2]).
 :- use_module(library(synod_calls)).
@@ -16,6 +16,7 @@
 :- dynamic(used/5).             % Name, Arity, Module, How, Clause: the first call, assertion or retraction
 :- dynamic(called_again/4).     % Name, Arity, Module, Clause: a further clause that calls an undefined predicate
 :- dynamic(counts/2).           % PI, Clause: it advances a counter with this predicate
+:- dynamic(has_other_handlers/0). % on/1 may have or get clauses that the host is not told of
 :- dynamic(needed/3).           % Name, Arity, Module: by an invariant
 
 check_program(Module) :-
@@ -39,7 +40,7 @@ check_program(Module) :-
     host_do(called(AllCalled)),
     keep_tables(Predicates),
     report_triggers(Module),
-    report_handlers,
+    note_loaders,
     retractall(called_again(_, _, _, _)),
     retractall(used(_, _, _, _, _)).
 
@@ -145,16 +146,39 @@ report_triggers(Module) :-
         )
     ).
 
-% The node compares these heads with those of the previous program.
-report_handlers :-
+%% report_handlers(+Module) is det.
+%
+% The node compares these heads with those of the previous program, and passes over the events that match none.
+report_handlers(Module) :-
     forall(
         (   member(Trigger-Head, [
                 start-start, event(_, From, Term)-event(From, Term),
-                activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why))
+                activity(Key, ok(Value))-activity(Key, ok(Value)), activity(Key, error(Why))-activity(Key, error(Why)),
+                datagram(term(Term), _)-udp(Term), udp(_, _, _, Term)-udp(Term),
+                datagram(bytes(_), _)-datagram, datagram(_, _, _, _)-datagram
             ]),
             handler_head(Trigger)
         ),
-        catch(host_do(handler(Head)), _, true)
+        catch(host_do(handler(Head)), _, assertz(has_other_handlers))
+    ),
+    ( may_have_other_handlers(Module) -> true ; host_do(handler(fixed)) ).
+
+may_have_other_handlers(_) :-
+    has_other_handlers.
+may_have_other_handlers(Module) :-
+    current_predicate(Module:on/1),
+    member(Property, [dynamic, multifile, imported_from(_), wrapped(_)]),
+    predicate_property(Module:on(_), Property).
+
+% These goals can give a static predicate other clauses.
+note_loaders :-
+    (   member(Name/Arity, [
+            consult/1, ensure_loaded/1, load_files/1, load_files/2, '[|]'/2, make/0, (dynamic)/1, (dynamic)/2,
+            abolish/1, abolish/2, wrap_predicate/4
+        ]),
+        used(Name, Arity, _, calls, _) ->
+        assertz(has_other_handlers)
+    ;   true
     ).
 
 check(module, _, _).

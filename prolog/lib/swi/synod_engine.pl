@@ -54,6 +54,7 @@ load_program(File) :-
         prepare_for_goals
     ;   true
     ),
+    report_handlers(Module),
     host(loaded, true).
 
 compile_workflows(Module) :-

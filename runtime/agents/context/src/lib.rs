@@ -46,6 +46,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use synod_agent_core::Request;
 use synod_agent_core::partitions::Seats;
 use synod_api::stopping;
 use synod_api::{Code, ErrorBody, REBUILD_SUFFIX, error};
@@ -69,6 +70,8 @@ pub(crate) const MAX_TOPICS: usize = 4096;
 /// How long an agent or its rebuild is waited for while it is being started, and how often it is looked at.
 pub const START_TIMEOUT: Duration = Duration::from_secs(60);
 const START_INTERVAL: Duration = Duration::from_millis(50);
+/// How long an agent has to move its cursors on request. It takes no request while it starts, or waits for a quorum.
+const CURSOR_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What all agents of a node share.
 pub struct Context {
@@ -404,6 +407,13 @@ impl AgentHandle {
         let (name, node, is_alone) =
             (self.definition.name.clone(), node.to_owned(), self.space.is_alone());
         self.space.read_state(move |state| Seats::of(state, &name, &node, is_alone)).await
+    }
+
+    /// Has its engines here move their cursors over the events that they have no clause for, so that its history has those.
+    pub async fn move_cursors(&self) {
+        let own = agent::request::request(&self.requests, Request::MoveCursor);
+        let all = async { tokio::join!(own, self.partitions.ask_all(|| Request::MoveCursor)) };
+        drop(tokio::time::timeout(CURSOR_TIMEOUT, all).await);
     }
 
     /// Returns a handle that has no task.

@@ -60,6 +60,9 @@ pub(super) async fn compare(
     told.skipped.extend(due.iter().map(|Migration { name, from, .. }| {
         format!("the replay has the facts of {from} as they were, without the migration {name}")
     }));
+    if let Some(running) = context.agent(name) {
+        running.move_cursors().await;
+    }
     let period = Period {
         past: space.past().await.map_err(|e| e.body())?,
         since: space.time().saturating_sub(period_ms.saturating_mul(1000)),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_agenda::declared::leading_claims;
 use synod_agent_core::agenda::declared::Declared;
 use synod_agent_core::agenda::in_flight::{
-    DroppedClause, Head, Work, limit_dropped, lost_heads, mark_if_pending,
+    DroppedClause, Head, Work, dropped_key, limit_dropped, lost_heads, mark_if_pending,
 };
 use synod_agent_core::partitions::Router;
 use synod_agent_core::{Unread, trigger_of};
@@ -162,9 +162,9 @@ struct StoredClause {
     origins: Option<BTreeSet<u64>>,
 }
 
-/// Returns the registry entry of an agent or instance. No agent has its key for a name.
+/// Returns the registry entry of an agent or instance.
 fn registry_entry_of(state: &State, agent: &str) -> Entry {
-    let key = format!("{agent}/dropped");
+    let key = dropped_key(agent);
     Registry::Deployments.entry(state.kb(), &key).unwrap_or(Entry { key, ..Entry::default() })
 }
 

@@ -9,6 +9,7 @@ use super::needs::Need;
 use data_encoding::HEXLOWER;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_agent_core::agenda::in_flight::Head;
+use synod_agent_core::filter::{Filter, HANDLER};
 use synod_api::{EngineKind, REBUILD_SUFFIX};
 use synod_core::apply::{Agent, State};
 use synod_core::command::Declaration;
@@ -23,7 +24,6 @@ const CHARS: &str = "$chars";
 /// What the names of the other annotations begin with.
 const RULE: &str = "$read_as:";
 const MODULE: &str = "$module:";
-const HANDLER: &str = "$on:";
 const SCHEDULE: &str = "$schedule:";
 const NEED: &str = "$needs:";
 const EXPORT: &str = "$export:";
@@ -149,6 +149,12 @@ fn term_in(annotation: &Indicator, kind: &str) -> Option<Vec<u8>> {
 /// Returns the heads of the clauses that an agent's program has. A claim of version 0.3.0 has none.
 pub fn handlers_of(agent: &Agent) -> Vec<Head> {
     agent.declared.iter().filter_map(|it| Head::read(&term_in(&it.predicate, HANDLER)?)).collect()
+}
+
+/// Returns which events an agent or instance takes, by its last claim.
+pub fn filter_of(state: &State, name: &str) -> Filter {
+    let claim = state.agents().get(name).map(|it| annotated(state, name, it));
+    claim.map(|it| Filter::of_claim(name, &it.declared)).unwrap_or_default()
 }
 
 /// Returns the encoded declaration of a schedule, if a predicate is the annotation of one.

@@ -33,6 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::Program;
 use synod_agent_core::agenda::in_flight::Head;
+use synod_agent_core::filter::Filter;
 use synod_api::{Code, ErrorBody, Problem, error};
 use synod_core::command::{Declaration, Layout, Mode};
 use synod_core::migration::Migration;
@@ -86,6 +87,8 @@ pub struct Loaded {
     pub events: Option<Vec<String>>,
     /// The heads of its clauses for `start`, events and results. A rebuild and a toplevel report none.
     pub handlers: Arc<[Head]>,
+    /// The further heads that its filter of events needs. A rebuild and a toplevel have no filter.
+    pub filter_heads: Option<Arc<[Vec<u8>]>>,
     /// Its declared schedules, each an encoded `schedule(When, Event)`. A rebuild and a toplevel declare none.
     pub schedules: Arc<[Vec<u8>]>,
     /// The predicates that its text asserts or retracts, each as `name/arity`.
@@ -111,6 +114,7 @@ impl Loaded {
         let (files, mut declared) = (Arc::clone(&self.files), self.declared.clone());
         declared.extend(annotations::of(&self.reading, self.modules.keys(), &self.needs.all));
         declared.extend(annotations::of_work(&self.handlers, &self.schedules));
+        declared.extend(self.filter_heads.iter().flat_map(|it| Filter::annotations(it, datagrams)));
         declared.extend(annotations::of_links(&self.exports, &self.imports));
         let events = self.events.as_ref().is_none_or(|events| !events.is_empty());
         // The core only compares these. With one more, the first load after the space has got dialects counts as a change,

@@ -41,6 +41,8 @@ pub enum Action<C> {
     Perform(Effect),
     /// End the agent's watches and subscriptions, and then restart its mailbox.
     Reset,
+    /// Try for a short time to commit a command. The agent ends whatever becomes of it.
+    LastCommand(Bytes),
     /// Try for a short time to release an epoch, unless this claim for another node succeeds first.
     Release(u64, Option<Claim>),
     /// Tell a client how its load has ended: the epoch, and whether that is a new one.

@@ -53,6 +53,8 @@ pub enum Request {
     StopAfter(u64),
     /// To check whether this node still holds it. An agent that has nothing to write would not notice.
     CheckHeld,
+    /// To move its cursor over the events that it has passed over, unless it is at work or cannot write.
+    MoveCursor,
 }
 
 /// Which node may run an agent that ends on this one.
@@ -152,6 +154,14 @@ pub trait View {
     }
     /// Whether this node knows a leader.
     fn has_leader(&self) -> bool;
+    /// Whether a command would probably be committed at once.
+    fn can_write(&self) -> bool {
+        self.has_leader()
+    }
+    /// Whether somebody waits for the agent's commit of each event, also of those that it has no clause for.
+    fn is_cursor_followed(&self) -> bool {
+        false
+    }
     /// The index of the last change of the members, if the log here has lost its beginning.
     fn members_changed_in_cut_log(&self) -> Option<u64>;
     /// Whether the node shuts down.

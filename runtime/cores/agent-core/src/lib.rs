@@ -18,6 +18,7 @@ pub mod agenda;
 mod agent;
 pub mod echoes;
 mod failures;
+pub mod filter;
 pub mod goals;
 mod held;
 pub mod history;
@@ -36,7 +37,7 @@ pub use action::{Action, Failure, Interest, LettersFirst, Note, Order, Question}
 pub use agent::{Agent, MAX_CURSOR_LAG, Settings};
 pub use input::{Answer, Input, LoadReason, Release, Request, Unread, Verdict, View};
 pub use letters::{UNRECORDED, letters_of, reason_and_place};
-pub use selection::{Watches, heard, swi_message, trigger_of};
+pub use selection::{Wanted, Watches, heard, swi_message, trigger_of};
 pub use standing::{Holder, Outdated, Standing};
 pub use tenure::{Program, Tenure};
 pub use triggers::{MAILBOX_BYTES, Mailbox, Read, Steps};

@@ -1,12 +1,14 @@
 //! Which changes in the log are triggers of an agent: events, results of its activities, and changes that it watches.
 
 use crate::echoes::fingerprint;
+use crate::filter::Filter;
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use synod_core::agenda::{SENDER, result_in};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
-use synod_core::kb::Indicator;
+use synod_core::kb::{Indicator, Position};
 use synod_engine_api::frame::{self, Heard, Trigger, What};
 use synod_term::swi::{self, DatagramError, Swi};
 use synod_term::text::{self, Dialect};
@@ -43,6 +45,56 @@ impl Watches {
     /// Whether a change of a predicate counts, which may be the agent's own.
     pub fn includes(&self, predicate: &Indicator, is_own: bool) -> bool {
         self.0.get(predicate).is_some_and(|others| !(*others && is_own))
+    }
+}
+
+/// Says whether a change may have a trigger of an agent.
+pub type Wanted = Box<dyn Fn(&Change) -> bool + Send>;
+
+/// What an agent takes from the log, in all of its partitions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Selection {
+    pub(crate) agent: String,
+    pub(crate) watches: Watches,
+    /// Watched changes before this have been dealt with, though the cursor is further back.
+    pub(crate) watches_from: Position,
+    /// Whether the program may have a clause for ordered datagrams.
+    pub(crate) datagrams: bool,
+    pub(crate) filter: Arc<Filter>,
+    /// Whether the filter is set aside: see [`View::is_cursor_followed`](crate::View::is_cursor_followed).
+    pub(crate) takes_all: bool,
+    /// Whether a scheduled event may have lost its clause, and so has to become a letter.
+    pub(crate) has_dropped_clauses: bool,
+}
+
+impl Selection {
+    pub(crate) fn selects(&self, change: &Change, n: u32, effect: &Effect) -> bool {
+        match effect {
+            Effect::Emitted { event } => {
+                (self.datagrams || !Datagram::is_one(&change.by, event))
+                    && (self.takes_all
+                        || self.has_dropped_clauses && change.by == SENDER
+                        || self.filter.takes(change, event))
+            }
+            Effect::Noted { note } => {
+                result_in(note).is_some_and(|(agent, ..)| agent == self.agent)
+            }
+            Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
+                Position { index: change.index, n } >= self.watches_from
+                    && self.watches.includes(predicate, change.is_by(&self.agent))
+            }
+        }
+    }
+
+    /// Returns a test that is quick, since it decodes no datagram.
+    pub(crate) fn wanted(&self) -> Wanted {
+        let own = self.clone();
+        Box::new(move |change| {
+            change.effects.iter().any(|(n, effect)| match effect {
+                Effect::Emitted { event } if Datagram::is_one(&change.by, event) => own.datagrams,
+                _ => own.selects(change, *n, effect),
+            })
+        })
     }
 }
 
@@ -109,7 +161,7 @@ pub fn heard(
 }
 
 /// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.
-fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
+pub(crate) fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
     match swi_message(bytes, is_swi) {
         Ok(Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) => {
             term.encode().map(Some).map_err(|e| e.to_string())

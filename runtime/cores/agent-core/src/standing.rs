@@ -1,8 +1,10 @@
 //! What a space says of an agent, and so which node may run it.
 
+use crate::agenda::in_flight::dropped_key;
 use crate::tenure::Program;
 use synod_core::apply::{Outcome, Partitioning, State};
 use synod_core::command::{Mode, whole_name};
+use synod_core::registry::Registry;
 
 /// An agent in the state of its space. The default is what is known of a closed space.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,8 @@ pub struct Standing {
     pub is_unfit: bool,
     /// That of the whole agent.
     pub(crate) partitioning: Box<Partitioning>,
+    /// Whether pending work may have lost its clause in a change of the program.
+    pub(crate) has_dropped_clauses: bool,
     pub(crate) holder: Option<String>,
     /// The number of the epoch's last command, and its outcome.
     pub(crate) last: Option<(u64, Outcome)>,
@@ -60,6 +64,7 @@ impl Standing {
         let whole = state.agents().get(whole_name(agent));
         // The holder of the main engine goes back there if the layout changes.
         let first = state.cursor_of(agent).unwrap_or_default();
+        let dropped = Registry::Deployments.entry(state.kb(), &dropped_key(whole_name(agent)));
         let Some(agent) = state.agents().get(agent) else { return unknown };
         let seq = agent.next_seq() - 1;
         Self {
@@ -67,6 +72,7 @@ impl Standing {
             program: Some(agent.program),
             holder: agent.holder.clone(),
             last: agent.outcome(seq).map(|outcome| (seq, outcome.clone())),
+            has_dropped_clauses: dropped.is_some(),
             has_gap: !has_changes_from(first.index),
             partitioning: whole.map(|it| it.partitioning.clone().into()).unwrap_or_default(),
             ..unknown

@@ -79,6 +79,8 @@ pub const AGENT_TOPICS: &str = "synod/agents/1/";
 pub const HISTORY_SINCE: u16 = 3;
 /// The version from which on they know transactions of several clients.
 pub const CLIENTS_SINCE: u16 = 4;
+/// The version from which on they wait for no agent that has no clause for an event.
+pub const FILTERS_SINCE: u16 = 5;
 
 /// The network options of a node.
 #[derive(Clone, Debug, Default)]

@@ -3,10 +3,12 @@
 
 mod events;
 mod saved;
+mod sleepers;
 
 use super::watched::Watched;
 use events::EarlierEvents;
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use sleepers::Sleeper;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_core::apply::{Applied, Change, Effect};
@@ -27,6 +29,7 @@ pub struct Feed {
     buffer: RwLock<Buffer>,
     applied: watch::Sender<u64>,
     watched: Arc<Watched>,
+    sleepers: Mutex<Vec<Sleeper>>,
 }
 
 #[derive(Debug)]
@@ -91,7 +94,12 @@ impl Feed {
     /// Creates the feed of a space at this index.
     pub fn new(index: u64) -> Self {
         let (applied, watched) = (watch::Sender::new(index), Arc::default());
-        Self { buffer: RwLock::new(Buffer::new(index, 0)), applied, watched }
+        Self {
+            buffer: RwLock::new(Buffer::new(index, 0)),
+            applied,
+            watched,
+            sleepers: Mutex::default(),
+        }
     }
 
     /// The predicates that are watched.
@@ -120,6 +128,7 @@ impl Feed {
                     .for_each(|it| buffer.earlier.add(it));
                 drop(buffer);
                 self.applied.send_replace(applied.index);
+                self.sleepers.lock().clear();
             }
             changes.extend(applied.change.take().map(&read));
         }
@@ -129,10 +138,12 @@ impl Feed {
     /// Adds the changes of the commands up to `index`.
     pub fn push(&self, index: u64, changes: impl IntoIterator<Item = Published>) {
         let mut buffer = self.write();
+        let (mut count, mut bytes) = (0, 0);
         for change in changes {
-            buffer.bytes += change.size;
+            (count, bytes) = (count + 1, bytes + change.size);
             buffer.changes.push_back(change);
         }
+        buffer.bytes += bytes;
         while buffer.bytes - buffer.aged.1 > FRESH_BYTES {
             let (count, bytes) = buffer.aged;
             buffer.aged = (count + 1, bytes + buffer.changes[count].size);
@@ -146,12 +157,14 @@ impl Feed {
         }
         drop(buffer);
         self.applied.send_replace(index);
+        self.wake_sleepers(count, bytes);
     }
 
     /// Continues at another index, without the changes up to there.
     pub fn restart(&self, index: u64) {
         *self.write() = Buffer::new(index, index);
         self.applied.send_replace(index);
+        self.sleepers.lock().clear();
     }
 
     /// Returns the changes after `index`: as many as fit into `max_bytes`, but at least one. `None` if some of them are
@@ -256,7 +269,7 @@ mod tests {
     use bytes::Bytes;
     use synod_core::apply::Outcome;
 
-    fn change(index: u64, bytes: usize) -> Published {
+    pub(super) fn change(index: u64, bytes: usize) -> Published {
         let event = Effect::Emitted { event: Bytes::from(vec![0; bytes]) };
         Change { index, by: String::new(), is_by_agent: false, effects: vec![(0, event)], time: 0 }
             .into()

@@ -11,7 +11,7 @@ use synod_api::{CatchingUp, ExportInfo, Problem};
 use synod_engine_client::goal::rebuild_calls::Doubts;
 use synod_prolog::frame::Export;
 use synod_space::rates::Meter;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 /// How many commands an agent that keeps pace with new events may be behind, and count as caught up with the past.
 const CAUGHT_UP_LAG: u64 = 1000;
@@ -40,6 +40,10 @@ pub struct Status {
     meter: Meter,
     /// The index up to which the agent has handled its triggers.
     handled_index: watch::Sender<u64>,
+    /// Notified when somebody begins to wait for that index.
+    awaited: Notify,
+    /// Whether its engine has got nothing since the log last woke its task.
+    pub is_idle: AtomicBool,
     /// Warnings from loading the program.
     warnings: Mutex<Vec<Problem>>,
     /// The permissions that this node lacks to run the agent, in words.
@@ -420,8 +424,19 @@ impl Status {
 
     /// Waits until the agent has handled its triggers up to an index.
     pub async fn wait_until_handled(&self, index: u64) {
+        let mut handled = self.handled_index.subscribe();
+        if self.handled_index() < index {
+            self.awaited.notify_one();
+        }
         // The sender is in `self`, so the wait cannot fail.
-        drop(self.handled_index.subscribe().wait_for(|index_now| *index_now >= index).await);
+        drop(handled.wait_for(|index_now| *index_now >= index).await);
+    }
+
+    /// Returns as soon as somebody waits in [`Self::wait_until_handled`].
+    pub async fn awaited(&self) {
+        if self.handled_index.receiver_count() == 0 {
+            self.awaited.notified().await;
+        }
     }
 
     /// Counts a fresh engine, and notes its process id.

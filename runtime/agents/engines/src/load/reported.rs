@@ -1,6 +1,7 @@
 //! Takes what an engine reports of its program, and completes it with what the space and the node know.
 
 use synod_agent_core::agenda::in_flight::Head;
+use synod_agent_core::filter::Filter;
 use synod_api::{AgentOptions, Problem};
 use synod_context::AgentHandle;
 use synod_context::agent::webhooks::secrets_of;
@@ -84,6 +85,7 @@ pub(super) async fn loaded(
             Err(why) => return Err(LoadError::Invariants(why.into())),
         },
     };
+    let filter_heads = handlers.extract_if(.., |it| Filter::is_own_head(it)).collect();
     if !definition.has_shapes() {
         (handlers, schedules) = Default::default();
     }
@@ -112,6 +114,7 @@ pub(super) async fn loaded(
         subjects,
         events,
         handlers: handlers.iter().filter_map(|it| Head::read(it)).collect(),
+        filter_heads: definition.has_shapes().then_some(filter_heads),
         schedules: schedules.into(),
         written,
         outward,

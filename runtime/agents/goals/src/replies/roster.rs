@@ -9,6 +9,7 @@ use synod_core::apply::{self, Partitioning};
 use synod_core::command::whole_name;
 use synod_core::kb::Position;
 use synod_core::registry::Registry;
+use synod_programs::annotations::filter_of;
 use synod_programs::deployment::{Seen, is_retired};
 use synod_space::Space;
 
@@ -33,6 +34,7 @@ pub(super) async fn read(
                 name: name.clone(),
                 since: agent.first_epoch().unwrap_or(0).min(earliest.index.saturating_sub(1)),
                 cursor,
+                filter: filter_of(state, name),
                 letters: letters.map(|(at, letter)| (*at, letter.reason.clone())).collect(),
                 ..Handler::default()
             };
@@ -85,7 +87,6 @@ fn as_known_here(
         let mut paused = agent.partitions.paused();
         paused.extend(agent.status.is_paused().then_some(0));
         handler.paused = (!paused.is_empty()).then(|| (Router::new(partitioning), paused));
-        handler.events = agent.status.events();
         return Some(handler);
     }
     let is_member =
@@ -100,6 +101,5 @@ fn as_known_here(
         Some(State::Paused) => Some("is paused"),
         Some(_) => None,
     };
-    handler.events = here.and_then(|it| it.status.events());
     Some(handler)
 }

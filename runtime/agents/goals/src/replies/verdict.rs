@@ -1,10 +1,11 @@
 //! Decides what a sender is told, from the reports of agents and from where the others stand.
 
 use std::collections::BTreeMap;
+use synod_agent_core::filter::Filter;
 use synod_agent_core::partitions::Router;
 use synod_api::{EventReply, EventStatus, json};
 use synod_core::apply::{Change, Effect};
-use synod_core::kb::{Indicator, Position};
+use synod_core::kb::Position;
 use synod_core::replies::{Ending, Report};
 use synod_term::Term;
 use synod_term::text::{Dialect, read_as_written};
@@ -16,8 +17,6 @@ pub(super) struct Awaited {
     pub(super) read_to: u64,
     /// Whether a reply is written for SWI-Prolog.
     pub(super) is_spelled: bool,
-    /// Its `Name/Arity`.
-    kind: Option<String>,
     term: Vec<u8>,
     agent: Option<String>,
     /// The first report of each agent, in the order of the log.
@@ -33,8 +32,8 @@ pub(super) struct Handler {
     pub(super) cursor: Position,
     /// The reasons of its letters.
     pub(super) letters: BTreeMap<Position, String>,
-    /// The events that it has clauses for, if this node knows.
-    pub(super) events: Option<Vec<String>>,
+    /// It reports only the events that this takes.
+    pub(super) filter: Filter,
     /// Why it handles nothing, if so.
     pub(super) halt: Option<&'static str>,
     /// Those of its partitions that are paused on this node.
@@ -71,12 +70,10 @@ pub(super) fn has_name(instance: &str, name: &str) -> bool {
 
 impl Awaited {
     pub(super) fn new(index: u64, term: &[u8], agent: Option<String>) -> Self {
-        let kind = Indicator::of(term).map(|it| format!("{}/{}", it.name, it.arity));
         Self {
             event: Position { index, n: 0 },
             read_to: index,
             is_spelled: false,
-            kind,
             term: term.to_vec(),
             agent,
             heard: Vec::new(),
@@ -110,7 +107,11 @@ impl Awaited {
 
     /// Judges an event without an [answer](Self::answer). Reports must be read up to the state that `handlers` are of.
     pub(super) fn verdict(&self, handlers: &[Handler]) -> Verdict {
-        let counts = |it: &&Handler| it.since < self.event.index && self.waits_for(&it.name);
+        let counts = |it: &&Handler| {
+            it.since < self.event.index
+                && self.waits_for(&it.name)
+                && (it.filter.takes_from(None, &self.term) || it.letters.contains_key(&self.event))
+        };
         let (past, mut before): (Vec<_>, Vec<_>) = handlers
             .iter()
             .filter(counts)
@@ -126,7 +127,7 @@ impl Awaited {
                 "has not handled the event in time",
             ));
         }
-        if let Some(it) = before.iter().find(|it| self.may_concern(it)) {
+        if let Some(it) = before.first() {
             let mut reply = about(EventStatus::Pending, it, self.halt_of(it).unwrap_or_default());
             if let Some(other) = self.failure(&past).or_else(|| self.success()) {
                 reply.text = format!(
@@ -160,10 +161,6 @@ impl Awaited {
             .as_ref()
             .filter(|(router, all)| all.contains(&router.partition_of(&self.term)));
         handler.halt.or(paused.map(|_| "is paused"))
-    }
-
-    fn may_concern(&self, handler: &Handler) -> bool {
-        handler.events.as_ref().zip(self.kind.as_ref()).is_none_or(|(all, kind)| all.contains(kind))
     }
 
     fn success(&self) -> Option<EventReply> {

@@ -1,11 +1,13 @@
 //! A goal that names an index waits for the agent's handlers of the events up to there.
 
 use std::time::Duration;
+use synod_agent_core::filter::Filter;
 use synod_context::agent::status::State;
 use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
+use synod_programs::annotations::filter_of;
 use synod_programs::deployment::Seen;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -81,18 +83,23 @@ async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
         return false;
     }
     let names = [format!("{}@{}", definition.name, context.node), definition.name.clone()];
-    let started = agent.begun.filter(|_| status.is_starting()).map(|it| it.after);
+    let is_starting = status.is_starting();
+    let started = agent.begun.filter(|_| is_starting).map(|it| it.after);
     let look = space.read_state(move |state| {
         let cursor = names.iter().filter_map(|name| state.cursor_of(name)).max();
         if names.iter().any(|name| state.has_begun(name)) {
-            return cursor;
+            let last = names.iter().max_by_key(|name| state.agents().get(*name).map(|it| it.epoch));
+            // An agent that starts may have another program than its last claim.
+            let filter = last.filter(|_| !is_starting).map(|name| filter_of(state, name));
+            return cursor.zip(Some(filter.unwrap_or_default()));
         }
         // A new agent has yet to go back to where its start began.
         let deployed = Seen::of(state, &names[1]).deployment.target(true).and_then(|it| it.begun);
         let first = started.into_iter().chain(deployed).map(|at| Position { index: at + 1, n: 0 });
-        first.chain(cursor).min()
+        first.chain(cursor).min().zip(Some(Filter::default()))
     });
-    let Some(cursor) = look.await.flatten().filter(|cursor| cursor.index <= index) else {
+    let Some((cursor, filter)) = look.await.flatten().filter(|(cursor, _)| cursor.index <= index)
+    else {
         return false;
     };
     let mut after = cursor.index.saturating_sub(1).max(handled);
@@ -102,7 +109,11 @@ async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
     }
     while after < index {
         let Some(found) = space.feed().changes_after(after, MAX_FEED_BYTES) else { return true };
-        if found.changes.iter().any(|change| change.index <= index && has_event(change, cursor)) {
+        if found
+            .changes
+            .iter()
+            .any(|change| change.index <= index && has_event(change, cursor, &filter))
+        {
             return true;
         }
         after = if found.more { found.to } else { index };
@@ -110,9 +121,10 @@ async fn is_behind(agent: &AgentHandle, context: &Context, index: u64) -> bool {
     false
 }
 
-fn has_event(change: &Change, from: Position) -> bool {
+fn has_event(change: &Change, from: Position, filter: &Filter) -> bool {
     change.effects.iter().any(|(n, effect)| {
-        matches!(effect, Effect::Emitted { event } if !Datagram::is_one(&change.by, event))
+        matches!(effect, Effect::Emitted { event }
+            if !Datagram::is_one(&change.by, event) && filter.takes(change, event))
             && Position { index: change.index, n: *n } >= from
     })
 }

@@ -101,6 +101,7 @@ pub fn begin<'a>(
         try_program(&agents.context, &agent, &run, request.strict).await?;
         forget_rebuild(&agents.context, &agent.space, name).await?;
         deployed::remove_copies(&agents.context, name, Some(Path::new(&run.program)));
+        agent.move_cursors().await;
         agents.run(agent.space.clone(), run).await
     })
 }

@@ -11,6 +11,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_agent_core::UNRECORDED;
+use synod_agent_core::filter::Filter;
 use synod_api::EngineKind;
 use synod_core::apply::{Change, Effect as Changed};
 use synod_core::invariant::STORED;
@@ -80,6 +81,8 @@ pub(super) struct Engine {
     process: Process,
     declared: BTreeSet<Indicator>,
     records: bool,
+    /// The events that its program may have clauses for.
+    pub(super) filter: Filter,
     /// The hash of its program, unless that loads other files, of which a hash tells nothing.
     pub(super) whole_hash: Option<[u8; 32]>,
     /// Changes that were not sent to it yet.
@@ -134,6 +137,7 @@ impl Engine {
             process: Process::start(spawned, start, timeout)?,
             declared: BTreeSet::new(),
             records: false,
+            filter: Filter::default(),
             whole_hash: program_text(&program.file).ok().map(|text| identity(&text, Some(kind))),
             pending: Writer::new(),
             has_old_invariants: false,
@@ -141,7 +145,8 @@ impl Engine {
             is_idle: false,
             imported: Imported::default(),
         };
-        engine.load(program, modules, kb, version)?;
+        let heads = engine.load(program, modules, kb, version)?;
+        engine.filter = Filter::of_heads(agent, &heads, kind == EngineKind::Swi);
         // Every fresh engine handles this first.
         let mut outside = |key: &[u8]| Err(no_outside(key));
         engine.handle((version, 0), vec![Trigger::Engine], kb, modules, &mut outside)?;
@@ -176,13 +181,14 @@ impl Engine {
         change.write_for(&mut self.pending, |predicate| declared.contains(predicate));
     }
 
+    /// Returns the heads of the program's handlers.
     fn load(
         &mut self,
         program: &Program,
         modules: &Modules,
         kb: &Kb,
         version: u64,
-    ) -> Result<(), EngineFailure> {
+    ) -> Result<Vec<Vec<u8>>, EngineFailure> {
         // The engine asks for each frame of facts after the first.
         let mut facts = VecDeque::new();
         let ended = self.process.load(|process, frame| match frame {
@@ -207,7 +213,7 @@ impl Engine {
                 self.whole_hash
                     .take_if(|_| !loaded.files.iter().all(|it| is_known(it.path.as_ref())));
                 self.records = loaded.records;
-                Ok(())
+                Ok(loaded.handlers)
             }
             Loading::Failed { mut problems, .. } => {
                 for problem in &mut problems {

@@ -23,7 +23,7 @@ use synod_core::command::{Command, Exchange, Origin, Transaction};
 use synod_core::invariant;
 use synod_core::kb::{Fact, Indicator, Kb};
 pub use synod_engine_client::blocking::EngineFailure;
-use synod_programs::annotations::importable;
+use synod_programs::annotations::{filter_of, importable};
 use synod_programs::choice::engine_in;
 use synod_programs::outside_answers::known_in;
 use synod_prolog::frame::Trigger;
@@ -252,12 +252,16 @@ impl Replay {
             return Ok(None);
         }
         self.count_carried(commit);
+        if commit.runs.iter().all(|run| !run.carried.is_empty()) {
+            return Ok(None);
+        }
+        self.follow(version);
+        self.prepare_engine(&mut commit.runs)?;
         let repeated = commit.runs.iter().filter(|run| run.carried.is_empty());
         let shown: Vec<String> = repeated.map(|run| run::trigger_text(&run.trigger)).collect();
         if shown.is_empty() {
             return Ok(None);
         }
-        self.follow(version);
         let effects = commit.change.as_ref().map_or(&[][..], |change| &change.effects);
         let triggers: Vec<Trigger> = commit.runs.iter().map(|run| run.trigger.clone()).collect();
         let mut would = self.run(&triggers, commit.time)?.with_replies(effects);
@@ -311,17 +315,21 @@ impl Replay {
         self.version = self.version.max(version);
     }
 
-    /// Has the program handle triggers. If the engine dies, the next run starts another.
-    fn run(&mut self, triggers: &[Trigger], time: u64) -> Result<NewRun, ReplayError> {
+    /// Has an engine ready for the runs of a command. Drops the events that neither program has a clause for: the cursor may
+    /// have moved over more of them than a batch holds.
+    fn prepare_engine(&mut self, runs: &mut Vec<Run>) -> Result<(), ReplayError> {
+        let recorded = filter_of(&self.history.state, self.history.agent());
         let (version, replica) = (self.version, &self.replica);
         self.modules.update_versions(replica);
         // Triggers without a position were handled with the modules of that time.
-        let first = triggers.iter().filter(|it| it.has_position()).find_map(Trigger::position);
+        let mut of_log = runs.iter().map(|run| &run.trigger).filter(|it| it.has_position());
+        let handled = of_log.clone().find(|it| recorded.takes_trigger(it));
+        let first = handled.or_else(|| of_log.next()).and_then(Trigger::position);
         self.modules.set_index(first.map_or(version + 1, |position| position.index));
         let modules = &self.modules;
         let is_current =
             |engine: &Engine| !engine.has_other_modules(modules) && !engine.has_old_invariants;
-        let mut engine = match self.engine.take().filter(is_current) {
+        let engine = match self.engine.take().filter(is_current) {
             Some(engine) => engine,
             None => Engine::start(
                 &self.program,
@@ -332,6 +340,17 @@ impl Replay {
             )?,
         };
         self.knows_sent |= engine.records();
+        runs.retain(|it| {
+            [&recorded, &engine.filter].iter().any(|of| of.takes_trigger(&it.trigger))
+        });
+        self.engine = Some(engine);
+        Ok(())
+    }
+
+    /// Has the prepared engine handle triggers. If it dies, the next run starts another.
+    fn run(&mut self, triggers: &[Trigger], time: u64) -> Result<NewRun, ReplayError> {
+        let Some(mut engine) = self.engine.take() else { return Ok(NewRun::default()) };
+        let (version, replica, modules) = (self.version, &self.replica, &self.modules);
         // The answer was written before the run was.
         let agent = self.history.agent().to_owned();
         let mut outside = |key: &[u8]| known_in(&mut self.history.state, &agent, key);

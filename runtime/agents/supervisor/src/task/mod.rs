@@ -1,5 +1,6 @@
 //! The task that runs one agent. [`synod_agent_core`] decides; this waits for what happens, and does what it is told.
 
+mod changes;
 mod effects;
 mod held_back;
 pub mod kept;
@@ -16,8 +17,9 @@ pub(crate) use start::start;
 pub(crate) use view::has_event_from;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use synod_agent_core::{Action, Agent, Input, Interest, Order};
+use synod_agent_core::{Action, Agent, Input, Interest, Order, Wanted};
 use synod_api::{Problem, Reloaded};
 use synod_context::agent::request::{Client, Reply, TaskRequest};
 use synod_context::{AgentHandle, Context};
@@ -31,7 +33,7 @@ use synod_programs::errors::resource_error;
 use synod_programs::{LoadError, Loaded};
 use synod_prolog::frame::{FromEngine, Outcome, ToEngine};
 use synod_space::Space;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Delay before the leader is asked again where the log ends.
@@ -45,7 +47,10 @@ struct Task {
     name: String,
     origin: Instant,
     requests: mpsc::Receiver<TaskRequest>,
-    applied: watch::Receiver<u64>,
+    /// A request that waits until the agent has read what it has slept through.
+    deferred: Option<TaskRequest>,
+    changes: changes::Changes,
+    older_members: view::OlderMembers,
     engine: Option<Engine>,
     /// The program of the last engine that was adopted, and the warnings about it.
     loaded: Loaded,
@@ -71,7 +76,11 @@ impl Task {
                 Some(Action::End) => break,
                 Some(Action::Ask(it)) => Some(Input::Answer(self.answer(&mut agent, it).await)),
                 Some(action) => self.act(action).await.err().map(ended),
-                None => Some(self.wait(agent.interest()).await),
+                None => {
+                    let is_idle = self.handle.status.is_idle.load(Ordering::Relaxed);
+                    let wanted = is_idle.then(|| agent.wanted()).flatten();
+                    Some(self.wait(agent.interest(), wanted).await)
+                }
             };
             input.into_iter().for_each(|input| agent.handle(self.now(), &self, input));
         }
@@ -91,13 +100,23 @@ impl Task {
         Time::ZERO + self.origin.elapsed()
     }
 
-    async fn wait(&mut self, interest: Interest) -> Input<Client> {
+    async fn wait(&mut self, interest: Interest, wanted: Option<Wanted>) -> Input<Client> {
+        if let Some((request, client)) = self.deferred.take() {
+            return Input::Request(request, client);
+        }
+        let may_sleep = wanted.is_some();
         self.handle.mailbox.tell_of_room();
         let engine = self.engine.as_mut().filter(|_| interest.engine);
         let timeout = interest.timeout.and_then(|at| self.origin.checked_add(at.since(Time::ZERO)));
         tokio::select! {
             biased;
-            Some((request, client)) = self.requests.recv() => Input::Request(request, client),
+            Some((request, client)) = self.requests.recv() => {
+                if !(may_sleep && self.changes.take()) {
+                    return Input::Request(request, client);
+                }
+                self.deferred = Some((request, client));
+                Input::Changed
+            }
             loaded = or_never(self.loading.as_mut()) => {
                 self.loading = None;
                 let loaded = loaded.unwrap_or_else(|_| Err(LoadError::given_up()));
@@ -110,7 +129,11 @@ impl Task {
             }
             frame = or_never(engine.map(Engine::receive)) => frame.map_or_else(ended, Input::Frame),
             () = or_never(timeout.map(sleep_until)) => Input::Timeout,
-            Ok(()) = self.applied.changed(), if interest.changes => Input::Changed,
+            true = self.changes.next(&self.handle, wanted), if interest.changes => {
+                self.handle.status.is_idle.store(true, Ordering::Relaxed);
+                self.older_members.check(&self.context, &self.handle.space);
+                Input::Changed
+            }
             () = self.handle.mailbox.arrived(), if interest.changes => Input::Changed,
         }
     }
@@ -151,6 +174,7 @@ impl Task {
                 (self.reader, self.log_end) = Default::default();
                 self.watches.clear(&self.handle);
             }
+            Action::LastCommand(command) => self.commit_last(command).await,
             Action::Release(epoch, claim) => self.release(epoch, claim).await,
             // A client may be gone.
             Action::Loaded(client, result) => {
@@ -176,6 +200,8 @@ impl Task {
             engine.has_sockets || !options.sandbox || !options.allow_write.is_empty();
         match order {
             Order::Batch(batch, mut items, about) => {
+                self.handle.status.is_idle.store(false, Ordering::Relaxed);
+                self.older_members.check(&self.context, space);
                 synod_goals::effects::datagrams::note_heard(&self.handle, &items);
                 self.dropped.mark(&self.handle, whole_name(&self.name), &mut items).await;
                 if calls_unseen {
@@ -254,10 +280,7 @@ impl Task {
         }
         self.handle.status.doubts().invariants = self.loaded.invariants.to_vec();
         self.handle.status.doubts().migrations.clone_from(&self.loaded.migrations);
-        self.handle
-            .status
-            .has_spellings
-            .store(self.loaded.has_spellings, std::sync::atomic::Ordering::Relaxed);
+        self.handle.status.has_spellings.store(self.loaded.has_spellings, Ordering::Relaxed);
     }
 
     fn log(&self, level: &str, text: &str) {

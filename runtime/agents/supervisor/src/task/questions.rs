@@ -175,6 +175,10 @@ impl Task {
         }
     }
 
+    pub(super) async fn commit_last(&mut self, command: Bytes) {
+        drop(timeout(SHUTDOWN_TIMEOUT, self.handle.space.commit_encoded(command)).await);
+    }
+
     pub(super) async fn release(&mut self, epoch: u64, for_other: Option<Claim>) {
         let space = &self.handle.space;
         if let Some(it) = for_other

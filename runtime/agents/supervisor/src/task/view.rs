@@ -3,13 +3,37 @@
 use super::Task;
 use std::ops::DerefMut;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use synod_agent_core::{Mailbox, View};
+use synod_api::REBUILD_SUFFIX;
+use synod_context::Context;
 use synod_core::apply::Change;
 use synod_core::kb::Position;
 use synod_core::level::Level;
 use synod_core::subject::Subjects;
 use synod_engine_client::engine::Engine;
+use synod_net::FILTERS_SINCE;
+use synod_remote::releases::meets_older;
 use synod_space::Space;
+
+/// For how long it is not asked again which releases the other members run.
+const RELEASES_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Whether nodes of Synod 0.5.0 or earlier are there. Their senders and goals wait for every agent's commit of every event.
+#[derive(Default)]
+pub(super) struct OlderMembers {
+    are_there: bool,
+    checked: Option<Instant>,
+}
+
+impl OlderMembers {
+    pub(super) fn check(&mut self, context: &Context, space: &Space) {
+        if self.checked.is_none_or(|at| at.elapsed() >= RELEASES_INTERVAL) {
+            self.are_there = meets_older(&context.peers, space, FILTERS_SINCE);
+            self.checked = Some(Instant::now());
+        }
+    }
+}
 
 impl View for Task {
     fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
@@ -44,6 +68,19 @@ impl View for Task {
         self.handle.space.leader().leader.is_some()
     }
 
+    fn can_write(&self) -> bool {
+        let space = &self.handle.space;
+        self.has_leader()
+            && space.check_requests().is_ok()
+            && space.proposer().why_disk_is_low().is_none()
+    }
+
+    fn is_cursor_followed(&self) -> bool {
+        let rebuild = format!("{}{REBUILD_SUFFIX}", self.handle.definition.name);
+        self.older_members.are_there
+            || self.context.agent(&rebuild).is_some_and(|it| it.status.is_alive())
+    }
+
     fn members_changed_in_cut_log(&self) -> Option<u64> {
         self.handle
             .space
@@ -75,7 +112,7 @@ impl View for Task {
         self.engine.as_ref().map_or(0, |engine| engine.version)
     }
 
-    fn slow_commit(&self) -> Option<std::time::Duration> {
+    fn slow_commit(&self) -> Option<Duration> {
         self.handle.space.proposer().slow_commit()
     }
 

@@ -167,6 +167,12 @@ impl Work {
     }
 }
 
+/// Returns the key under which the registry of deployments has the dropped clauses of an agent or instance. No agent has it for a
+/// name.
+pub fn dropped_key(agent: &str) -> String {
+    format!("{agent}/dropped")
+}
+
 /// A clause that an agent's program has lost, and the work that was pending for it.
 #[derive(Clone, Debug)]
 pub struct DroppedClause {

@@ -5,14 +5,13 @@
 
 use super::rebuilding::take_steps;
 use super::serving::Serving;
-use super::{Agent, Pending, Phase, Purpose};
+use super::{Agent, Pending, Phase};
 use crate::action::{Action, LettersFirst, Note, Order, Question};
 use crate::input::{LoadReason, Unread, View};
 use crate::standing::Standing;
 use crate::triggers::{Batch, Item, Read};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use synod_core::command::{Command, Record, Transaction};
 use synod_core::spellings::MARK;
 use synod_core::time::Time;
 use synod_engine_api::frame::{Level, Trigger};
@@ -61,7 +60,7 @@ impl<C: Clone> Agent<C> {
             }
             Next::Letter => self.ask(Question::Letters(self.retries.next()), Pending::Retry),
             Next::Unread(after) => {
-                let is_watching = !self.queue.scan.watches.is_empty();
+                let is_watching = !self.queue.scan.selection.watches.is_empty();
                 self.ask(Question::Changes(after, is_watching), Pending::Batch(after));
             }
             Next::Renewal if !self.next_engine.exists() => {
@@ -137,6 +136,7 @@ impl<C: Clone> Agent<C> {
 
     /// A layout changes only with the epochs of all partitions. If this is a later one, nothing commits by it.
     pub(super) fn on_router(&mut self, standing: Standing) {
+        self.queue.scan.selection.has_dropped_clauses = standing.has_dropped_clauses;
         match standing.is_open {
             true => self.queue.route(*standing.partitioning, self.tenure.epoch, self.tenure.cursor),
             false => self.phase.with_engine(Serving::sleep),
@@ -153,6 +153,7 @@ impl<C: Clone> Agent<C> {
                 self.queue.scan.is_swi =
                     self.program.declared.iter().any(|it| it.predicate == *MARK);
                 self.queue.scan.is_traced = view.uses_agenda();
+                self.queue.scan.selection.takes_all = view.is_cursor_followed();
                 let warnings = self.queue.scan.read(read);
                 warnings.into_iter().for_each(|warning| self.out.log(Level::Warning, warning));
             }
@@ -199,12 +200,14 @@ impl<C: Clone> Agent<C> {
             false => self.queue.scan.next(),
         };
         if serving.rest(view, &self.queue.scan.router, from, to, self.now) {
-            let origin = self.tenure.origin(to, Record::default(), None);
             let after = end.map(|(progress, _)| (progress, self.queue.scan.unrepeated.clone()));
             let note = self.rebuilding.progress_note(view, after.clone());
             take_steps(&mut self.queue.scan.unrepeated, after, &mut self.out);
-            let empty = Transaction::new(origin, 0, Vec::new(), Vec::from_iter(note));
-            self.commit(Command::Transact(empty), Purpose::Cursor(to));
+            self.move_cursor(view, to, note);
+        } else if self.queue.scan.selection.takes_all
+            && let Some(to) = self.take_passed(view)
+        {
+            self.move_cursor(view, to, None);
         }
     }
 
@@ -221,7 +224,7 @@ impl<C: Clone> Agent<C> {
         }
         if self.timers.expire(self.now) {
             // The timers of a program that handles nothing of the log need no quorum.
-            let is_watching = !self.queue.scan.watches.is_empty();
+            let is_watching = !self.queue.scan.selection.watches.is_empty();
             match self.program.events || self.program.datagrams || is_watching {
                 true => self.out.act(Action::FindLogEnd(self.now)),
                 false => self.on_log_end(view, self.now, 0),
@@ -234,7 +237,7 @@ impl<C: Clone> Agent<C> {
         self.timers.set_log_end(at, index);
         // If nothing of the log waits, timers need not wait for the engine. So they keep their place among messages.
         if self.phase.is_busy() {
-            let may_wait = !self.queue.scan.watches.is_empty()
+            let may_wait = !self.queue.scan.selection.watches.is_empty()
                 || view.has_event_from(self.tenure.cursor)
                 || view.lacks_keys_from(self.tenure.cursor.index);
             self.queue_timers(view, if may_wait { 0 } else { u64::MAX });

@@ -2,13 +2,15 @@
 //!
 //! [`Agent`] is made of parts, each with its own state and rules: `Serving`, `Standby`, `NextEngine`, `Deaths`, `Retries`,
 //! `Rebuilding`, `Proposal` and `Commit`. A part adds what it reports to the `Outbox`, and returns what concerns the others.
-//! Only the agent asks questions and changes its phase: here, and in `dispatch.rs`, `runs.rs`, `restarts.rs` and `takeover.rs`.
+//! Only the agent asks questions and changes its phase: here, and in `dispatch.rs`, `runs.rs`, `passing.rs`, `restarts.rs`
+//! and `takeover.rs`.
 
 mod commit;
 mod deaths;
 mod dispatch;
 mod next_engine;
 mod outbox;
+mod passing;
 mod proposal;
 mod rebuilding;
 mod restarts;
@@ -26,6 +28,7 @@ use crate::action::{Action, Interest, LettersFirst, Note, Order, Question};
 use crate::failures::Failures;
 use crate::input::{Answer, Input, LoadReason, Release, Request, View};
 use crate::letters::NewLetter;
+use crate::selection::Wanted;
 use crate::standing::Standing;
 use crate::tenure::{Program, Tenure};
 use crate::triggers::{Item, Queue, Timers};
@@ -147,7 +150,7 @@ impl<C: Clone> Agent<C> {
             phase: Phase::Standby(Standby::with_engine()),
             pending: None,
             next_engine: NextEngine::none(),
-            queue: Queue::new(&tenure.agent, tenure.cursor, program.datagrams),
+            queue: Queue::new(&tenure.agent, tenure.cursor, &program),
             timers: Timers::default(),
             retries: Retries::new(settings.is_mended),
             failures: Failures::new(&settings.options, program.letters),
@@ -226,6 +229,13 @@ impl<C: Clone> Agent<C> {
         }
     }
 
+    /// Returns the changes that it has to be told of at once, if others may wait for a moment.
+    pub fn wanted(&self) -> Option<Wanted> {
+        let is_idle = matches!(self.phase, Phase::Serving(serving) if serving.is_idle());
+        (is_idle && !self.rebuilding.is_rebuild() && !self.timers.are_waiting())
+            .then(|| self.queue.scan.selection.wanted())
+    }
+
     /// Whether something has come up that waits neither for a turn nor for a quorum.
     pub fn is_ending(&self, view: &impl View) -> bool {
         let ends =
@@ -259,6 +269,7 @@ impl<C: Clone> Agent<C> {
                 self.requests.push_back((Request::Stop(Release::No), client));
                 // The engine may be in the middle of a handler, whose writes are lost then.
                 self.out.order(Order::Shutdown);
+                self.leave_cursor(view);
                 return self.end(release, Note::Stopped("stopped".to_owned()));
             }
             (Request::Load(reason), _) => self.load(view, reason, Some(client)),
@@ -270,6 +281,13 @@ impl<C: Clone> Agent<C> {
             }
             (Request::Retry(letters), _) => {
                 self.retries.queue(letters, Some(client), &mut self.out)
+            }
+            (Request::MoveCursor, _) => {
+                if let Some(to) = self.take_passed(view) {
+                    // The client waits for the commit.
+                    self.requests.push_front((Request::MoveCursor, client));
+                    self.move_cursor(view, to, None);
+                }
             }
             (Request::StopAfter(index), _) => self.queue.scan.last = Some(index),
             // A handler that runs is left to its end, since the answer of its `once_outside/2` would be lost.
@@ -418,7 +436,7 @@ impl<C: Clone> Agent<C> {
     /// Drops what is left of an earlier epoch, and goes on at the cursor.
     fn reset(&mut self) {
         let first = self.rebuilding.first_unread(self.tenure.cursor);
-        self.queue = Queue::new(&self.tenure.agent, first, self.program.datagrams);
+        self.queue = Queue::new(&self.tenure.agent, first, &self.program);
         // A rebuild finds `start` among its steps.
         self.is_started = self.tenure.is_partition() || self.rebuilding.is_rebuild();
         self.timers = Timers::default();

@@ -91,7 +91,7 @@ impl<C: Clone> Agent<C> {
     /// Takes a run that wrote nothing, of triggers without a position. The log records it only if the program
     /// asks for that, if it handled a letter, or if it changes the watches, which a replay has to know.
     fn record(&mut self, view: &impl View, run: Box<Proposal>) {
-        let (letter, watches) = (self.retried_by(&run), &self.queue.scan.watches);
+        let (letter, watches) = (self.retried_by(&run), &self.queue.scan.selection.watches);
         let changes_watches = run.effects().iter().any(|it| watches.change_by(it).is_some());
         let is_of_note = self.program.records || letter.is_some() || changes_watches;
         let record = is_of_note.then(|| run.record(view, &self.queue.batch, &self.program));
@@ -323,7 +323,7 @@ impl<C: Clone> Agent<C> {
                 return;
             }
             Effect::Cancel { ref term } => self.timers.cancel(term),
-            _ if self.queue.scan.watches.apply(&effect) => {
+            _ if self.queue.scan.selection.watches.apply(&effect) => {
                 self.queue.select_again(self.tenure.cursor)
             }
             _ => {}

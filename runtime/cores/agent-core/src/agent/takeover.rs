@@ -46,6 +46,12 @@ impl<C: Clone> Agent<C> {
                 self.next_engine.finish(&Ok((self.tenure.epoch, false)), &mut self.out);
             }
             (Some(Ok(program)), _) if is_restart || !program.is_same_as(&self.program) => {
+                if self.queue.selects_otherwise(&program)
+                    && let Some(to) = self.take_passed(view)
+                {
+                    self.next_engine.on_loaded(Ok(program));
+                    return self.move_cursor(view, to, None);
+                }
                 self.ask(Question::Standing, Pending::Epoch(program.into(), false));
             }
             // The program's own text is the same, but files that it loads may have changed.
@@ -115,7 +121,7 @@ impl<C: Clone> Agent<C> {
         if program.letters != self.program.letters {
             self.failures = Failures::new(&self.settings.options, program.letters);
         }
-        self.queue.scan.datagrams = program.datagrams;
+        self.queue.select_for(&program, self.tenure.cursor);
         self.deaths.on_loaded();
         self.program = program;
         self.out.extend([Action::Engine(Order::Shutdown), Action::Kill, Action::Adopt]);

@@ -1,6 +1,7 @@
 //! Which partitions a node takes. Nobody assigns them: only a node itself knows that it has the program, the events and the
 //! room. It takes its share of the free ones, and those of nodes that have at least two more than itself.
 
+use crate::filter::Filter;
 use crate::tenure::Program;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,7 @@ pub struct Seats {
     /// The main engine, and then the partitions.
     pub all: Vec<Seat>,
     pub(super) partitioning: Partitioning,
+    pub(super) filter: Filter,
     program: [u8; 32],
     is_shared: bool,
 }
@@ -51,7 +53,8 @@ impl Seats {
         });
         let (partitioning, is_shared) =
             (whole.partitioning.clone(), !is_alone && members.len() > 1);
-        Self { all: all.collect(), partitioning, program: whole.program, is_shared }
+        let filter = Filter::of_claim(agent, &whole.declared);
+        Self { all: all.collect(), partitioning, filter, program: whole.program, is_shared }
     }
 
     /// Returns the partitions with their numbers.

@@ -3,6 +3,7 @@
 
 use super::placement::Seats;
 use super::router::Router;
+use crate::filter::Filter;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_core::agenda::result_in;
@@ -17,6 +18,7 @@ const MAX_WAITING: usize = 1024;
 #[derive(Debug, Default)]
 pub struct Progress {
     router: Router,
+    filter: Filter,
     read_to: u64,
     /// For each partition, stretches with events that it has not handled: their first index and their last position.
     waiting: Vec<VecDeque<(u64, Position)>>,
@@ -25,8 +27,9 @@ pub struct Progress {
 impl Progress {
     /// Takes in the cursors. Returns the index after which changes are to be read.
     pub fn follow(&mut self, seats: &Seats) -> u64 {
-        if !self.router.routes_as(&seats.partitioning) {
-            *self = Self { router: Router::new(seats.partitioning.clone()), ..Self::default() };
+        if !self.router.routes_as(&seats.partitioning) || self.filter != seats.filter {
+            let (router, filter) = (Router::new(seats.partitioning.clone()), seats.filter.clone());
+            *self = Self { router, filter, ..Self::default() };
         }
         self.waiting.resize_with(seats.all.len(), VecDeque::new);
         let first = seats.all.iter().map(|it| it.cursor.index).min().unwrap_or(0);
@@ -38,7 +41,9 @@ impl Progress {
     pub fn read(&mut self, agent: &str, changes: &[Arc<Change>], to: u64) {
         for change in changes {
             let events = change.effects.iter().filter(|(_, effect)| match effect {
-                Effect::Emitted { event } => !Datagram::is_one(&change.by, event),
+                Effect::Emitted { event } => {
+                    !Datagram::is_one(&change.by, event) && self.filter.takes(change, event)
+                }
                 Effect::Noted { note } => result_in(note).is_some_and(|(of, ..)| of == agent),
                 Effect::Asserted { .. } | Effect::Retracted { .. } => false,
             });

@@ -3,8 +3,11 @@
 use super::item::{Item, USUAL_BATCH};
 use super::mailbox::Mailbox;
 use super::scan::Scan;
+use crate::filter::Filter;
 use crate::partitions::Router;
+use crate::tenure::Program;
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use synod_core::apply::Partitioning;
 use synod_core::kb::Position;
 use synod_core::subject::KeyId;
@@ -31,8 +34,31 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    pub(crate) fn new(agent: &str, from: Position, datagrams: bool) -> Self {
-        Self { scan: Scan::new(agent, from, datagrams), ..Self::default() }
+    pub(crate) fn new(agent: &str, from: Position, program: &Program) -> Self {
+        let mut new = Self { scan: Scan::new(agent, from), ..Self::default() };
+        new.select_for(program, from);
+        new
+    }
+
+    /// Whether a program takes other events than the present one.
+    pub(crate) fn selects_otherwise(&self, program: &Program) -> bool {
+        let present = &self.scan.selection;
+        *present.filter != Filter::of_claim(&present.agent, &program.declared)
+    }
+
+    /// Selects for a program. If that takes other events, it reads again from the cursor.
+    pub(crate) fn select_for(&mut self, program: &Program, cursor: Position) {
+        self.scan.selection.datagrams = program.datagrams;
+        if self.selects_otherwise(program) {
+            let filter = Filter::of_claim(&self.scan.selection.agent, &program.declared);
+            self.scan.selection.filter = Arc::new(filter);
+            self.read_again(cursor);
+        }
+    }
+
+    fn read_again(&mut self, cursor: Position) {
+        self.scan.selection.watches_from = self.scan.selection.watches_from.max(self.next());
+        self.go_to(cursor);
     }
 
     /// Returns the first position after the batch that may have a trigger.
@@ -82,8 +108,7 @@ impl Queue {
         self.scan.routed_in = epoch;
         if !self.scan.router.routes_as(&partitioning) {
             self.scan.router = Router::new(partitioning);
-            self.scan.watches_from = self.scan.watches_from.max(self.next());
-            self.go_to(cursor);
+            self.read_again(cursor);
         }
     }
 

@@ -4,14 +4,13 @@ use super::item::{Item, batch_len};
 use super::window::Window;
 use crate::history::{Progress, Step, Tally};
 use crate::partitions::Router;
-use crate::selection::{Watches, trigger_of};
+use crate::selection::{Selection, trigger_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use synod_api::json::text_of;
-use synod_core::agenda::{Displaced, result_in};
+use synod_core::agenda::Displaced;
 use synod_core::apply::{Change, Effect};
 use synod_core::command::split_name;
-use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
 use synod_core::replies::is_awaited;
 use synod_engine_api::frame::Trigger;
@@ -48,17 +47,14 @@ pub struct Steps {
 /// The triggers of the log that are read and not taken yet.
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
-    agent: String,
+    pub(crate) selection: Selection,
     /// Whose share of the log it selects, and the epoch for which the router was read.
     partition: u32,
     pub(crate) router: Router,
     pub(crate) routed_in: u64,
-    /// Watched changes before this have been dealt with, though a new layout has taken the cursor back.
-    pub(crate) watches_from: Position,
+    /// The last event that was not selected.
+    pub(crate) passed: Option<Position>,
     pub(crate) window: Window,
-    pub(crate) watches: Watches,
-    /// Whether the program may have a clause for ordered datagrams.
-    pub(crate) datagrams: bool,
     /// Whether it runs on SWI-Prolog.
     pub(crate) is_swi: bool,
     /// Whether the events of its handlers get origins. Only activities need these.
@@ -80,9 +76,10 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    pub(super) fn new(agent: &str, from: Position, datagrams: bool) -> Self {
+    pub(super) fn new(agent: &str, from: Position) -> Self {
         let (agent, partition) = split_name(agent);
-        Self { agent: agent.to_owned(), partition, next: from, datagrams, ..Self::default() }
+        let selection = Selection { agent: agent.to_owned(), ..Selection::default() };
+        Self { selection, partition, next: from, ..Self::default() }
     }
 
     /// Returns the position of the first waiting trigger, or where reading goes on if none waits.
@@ -145,13 +142,17 @@ impl Scan {
         for change in &read.changes {
             for (n, effect) in &change.effects {
                 let at = Position { index: change.index, n: *n };
-                if at >= self.next && warnings.len() < MAX_WARNINGS {
+                if at < self.next {
+                    continue;
+                }
+                if warnings.len() < MAX_WARNINGS {
                     warnings.extend(self.displaced_schedule(effect));
                 }
-                if at >= self.next
-                    && self.selects(change, at, effect)
-                    && self.router.route(change, *n, effect) == Some(self.partition)
-                {
+                if !self.selection.selects(change, *n, effect) {
+                    if matches!(effect, Effect::Emitted { .. }) {
+                        self.passed = Some(at);
+                    }
+                } else if self.router.route(change, *n, effect) == Some(self.partition) {
                     let (mut trigger, why) = trigger_of(change, *n, effect, self.is_swi);
                     if let Trigger::Event { position, .. } | Trigger::Activity { position, .. } =
                         &mut trigger
@@ -178,7 +179,7 @@ impl Scan {
     fn add_steps(&mut self, Steps { all, end, unrepeated }: Steps) {
         (self.end, self.unrepeated) = (end, unrepeated);
         for (trigger, step) in all {
-            if step.at >= self.next && (self.datagrams || trigger.heard().is_none()) {
+            if step.at >= self.next && (self.selection.datagrams || trigger.heard().is_none()) {
                 let after = Position { n: step.at.n + 1, ..step.at };
                 let item = Item::positioned(trigger, step.at, after);
                 self.ready.push_back(Item { step: Some(step.into()), ..item });
@@ -191,7 +192,7 @@ impl Scan {
         let Effect::Noted { note } = effect else { return None };
         let Displaced { event, old, new } = Displaced::of(note).filter(|_| self.partition == 0)?;
         let event = event.map_or_else(|| "an event about a subject".to_owned(), text_of);
-        [old, new].contains(&self.agent.split('@').next()?).then(|| {
+        [old, new].contains(&self.selection.agent.split('@').next()?).then(|| {
             format!(
                 "{new} has replaced the schedule of {event} that {old} had set: the agents of a \
                  space share one schedule for each term, so use different terms to keep both"
@@ -205,18 +206,5 @@ impl Scan {
             "partition_key/2 gave no key ({why}) for the event at {at}, so the main engine \
              handles the event"
         ))
-    }
-
-    fn selects(&self, change: &Change, at: Position, effect: &Effect) -> bool {
-        match effect {
-            Effect::Emitted { event } => self.datagrams || !Datagram::is_one(&change.by, event),
-            Effect::Noted { note } => {
-                result_in(note).is_some_and(|(agent, ..)| agent == self.agent)
-            }
-            Effect::Asserted { predicate, .. } | Effect::Retracted { predicate, .. } => {
-                at >= self.watches_from
-                    && self.watches.includes(predicate, change.is_by(&self.agent))
-            }
-        }
     }
 }

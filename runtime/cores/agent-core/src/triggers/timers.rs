@@ -67,6 +67,11 @@ impl Timers {
         is_due
     }
 
+    /// Whether some are due, and wait for the log.
+    pub(crate) fn are_waiting(&self) -> bool {
+        self.waiting.is_some()
+    }
+
     pub(crate) fn set_log_end(&mut self, at: Time, index: u64) {
         if self.waiting == Some((at, None)) {
             self.waiting = Some((at, Some(index)));

@@ -217,7 +217,8 @@ wire_struct! {
         pub datagram_forms: Vec<String>,
         /// The events that it has clauses for, each as `name/arity`; none if there may be others.
         pub events: Option<Vec<String>>,
-        /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`.
+        /// The heads of its clauses of `on/1`, encoded: `start`, `event(From, Term)` and `activity(Key, Result)`. For the
+        /// node's filter of events also `udp(Term)`, `datagram`, and `fixed` if there can be no others.
         pub handlers: Vec<Vec<u8>>,
         /// Its declared schedules, each an encoded `schedule(When, Event)`.
         pub schedules: Vec<Vec<u8>>,

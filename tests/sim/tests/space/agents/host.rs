@@ -242,6 +242,7 @@ impl Shell {
             Action::Engine(order) => self.tell_engine(world, order, applied),
             Action::Perform(frame::Effect::Send { term, .. }) => world.agents.oracle.sent(&term),
             Action::Reset => self.mailbox.lock().unwrap().restart(),
+            Action::LastCommand(command) => world.propose_as_admin(self.m, command),
             Action::Release(epoch, claim) => {
                 let release = Command::Release { agent: self.name.clone(), epoch };
                 world.propose_as_admin(self.m, claim.map_or(release, Command::Claim).encode());

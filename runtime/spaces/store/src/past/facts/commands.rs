@@ -7,10 +7,12 @@ use crate::past::{Past, PastError};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use synod_agent_core::filter::Filter;
 use synod_api::hex::hex;
 use synod_api::{HandledEvent, Handler, LogEffect, LogEntry, rfc3339};
 use synod_core::apply::Chain;
 use synod_core::command::{Command, Op, Origin, whole_name};
+use synod_core::datagrams::Datagram;
 use synod_core::kb::Position;
 
 /// The maximum number of events that an entry names as what it handled. An agent handles up to 256 together.
@@ -34,7 +36,7 @@ pub(super) struct Log {
     /// The labels of sessions.
     labels: BTreeMap<u64, Option<String>>,
     /// Who held an agent, by epoch.
-    handlers: BTreeMap<u64, Option<Handler>>,
+    handlers: BTreeMap<u64, Option<(Handler, Arc<Filter>)>>,
     opener: Opener,
 }
 
@@ -124,13 +126,21 @@ impl Log {
                 }
             }
             Some(Origin::Agent { name, epoch, from, to, letter, .. }) => {
-                entry.handler = self.handler(name, *epoch)?;
-                entry.events = match letter {
-                    Some(at) => self.events(*at, Position { n: at.n + 1, ..*at })?,
-                    None => self.events(*from, *to)?,
+                let (handler, filter) = self.handler(name, *epoch)?.unzip();
+                entry.handler = handler;
+                let causes = match &command {
+                    Command::Transact(it) => causes_of(&entry, &it.ops),
+                    _ => None,
                 };
-                if let Command::Transact(it) = &command {
-                    keep_causes(&mut entry, &it.ops);
+                let after = |at: &Position| Position { n: at.n + 1, ..*at };
+                match letter.map(|at| vec![at]).or(causes) {
+                    // They may be far apart, with events for other agents between them.
+                    Some(known) => {
+                        for at in &known[known.len().saturating_sub(MAX_EVENTS)..] {
+                            entry.events.extend(self.events(*at, after(at), &Filter::default())?);
+                        }
+                    }
+                    None => entry.events = self.events(*from, *to, &filter.unwrap_or_default())?,
                 }
             }
         }
@@ -152,25 +162,34 @@ impl Log {
         Ok(label)
     }
 
-    /// The node and the program that ran an agent in an epoch, which is the index of its claim.
-    fn handler(&mut self, agent: &str, epoch: u64) -> Result<Option<Handler>, PastError> {
+    /// The node and the program that ran an agent in an epoch, which is the index of its claim, and the events that it took.
+    fn handler(
+        &mut self,
+        agent: &str,
+        epoch: u64,
+    ) -> Result<Option<(Handler, Arc<Filter>)>, PastError> {
         if let Some(handler) = self.handlers.get(&epoch) {
             return Ok(handler.clone());
         }
         let handler = match self.command(epoch)? {
-            Some(Command::Claim(claim)) if claim.agent == agent => Some(Handler {
-                agent: whole_name(agent).to_owned(),
-                node: claim.node,
-                program: hex(&claim.program),
-            }),
+            Some(Command::Claim(claim)) if claim.agent == agent => {
+                let filter = Arc::new(Filter::of_claim(agent, &claim.declared));
+                let (agent, program) = (whole_name(agent).to_owned(), hex(&claim.program));
+                Some((Handler { agent, node: claim.node, program }, filter))
+            }
             _ => None,
         };
         self.handlers.insert(epoch, handler.clone());
         Ok(handler)
     }
 
-    /// The events from a position up to another one; the last ones if they are many.
-    fn events(&mut self, from: Position, to: Position) -> Result<Vec<HandledEvent>, PastError> {
+    /// The events that a filter takes from a position up to another one; the last ones if they are many.
+    fn events(
+        &mut self,
+        from: Position,
+        to: Position,
+        filter: &Filter,
+    ) -> Result<Vec<HandledEvent>, PastError> {
         let mut events = VecDeque::new();
         let begin = from.index.max(to.index.saturating_sub(MAX_SEARCHED)).max(1);
         let Some(first) = self.block_of(begin) else { return Ok(Vec::new()) };
@@ -198,6 +217,11 @@ impl Log {
                             self.label(id)?.unwrap_or_else(|| format!("session {id}"))
                         }
                     };
+                    if !filter
+                        .takes_from(Some(&*by).filter(|it| Datagram::is_one(it, event)), event)
+                    {
+                        continue;
+                    }
                     if events.len() >= MAX_EVENTS {
                         events.pop_front();
                     }
@@ -215,16 +239,16 @@ impl Log {
     }
 }
 
-/// Leaves only the events whose handlers have added the entry's facts, if the command says which they are.
-fn keep_causes(entry: &mut LogEntry, ops: &[Op]) {
-    let Some(handlers) = synod_core::causes::handlers_of(ops) else { return };
+/// Returns the events whose handlers have added the entry's facts, if it has any and the command says which they are.
+fn causes_of(entry: &LogEntry, ops: &[Op]) -> Option<Vec<Position>> {
+    entry.effects.iter().find(|it| it.what == "assert")?;
     let is_shown = |n: &u32| entry.effects.iter().any(|it| it.n == *n);
+    let handlers = synod_core::causes::handlers_of(ops)?;
     let causes = handlers.iter().filter(|(n, _)| is_shown(n)).filter_map(|(_, work)| match work {
-        synod_core::runs::Work::At(at) => Some(at.to_string()),
+        synod_core::runs::Work::At(at) => Some(*at),
         _ => None,
     });
-    let causes: Vec<_> = causes.collect();
-    if entry.effects.iter().any(|it| it.what == "assert") {
-        entry.events.retain(|it| causes.contains(&it.at));
-    }
+    let mut causes: Vec<_> = causes.collect();
+    causes.dedup();
+    Some(causes)
 }
