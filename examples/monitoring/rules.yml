@@ -67,7 +67,7 @@ groups:
         expr: synod_agent_lag_seconds > 60
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.agent }} has been behind its space for {{ $value | printf \"%.0f\" }} s"
+          summary: "The oldest event of {{ $labels.agent }} has waited for {{ $value | printf \"%.0f\" }} s"
           description: "It handles events more slowly than they come, or one of them takes long."
 
       - alert: SynodEnginesDie

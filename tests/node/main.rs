@@ -72,6 +72,7 @@ mod invariants;
 mod ipv6;
 mod kept;
 mod kept_tables;
+mod lag;
 mod lans;
 mod letters;
 mod levels;

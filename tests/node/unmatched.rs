@@ -1,6 +1,7 @@
 //! Tests of events that an agent has no clause for: they cost it nothing, and no clause misses an event because of that.
 
 use crate::group::Group;
+use crate::support::has_swi;
 use crate::world::{Node, World, wait_for};
 use serde_json::{Value, json};
 
@@ -23,14 +24,13 @@ fn seen_up_to(node: &Node, agent: &str, n: u32) -> String {
     node.query(agent, "findall(_N, seen(_N), All)").concat().replace(' ', "")
 }
 
-fn engines() -> Vec<&'static str> {
-    let has_swi = std::process::Command::new("swipl").arg("--version").output().is_ok();
-    if has_swi { vec!["scryer", "swi"] } else { vec!["scryer"] }
+fn engines(test: &str) -> Vec<&'static str> {
+    if has_swi(&format!("unmatched::{test}")) { vec!["scryer", "swi"] } else { vec!["scryer"] }
 }
 
 #[test]
 fn they_reach_no_engine_and_cause_no_command() {
-    for engine in engines() {
+    for engine in engines("they_reach_no_engine_and_cause_no_command") {
         let world = World::new();
         let node = world.up(&[]);
         run(&world, &node, "picky", PICKY, json!({ "engine": engine }));
@@ -67,7 +67,7 @@ fn clauses_that_are_not_in_the_text_get_their_events() {
     let node = world.up(&[]);
     world.program("more.pl", WIDER);
     let mut names = Vec::new();
-    for engine in engines() {
+    for engine in engines("clauses_that_are_not_in_the_text_get_their_events") {
         for (_, clauses) in programs.iter().filter(|(on, _)| on.contains(engine)) {
             let name = format!("a{}", names.len());
             run(&world, &node, &name, clauses, json!({ "engine": engine }));

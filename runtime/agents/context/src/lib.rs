@@ -15,6 +15,7 @@ pub mod folders;
 pub mod goals;
 mod host;
 pub mod http;
+pub mod lag;
 mod listeners;
 mod pacing;
 pub mod subscriptions;
@@ -112,6 +113,7 @@ pub struct Context {
     /// The node's capabilities, once they are set.
     pub capabilities: OnceLock<Arc<dyn Capabilities>>,
     agents: Mutex<BTreeMap<String, AgentHandle>>,
+    searches: lag::Searches,
     /// The spaces whose agents are being ended, since they are about to be closed.
     closing: Mutex<Vec<Space>>,
     is_stopping: watch::Sender<bool>,
@@ -185,6 +187,7 @@ impl Context {
             live: Live::default(),
             capabilities: OnceLock::new(),
             agents,
+            searches: Default::default(),
             closing: Mutex::default(),
             is_stopping,
         }

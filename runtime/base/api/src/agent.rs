@@ -229,7 +229,7 @@ pub struct AgentInfo {
     /// The number of these whose events were passed over, and are no letters.
     #[serde(default)]
     pub skipped: u64,
-    /// For how long it has not caught up with the space, in seconds.
+    /// The age of the oldest event that it has not handled, in seconds, wherever it runs.
     #[serde(default)]
     pub lag_seconds: f64,
     /// For how long it has had work and finished none, in seconds.
@@ -305,6 +305,14 @@ pub struct AgentInfo {
     /// Its partitions, if it has any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<PartitionInfo>,
+}
+
+impl AgentInfo {
+    /// Returns a warning if it is far behind, unless it was stopped or was asked to handle the past.
+    pub fn far_behind(&self) -> Option<String> {
+        let is_expected = self.state == "stopped" || self.catching_up.is_some();
+        crate::near::behind(self.lag, self.lag_seconds).filter(|_| !is_expected)
+    }
 }
 
 /// A partition of an agent.

@@ -2,8 +2,23 @@
 
 /// The percentage from which on a limit counts as almost reached.
 const NEAR_PERCENT: u64 = 80;
-/// The lag of an agent that causes a warning, in commands.
-pub const LAG: u64 = 10_000;
+/// The lag of an agent that causes a warning: in commands, or in seconds. That is more than a handler has by default.
+const LAG: u64 = 10_000;
+const LAG_SECONDS: f64 = 15.0;
+
+/// Returns the warning for an agent that is far behind, by the commands and the seconds since its oldest unhandled event.
+pub fn behind(commands: u64, seconds: f64) -> Option<String> {
+    (seconds >= LAG_SECONDS || commands >= LAG && seconds > 0.0).then(|| {
+        format!("behind: {commands} commands, and its oldest event has waited {seconds:.0} s")
+    })
+}
+
+/// Returns the warning for an agent from which retention has taken commands.
+pub fn missed(agent: &str, commands: u64) -> Option<String> {
+    (commands > 0).then(|| {
+        format!("missed {commands} commands that retention deleted: see `synod agent logs {agent}`")
+    })
+}
 
 /// Returns `memory: 85 % of the limit` if the limit is almost reached. A limit of 0 means no limit.
 pub fn limit(what: &str, used: u64, limit: u64) -> Option<String> {

@@ -65,6 +65,12 @@ pub struct AgentOverview {
     pub version: Option<u64>,
     /// The number of commands from its first event that is not handled.
     pub lag: u64,
+    /// The age of that event, in seconds.
+    #[serde(default)]
+    pub lag_seconds: f64,
+    /// As in [`AgentInfo`].
+    #[serde(default)]
+    pub missed: u64,
     /// For how long it has had work and finished none, in seconds.
     pub stalled_seconds: f64,
     /// The triggers handled per second.
@@ -94,6 +100,9 @@ impl AgentOverview {
             state,
             why,
             lag,
+            // The holder also knows the changes that it watches, and one of 0.5.0 tells no other member what it has missed.
+            lag_seconds: self.lag_seconds.max(info.lag_seconds),
+            missed: self.missed.max(info.missed),
             stalled_seconds,
             handled_per_s,
             events,

@@ -154,7 +154,7 @@ pub(crate) fn table(agents: &[AgentInfo]) -> Table {
             agent.space.clone(),
             agent.state.clone(),
             agent.cursor.clone(),
-            agent.lag.to_string(),
+            super::status::lag(agent.lag, agent.lag_seconds),
             agent.handled.to_string(),
             agent.failed.to_string(),
             agent.deaths.to_string(),

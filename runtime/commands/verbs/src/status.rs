@@ -41,11 +41,12 @@ pub(crate) struct Status {
     /// Only check whether the node is ready: exit with 0 if it is, and with 1 if not
     ///
     /// A ready node can serve a request: each space has a leader, the node has caught up and has room for writes, and
-    /// its agents run or stand by, are not paused, and load with the current modules.
+    /// its agents run or stand by, are not paused, and load with the current modules. An agent that is far behind
+    /// causes only a warning, since a restart would not help it.
     #[arg(long, env = "SYNOD_READY", hide_env = true, value_parser = units::switch(),
           conflicts_with = "watch")]
     ready: bool,
-    /// With --ready, also fail if data was lost, an agent has skipped events since it started, or a partition is paused
+    /// With --ready, also fail if data was lost, an agent is far behind or has skipped events, or a partition is paused
     #[arg(long, env = "SYNOD_STRICT", hide_env = true, value_parser = units::switch(), requires = "ready")]
     strict: bool,
 }
@@ -74,11 +75,15 @@ impl Status {
 
 async fn ready(client: &Client, out: &mut Out, is_strict: bool) -> Result<Verdict, Failure> {
     let mut ready: Ready = client.check("/v1/ready").await?;
+    let behind = |it: &AgentInfo| Some(format!("the agent {} is {}", it.name, it.far_behind()?));
     if is_strict {
         let status: synod_api::Status = client.check("/v1/status").await?;
+        ready.why.extend(status.agents.iter().filter_map(behind));
         ready.why.extend(status.warnings.iter().filter(|it| status.is_loss(it)).cloned());
         ready.why.extend(status.agents.iter().filter_map(|it| unhandled(it).reason()));
         ready.ready = ready.why.is_empty();
+    } else if let Ok(agents) = client.get::<Vec<AgentInfo>>("/v1/agents").await {
+        agents.iter().filter_map(behind).for_each(|it| say(format_args!("synod: warning: {it}")));
     }
     if out.is_json() {
         out.json(&ready)?;
@@ -239,7 +244,7 @@ fn whole(out: &mut Out, of: &Overview) -> Result<(), Failure> {
                 known(it.node.as_ref()),
                 known(standby),
                 known(it.version),
-                it.lag.to_string(),
+                lag(it.lag, it.lag_seconds),
                 it.handled_per_s.to_string(),
                 it.letters.to_string(),
             ],
@@ -333,7 +338,7 @@ fn agents(agents: &[AgentInfo]) -> Table {
                 agent.state.clone(),
                 agent.space.clone(),
                 agent.epoch.to_string(),
-                agent.lag.to_string(),
+                lag(agent.lag, agent.lag_seconds),
                 agent.handled.to_string(),
                 agent.handled_per_s.to_string(),
                 agent.failed.to_string(),
@@ -349,6 +354,14 @@ fn agents(agents: &[AgentInfo]) -> Table {
         );
     }
     table
+}
+
+/// Returns the lag of an agent: its commands, and the age of its oldest unhandled event from a second on.
+pub(crate) fn lag(commands: u64, age: f64) -> String {
+    match age as u64 {
+        0 => commands.to_string(),
+        age => format!("{commands} ({})", seconds(age)),
+    }
 }
 
 /// Returns how far an agent has come that handles the past.

@@ -32,6 +32,7 @@ mod selection;
 mod standing;
 mod tenure;
 mod triggers;
+mod unhandled;
 
 pub use action::{Action, Failure, Interest, LettersFirst, Note, Order, Question};
 pub use agent::{Agent, MAX_CURSOR_LAG, Settings};
@@ -41,3 +42,4 @@ pub use selection::{Wanted, Watches, heard, swi_message, trigger_of};
 pub use standing::{Holder, Outdated, Standing};
 pub use tenure::{Program, Tenure};
 pub use triggers::{MAILBOX_BYTES, Mailbox, Read, Steps};
+pub use unhandled::Unhandled;

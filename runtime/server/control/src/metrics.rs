@@ -120,7 +120,7 @@ const AGENTS: &[Metric<AgentInfo>] = &[
     ("paused", Kind::Gauge, "Whether it has paused after too many errors.", |a| {
         Some(f64::from(u8::from(a.state == "paused")))
     }),
-    ("lag_seconds", Kind::Gauge, "Time since it was up to date.", |a| Some(a.lag_seconds)),
+    ("lag_seconds", Kind::Gauge, "Age of its oldest unhandled event.", |a| Some(a.lag_seconds)),
     ("echoes_total", Kind::Counter, "Datagrams not sent, since agents answered each other.", |a| {
         Some(a.echoes as f64)
     }),
@@ -175,6 +175,15 @@ const ALL_AGENTS: &[Metric<(String, AgentOverview)>] = &[
         Some(a.standby.len() as f64)
     }),
     ("lag_commands", Kind::Gauge, "Commands not yet processed.", |(_, a)| Some(a.lag as f64)),
+    ("lag_seconds", Kind::Gauge, "Age of its oldest unhandled event.", |(_, a)| {
+        Some(a.lag_seconds)
+    }),
+    (
+        "missed_commands_total",
+        Kind::Counter,
+        "Commands deleted before it handled them.",
+        |(_, a)| Some(a.missed as f64),
+    ),
     ("stalled_seconds", Kind::Gauge, "Time with work and no progress.", |(_, a)| {
         Some(a.stalled_seconds)
     }),

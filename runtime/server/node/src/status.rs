@@ -72,6 +72,8 @@ pub fn status(node: &Node) -> BoxFuture<'_, Status> {
                     agent.name
                 ));
             }
+            let missed = synod_api::near::missed(&agent.name, agent.missed);
+            warnings.extend(missed.map(|it| format!("{}: {it}", agent.name)));
             if agent.letters > 0 {
                 let (name, letters) = (&agent.name, agent.letters);
                 let noun = if letters == 1 { "dead letter" } else { "dead letters" };

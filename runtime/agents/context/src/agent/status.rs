@@ -28,12 +28,11 @@ pub struct Status {
     failed: AtomicU64,
     /// Events whose handlers failed or threw, and that are no letters.
     skipped: AtomicU64,
-    /// Since when it has not caught up with the space.
-    behind_since: Mutex<Option<Instant>>,
     /// The index that it has stayed at while it was behind, and since when.
     stalled: Mutex<Option<(u64, Instant)>>,
     deaths: AtomicU64,
     /// Commands that the log no longer had when the agent should have handled them, and whose `on(gap(..))` failed.
+    /// It is 0 again once the space has the number.
     missed: AtomicU64,
     /// Engines that have run the agent, including the first.
     engines: AtomicU64,
@@ -260,18 +259,6 @@ impl Status {
         self.skipped.load(Ordering::Relaxed)
     }
 
-    /// Returns for how long the agent has not caught up with `last`, as far as this was asked for. A standby has nothing
-    /// to catch up with.
-    pub fn lag_seconds(&self, last: u64, now: Instant) -> f64 {
-        let stands_by = self.state() == State::Standby;
-        let mut since = self.behind_since.lock();
-        if stands_by || self.handled_index() >= last {
-            *since = None;
-            return 0.0;
-        }
-        now.duration_since(*since.get_or_insert(now)).as_secs_f64()
-    }
-
     /// Returns for how long the agent has come no nearer to `last`, as far as this was asked for.
     pub fn stalled_seconds(&self, last: u64, now: Instant) -> f64 {
         let (at, is_due) = (self.handled_index(), self.held_even_if_paused().is_some());
@@ -284,6 +271,16 @@ impl Status {
     /// Counts commands that the log no longer had when the agent came to them.
     pub fn add_missed(&self, commands: u64) {
         self.missed.fetch_add(commands, Ordering::Relaxed);
+    }
+
+    /// Notes that the space has this number of such commands. Returns false if there are more by now.
+    pub fn clear_missed(&self, commands: u64) -> bool {
+        self.missed.compare_exchange(commands, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+    }
+
+    /// Raises the number to one that the space has.
+    pub fn raise_missed(&self, commands: u64) {
+        self.missed.fetch_max(commands, Ordering::Relaxed);
     }
 
     /// Returns the number of such commands.

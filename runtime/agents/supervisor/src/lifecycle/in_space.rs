@@ -1,14 +1,11 @@
 //! The agents of a space as its log has them, wherever they run, and what this node has of them.
 
 use crate::Agents;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use synod_api::AgentOverview;
-use synod_core::apply::{Change, Effect};
+use synod_context::agent::missed;
 use synod_core::command::split_name;
-use synod_core::datagrams::Datagram;
-use synod_core::kb::Position;
 use synod_programs::deployment::{Seen, is_retired};
 use synod_space::Space;
 
@@ -48,7 +45,7 @@ impl Agents {
     }
 }
 
-/// Returns all agents that a space has ever had, without their states.
+/// Returns all agents that a space has ever had, without their states and lags.
 pub async fn agents_in(space: &Space) -> Vec<AgentOverview> {
     let look = space.read_state(|state| {
         let whole = state.agents().iter().filter(|(name, _)| split_name(name).1 == 0);
@@ -65,32 +62,17 @@ pub async fn agents_in(space: &Space) -> Vec<AgentOverview> {
             let version =
                 Seen::of(state, name.split('@').next().unwrap_or(name)).version_of(&it.program);
             let (node, letters) = (it.holder.clone(), it.letters.len() as u64);
-            (
-                AgentOverview { name: name.clone(), node, version, letters, ..Default::default() },
-                state.cursor_of(name).unwrap_or(it.cursor),
-            )
+            let missed = missed::registered(state, name);
+            AgentOverview {
+                name: name.clone(),
+                node,
+                version,
+                letters,
+                missed,
+                ..Default::default()
+            }
         });
-        (each.collect::<Vec<_>>(), state.index())
+        each.collect()
     });
-    let (all, index) = look.await.unwrap_or_default();
-    all.into_iter()
-        .map(|(it, cursor)| AgentOverview { lag: lag_of(space, cursor, index), ..it })
-        .collect()
-}
-
-/// Returns the number of commands from the first event after a cursor. An agent without work leaves its cursor behind.
-pub(super) fn lag_of(space: &Space, cursor: Position, index: u64) -> u64 {
-    let (first, after, base) = (Cell::new(0), cursor.index.saturating_sub(1), space.feed().base());
-    let has_event = |change: &Change| {
-        first.set(change.index);
-        change.effects.iter().any(|(n, effect)| {
-            matches!(effect, Effect::Emitted { event } if !Datagram::is_one(&change.by, event))
-                && Position { index: change.index, n: *n } >= cursor
-        })
-    };
-    match space.feed().any_after(after.max(base), has_event) {
-        Some(false) => 0,
-        Some(true) if after >= base => (index + 1).saturating_sub(first.get()),
-        _ => index.saturating_sub(after),
-    }
+    look.await.unwrap_or_default()
 }

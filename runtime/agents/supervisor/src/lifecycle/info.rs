@@ -1,10 +1,10 @@
 //! Agents as `agent list` and `status` show them.
 
-use super::in_space::lag_of;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use synod_agent_core::MAILBOX_BYTES;
 use synod_api::{AgentInfo, near};
+use synod_context::agent::missed;
 use synod_context::agent::status::{RunState, State};
 use synod_context::{AgentHandle, Context};
 use synod_core::apply::{MAX_LETTER_BYTES, MAX_LETTERS};
@@ -19,13 +19,17 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let (node, name) = (context.node.as_str(), agent.definition.name.clone());
     let instance = format!("{name}@{node}");
     let program = agent.side_engines.program();
+    // Before the state, which has the number by the time that the status no longer does.
+    let own_missed = agent.status.missed();
     let look = agent.space.read_state(move |state| {
-        let agents = state.agents();
-        let mut known = agents.get(&name).or_else(|| agents.get(&instance)).cloned();
+        let in_space = if state.agents().contains_key(&name) { name.clone() } else { instance };
+        let mut known = state.agents().get(&in_space).cloned();
         known.iter_mut().for_each(|it| it.cursor = state.cursor_of(&name).unwrap_or(it.cursor));
-        (known, state.index(), program.and_then(|it| Seen::of(state, &name).version_of(&it)))
+        let version = program.and_then(|it| Seen::of(state, &name).version_of(&it));
+        (known, state.index(), version, missed::registered(state, &in_space), in_space)
     });
-    let (known, index, version) = look.await.unwrap_or_default();
+    let (known, index, version, missed, in_space) = look.await.unwrap_or_default();
+    let oldest = context.lag(&agent.space, &in_space).await;
     let run_state = shown_state(agent);
     let (handled, failed, deaths) = agent.status.counts();
     let (calls, call_errors) = agent.status.routes().totals();
@@ -33,10 +37,13 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let kept = known.iter().flat_map(|known| known.letters.values());
     let letter_bytes = kept.map(|letter| letter.event.len() as u64).sum();
     let lag = known.as_ref().map_or(0, |known| {
-        if known.holder.as_ref().is_some_and(|it| it != node) {
-            return lag_of(&agent.space, known.cursor, index);
+        let is_at_work = agent.status.is_starting()
+            || agent.status.is_running() && !agent.status.is_idle.load(Ordering::Relaxed);
+        let is_here = known.holder.as_ref().is_none_or(|it| it == node);
+        if !(is_here && is_at_work) && agent.definition.options.rebuild.is_none() {
+            return oldest.commands;
         }
-        // The cursor follows commands that are not for its agent only now and then.
+        // A handler counts until its effects are carried out, and a rebuild also repeats what is no event.
         index.saturating_sub(agent.status.handled_index().max(known.cursor.index.saturating_sub(1)))
     });
     // The limit is that of each engine.
@@ -46,7 +53,6 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
     let dropped_triggers = agent.mailbox.lock().dropped();
     let echoes = agent.conversations.lock().echoes;
     let queue_bytes = agent.mailbox.lock().bytes() as u64;
-    let behind = (lag >= near::LAG).then(|| format!("behind: {lag} commands"));
     let dropped = agent.status.doubts().dropped_letters;
     let near = [
         (dropped > 0).then(|| {
@@ -59,7 +65,6 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         near::limit("queue", queue_bytes, MAILBOX_BYTES as u64),
         near::limit("letters", letters, MAX_LETTERS as u64),
         near::limit("size of letters", letter_bytes, MAX_LETTER_BYTES as u64),
-        behind,
         program.filter(|it| version.is_none() && context.is_from_space(agent, *it)).and_then(
             |_| {
                 let is_kept =
@@ -100,7 +105,7 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         handled_per_s: agent.status.rate(),
         failed,
         skipped: agent.status.skipped(),
-        lag_seconds: agent.status.lag_seconds(index, Instant::now()),
+        lag_seconds: oldest.seconds,
         calls,
         call_errors,
         deaths,
@@ -111,7 +116,7 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         attempts: agent.status.attempts.load(Ordering::Relaxed),
         failed_attempts: agent.status.failed_attempts.load(Ordering::Relaxed),
         restarts: agent.status.restarts(),
-        missed: agent.status.missed(),
+        missed: missed.max(own_missed),
         echoes,
         letters,
         max_letters: MAX_LETTERS as u64,
@@ -129,6 +134,7 @@ pub async fn info(context: &Context, agent: &AgentHandle) -> AgentInfo {
         exports: agent.status.exports(),
         partitions: Vec::new(),
     };
+    info.near.extend(info.far_behind());
     if known.is_some_and(|it| it.partitioning.layout.count > 0) {
         super::partitions::add_to(&mut info, node, agent).await;
     }

@@ -477,7 +477,6 @@ impl Agents {
         for agent in self.context.agents() {
             agent.status.sample(now);
             agent.status.stalled_seconds(agent.space.feed().applied(), now);
-            agent.status.lag_seconds(agent.space.feed().applied(), now);
         }
     }
 }

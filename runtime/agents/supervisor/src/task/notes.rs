@@ -6,6 +6,7 @@ use crate::activities::holder;
 use std::sync::atomic::Ordering;
 use synod_agent_core::{Failure, LettersFirst, LoadReason, Note, Outdated};
 use synod_context::agent::missed;
+use synod_context::{AgentHandle, Context};
 use synod_engine_client::log::level_name;
 use synod_programs::describe;
 use synod_programs::file_names::as_original;
@@ -27,6 +28,16 @@ impl Task {
             }
             Note::Standby { .. } | Note::Outdated(_) | Note::Stopped(_) => self.activities = None,
             _ => {}
+        }
+        let missed = match &note {
+            Note::Held(_) => Some(0),
+            Note::Handled(_, failures) => {
+                Some(failures.iter().map(|it| it.missed).sum()).filter(|it| *it > 0)
+            }
+            _ => None,
+        };
+        if let Some(commands) = missed {
+            count_missed(&self.context, &self.handle, &self.name, commands).await;
         }
         match note {
             Note::Log(level, text) => self.log(level_name(level), &as_original(&text)),
@@ -95,10 +106,6 @@ impl Task {
 
     fn count(&self, failure: &Failure) {
         let status = self.handle.totals();
-        if failure.missed > 0 {
-            status.add_missed(failure.missed);
-            missed::save(&self.context.folders.of(&self.handle.definition.name), status.missed());
-        }
         let mut doubts = status.doubts();
         doubts.skipped = doubts.skipped.or(failure.skipped.filter(|_| failure.is_error));
         doubts.note_failed(failure.skipped.into_iter());
@@ -149,5 +156,26 @@ impl Task {
             self.log("warning", &why);
             self.handle.status.set_waiting(&why);
         }
+    }
+}
+
+/// Counts commands that retention has taken from an agent, and tells the space of those that it does not know yet.
+async fn count_missed(context: &Context, agent: &AgentHandle, name: &str, commands: u64) {
+    let (status, folder) = (agent.totals(), context.folders.of(&agent.definition.name));
+    if commands > 0 {
+        let name = name.to_owned();
+        let known = agent.space.read_state(move |state| missed::registered(state, &name)).await;
+        status.raise_missed(known.unwrap_or(0));
+        status.add_missed(commands);
+        missed::save(&folder, status.missed());
+    }
+    let all = status.missed();
+    // If this fails, it is tried again with the next engine.
+    if all > 0
+        && agent.definition.has_shapes()
+        && missed::register(&agent.space, name, |known| known.max(all)).await.is_ok()
+        && status.clear_missed(all)
+    {
+        missed::clear(&folder);
     }
 }

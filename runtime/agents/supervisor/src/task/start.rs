@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_agent_core::{Agent, Holder, LettersFirst, Note, Program, Settings, Standing, Tenure};
 use synod_api::{AgentOptions, Code, Problem};
+use synod_context::agent::missed;
 use synod_context::agent::request::TaskRequest;
 use synod_context::{AgentHandle, AgentParts, Context};
 use synod_core::command::{MAX_NAME_BYTES, Mode, partition_name};
@@ -85,6 +86,10 @@ pub(crate) fn start<'a>(
             status.begin_catch_up(to.index);
             status.doubts().begins_at = Some(to.index);
             tenure.cursor = to;
+        }
+        // Who starts the agent anew has taken note of what it has missed.
+        if is_held && is_requested {
+            drop(missed::register(space, &tenure.agent, |_| 0).await);
         }
         task.show_program();
         let is_edited = before.is_some_and(|hash| hash != program.hash)

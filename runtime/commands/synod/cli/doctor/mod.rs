@@ -247,12 +247,6 @@ async fn node_findings(client: &Client) -> Result<Vec<Finding>, Failure> {
     let mut found = vec![findings::node_privileges(status.monitor.as_ref())];
     found.extend(findings::spaces(&status.spaces));
     found.extend(status.warnings.iter().map(|it| findings::warning(status.is_loss(it), it)));
-    for agent in status.agents.iter().filter(|agent| agent.missed > 0) {
-        let (name, missed) = (&agent.name, agent.missed);
-        let text =
-            format!("retention has removed {missed} commands before the agent {name} handled them");
-        found.push(findings::warning(false, &text));
-    }
     if status.net.is_none() {
         found.push(findings::no_network());
         return Ok(found);

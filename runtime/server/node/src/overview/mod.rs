@@ -8,10 +8,10 @@ use axum::body::{Body, to_bytes};
 use axum::http::Request;
 use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
-use report::{Report, overview};
+use report::{Report, is_listed, overview};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use synod_api::{CallReport, Deployed, MemberOverview, Status, Visitor};
+use synod_api::{AgentOverview, CallReport, Deployed, MemberOverview, Status, Visitor};
 use synod_bridge::PeerId;
 use synod_cli::encode;
 use synod_core::apply::{Member, MemberRole};
@@ -43,7 +43,18 @@ pub fn complete(node: &Node, mut status: Status) -> BoxFuture<'_, Status> {
                     };
                     reports.push(Report::of(alone, &status, space.name()));
                 }
-                overview(space.name(), &status.node, reports, agents_in(&space).await)
+                let listed =
+                    agents_in(&space).await.into_iter().filter(|it| is_listed(it, &reports));
+                let agents = join_all(
+                    listed
+                        .map(async |it| {
+                            let lag = node.agents.context.lag(&space, &it.name).await;
+                            AgentOverview { lag: lag.commands, lag_seconds: lag.seconds, ..it }
+                        })
+                        .collect::<Vec<_>>(),
+                )
+                .await;
+                overview(space.name(), &status.node, reports, agents)
             },
         ))
         .await;
@@ -51,17 +62,6 @@ pub fn complete(node: &Node, mut status: Status) -> BoxFuture<'_, Status> {
             status
                 .warnings
                 .extend(it.warnings.iter().map(|warning| format!("{}: {warning}", it.space)));
-            for own in status
-                .agents
-                .iter_mut()
-                .filter(|own| own.space == it.space && own.state == "standby")
-            {
-                own.lag = it
-                    .agents
-                    .iter()
-                    .find(|agent| agent.name == own.name)
-                    .map_or(own.lag, |agent| agent.lag);
-            }
         }
         Status { whole, ..status }
     })

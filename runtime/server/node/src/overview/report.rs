@@ -1,6 +1,6 @@
 //! What the reports of a space's members add up to.
 
-use synod_api::{AgentInfo, AgentOverview, MemberOverview, Overview, Status};
+use synod_api::{AgentInfo, AgentOverview, MemberOverview, Overview, REBUILD_SUFFIX, Status, near};
 
 /// A disk is slow if most writes take longer than this. A spinning one takes a fifth of it.
 const SLOW_DISK_MS: f64 = 100.0;
@@ -96,7 +96,8 @@ pub(super) fn overview(
         }
     }
     let agents: Vec<_> = logged.into_iter().filter_map(|it| placed(it, &reports)).collect();
-    for AgentOverview { name, state, node, stalled_seconds, letters, .. } in &agents {
+    for agent in &agents {
+        let AgentOverview { name, state, node, stalled_seconds, letters, .. } = agent;
         // A node by itself has said why.
         if state == NOWHERE && reports.len() > 1 {
             let rest = if is_cut_off {
@@ -109,10 +110,19 @@ pub(super) fn overview(
         if let Some(node) = node.as_ref().filter(|_| *stalled_seconds >= STALLED_SECONDS) {
             warnings.push(format!("the agent {name} has made no progress for {stalled_seconds:.0} s on {node}: see `synod agent logs`"));
         }
-        if *letters > 0
-            && !reports.iter().any(|it| it.member.node == me && it.agent(name).is_some())
-        {
+        let own = reports.iter().filter(|it| it.member.node == me).find_map(|it| it.agent(name));
+        if *letters > 0 && own.is_none() {
             warnings.push(format!("the agent {name} has dead letters: {letters}"));
+        }
+        let missed = near::missed(name.split('@').next().unwrap_or(name), agent.missed);
+        let missed = missed.filter(|_| own.is_none_or(|it| it.missed == 0));
+        warnings.extend(missed.map(|it| format!("the agent {name} has {it}")));
+        let is_past =
+            reports.iter().any(|it| it.agent(name).is_some_and(|it| it.catching_up.is_some()));
+        let is_expected = state == "stopped" || is_past || name.ends_with(REBUILD_SUFFIX);
+        if !is_expected && own.is_none_or(|it| it.far_behind().is_none()) {
+            let behind = near::behind(agent.lag, agent.lag_seconds);
+            warnings.extend(behind.map(|it| format!("the agent {name} is {it}")));
         }
     }
     Overview {
@@ -122,6 +132,11 @@ pub(super) fn overview(
         indispensable: if spare == Some(0) { up } else { Vec::new() },
         warnings,
     }
+}
+
+/// Whether [`overview`] shows an agent.
+pub(super) fn is_listed(agent: &AgentOverview, reports: &[Report]) -> bool {
+    placed(agent.clone(), reports).is_some()
 }
 
 /// Adds where an agent runs. `None` if it is only history: the log keeps every agent for good.
@@ -192,6 +207,20 @@ mod tests {
             assert_eq!(all.indispensable.concat(), expected, "{members}");
             assert_eq!(all.warnings.concat().contains("space recover s"), members == "vLL");
         }
+    }
+
+    #[test]
+    fn a_member_without_the_agent_warns_of_its_lag_and_of_what_it_has_missed() {
+        let warnings = |lag_seconds, missed| {
+            let (name, version) = ("app".to_owned(), Some(1));
+            let agent =
+                AgentOverview { name, version, lag: 3, lag_seconds, missed, ..Default::default() };
+            let me = MemberOverview { role: "voter".into(), up: true, ..Default::default() };
+            overview("s", "", vec![Report::silent(me)], vec![agent]).warnings.concat()
+        };
+        assert_eq!(warnings(1.0, 0), "");
+        assert!(warnings(53.0, 0).ends_with("3 commands, and its oldest event has waited 53 s"));
+        assert!(warnings(0.0, 7).starts_with("the agent app has missed 7 commands"));
     }
 
     #[test]
