@@ -1,8 +1,10 @@
 //! A model of an engine. It speaks the frames of a real one, and its handlers write down which triggers they had.
 
-use crate::space::clients::{assert, fact};
+use crate::space::clients::{arguments, assert, fact};
+use bytes::Bytes;
 use std::collections::VecDeque;
-use synod_core::command::{Draft, Op};
+use synod_agent_core::filter::Filter;
+use synod_core::command::{Declaration, Draft, Op};
 use synod_core::kb::key::Keyer;
 use synod_core::kb::{Indicator, Position};
 use synod_engine_api::Death;
@@ -24,6 +26,26 @@ pub(super) fn kills(at: Position) -> bool {
 /// Whether its handler throws. Some do so in a row, after which the agent pauses.
 pub(super) fn throws(at: Position) -> bool {
     at.index.is_multiple_of(29) || at.index % 300 > 290
+}
+
+/// Whether a version of the program has no clause for the events of odd clients.
+pub(super) fn is_picky(version: u8) -> bool {
+    version % 3 == 1
+}
+
+/// Whether an encoded event is one of those.
+pub(super) fn is_of_odd_client(event: &Bytes) -> bool {
+    matches!(arguments(event), Some((name, args)) if &*name == "made" && args[0] % 2 == 1)
+}
+
+/// Returns the annotations of the heads of such a version.
+pub(super) fn picky_heads() -> Vec<Declaration> {
+    let even =
+        (0..64).step_by(2).map(|c| Term::structure("made", [Term::Integer(c), Term::Var(1)]));
+    let events = even.chain([Term::structure("ring", [Term::Var(1)])]);
+    let heads = events.map(|it| Term::structure("event", [Term::Var(0), it]));
+    let heads = heads.chain([Term::atom("fixed")]).map(|it| it.encode().expect("it is short"));
+    Filter::annotations(&heads.collect::<Vec<_>>(), false)
 }
 
 pub(super) fn position_of(trigger: &Trigger) -> Option<Position> {

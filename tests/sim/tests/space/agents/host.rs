@@ -1,6 +1,6 @@
 //! The driver of an agent on a simulated node, as `runtime/agents/supervisor/src/task` is on a real one.
 
-use super::engine::{Engine, position_of};
+use super::engine::{Engine, is_picky, picky_heads, position_of};
 use super::oracle::Oracle;
 use super::partitions::{Partitions, layout};
 use crate::space::clients::Requester;
@@ -75,7 +75,8 @@ pub(super) struct Shell {
 
 pub(super) fn program(world: &World) -> Program {
     let version = world.agents.version;
-    let (hash, mode, declared) = ([version; 32], Mode::One, Vec::new());
+    let declared = if is_picky(version) { picky_heads() } else { Vec::new() };
+    let (hash, mode) = ([version; 32], Mode::One);
     let (records, letters) = (version % 3 == 2, version.is_multiple_of(2));
     Program {
         invariants: [].into(),

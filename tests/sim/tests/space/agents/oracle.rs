@@ -1,7 +1,7 @@
 //! What is promised of an agent, checked against the log: each event and each watched change is handled once and in order,
-//! or is a letter, or lies in a gap that the program is told of.
+//! or is a letter, or lies in a gap that the program is told of, or has no clause in the program of that time.
 
-use super::engine::{WATCHED, kills, position_in, throws};
+use super::engine::{WATCHED, is_of_odd_client, is_picky, kills, position_in, throws};
 use crate::space::check::Checker;
 use crate::space::clients::arguments;
 use bytes::Bytes;
@@ -19,6 +19,8 @@ struct Due {
     at: Position,
     /// Otherwise it is a change, which counts only while the holder watches.
     is_event: bool,
+    /// Whether some versions of the program have no clause for it.
+    is_optional: bool,
     committed: Time,
 }
 
@@ -35,6 +37,8 @@ pub(crate) struct Oracle {
     newest: Position,
     /// The node of the last claim.
     holder: Option<String>,
+    /// Whether its program is one that lacks clauses.
+    is_picky: bool,
     watching: BTreeSet<Option<String>>,
     due: VecDeque<Due>,
     letters: BTreeSet<Position>,
@@ -79,6 +83,7 @@ impl Oracle {
                             ..Default::default()
                         }));
                     }
+                    self.is_picky = is_picky(claim.program[0]);
                     let is_same = self.holder.replace(claim.node) == self.holder;
                     checker.count(if is_same { "claims by the holder" } else { "takeovers" }, 1);
                 }
@@ -109,7 +114,14 @@ impl Oracle {
                 }
                 _ => continue,
             };
-            self.due.push_back(Due { at: Position { index, n: *n }, is_event, committed });
+            let is_optional =
+                matches!(effect, Effect::Emitted { event } if is_of_odd_client(event));
+            self.due.push_back(Due {
+                at: Position { index, n: *n },
+                is_event,
+                is_optional,
+                committed,
+            });
         }
     }
 
@@ -162,6 +174,7 @@ impl Oracle {
         self.newest = self.newest.max(at);
         let due = self.next_before(Position { n: at.n + 1, ..at });
         let due = due.unwrap_or_else(|| panic!("{at} is handled twice, or out of order"));
+        assert!(!(due.is_optional && self.is_picky), "{at} has no clause, and reaches an engine");
         assert!(due.is_event || self.watching.contains(&self.holder), "{at} is not watched");
         due.is_event
     }
@@ -170,7 +183,8 @@ impl Oracle {
     fn pass(&mut self, to: Position) {
         while let Some(due) = self.next_before(to) {
             assert!(
-                !due.is_event && !self.watching.contains(&self.holder),
+                due.is_optional && self.is_picky
+                    || !due.is_event && !self.watching.contains(&self.holder),
                 "{due:?} is passed over"
             );
         }
@@ -189,7 +203,7 @@ impl Oracle {
     }
 
     pub(super) fn check_handled_up_to(&self, index: u64) {
-        let first = self.due.front();
+        let first = self.due.iter().find(|due| !due.is_optional);
         assert!(first.is_none_or(|due| due.at.index > index), "{first:?} is taken for handled");
     }
 
@@ -221,7 +235,8 @@ impl Oracle {
     }
 
     pub(super) fn check_handled_before(&self, time: Time) {
-        let late = self.due.iter().find(|due| due.is_event && due.committed < time);
+        let late =
+            self.due.iter().find(|due| due.is_event && !due.is_optional && due.committed < time);
         assert!(late.is_none(), "{late:?} is not handled, and it is {time}");
     }
 }
