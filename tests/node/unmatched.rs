@@ -38,7 +38,8 @@ fn they_reach_no_engine_and_cause_no_command() {
         for name in ["picky", "rules"] {
             node.wait_agent(name, |it| it["handled"] == 2 && it["lag"] == 0);
         }
-        let first = node.broadcast("tick");
+        let cursors = || ["picky", "rules"].map(|name| node.agent(name)["cursor"].clone());
+        let before = cursors();
         (0..20).for_each(|n| _ = node.broadcast(&format!("job(other, {n})")));
         let waited = node.post("/v1/broadcast", &json!({ "term": "job(other, 0)", "wait": {} }));
         assert_eq!(waited["reply"]["status"], "unhandled", "{waited}");
@@ -46,7 +47,7 @@ fn they_reach_no_engine_and_cause_no_command() {
             let agent = node.wait_agent(name, |it| it["lag"] == 0);
             assert_eq!((&agent["handled"], &agent["lag_seconds"]), (&json!(2), &json!(0.0)));
         }
-        assert_eq!(node.broadcast("tick"), first + 22, "only the events were written");
+        assert_eq!(cursors(), before, "each command of an agent would move its cursor");
         let waited = node.post("/v1/broadcast", &json!({ "term": "job(mine, 1)", "wait": {} }));
         assert_eq!(waited["reply"]["status"], "handled", "{waited}");
     }

@@ -12,7 +12,7 @@
 //! | `datagram` | a clause for datagrams that are bytes |
 //! | `fixed` | there are no other clauses, and the program cannot add any while it runs |
 
-use crate::selection::swi_term;
+use crate::swi_datagrams::swi_term;
 use synod_api::hex::{hex, unhex};
 use synod_core::agenda::{SENDER, workflow_in};
 use synod_core::apply::Change;
@@ -166,7 +166,7 @@ impl Filter {
     /// Whether the agent takes an event or an ordered datagram of a change.
     pub fn takes(&self, change: &Change, event: &[u8]) -> bool {
         // A sender that waits has to know who reports, and goes by the term alone.
-        self.takes_from(Some(&*change.by).filter(|_| !is_awaited(change)), event)
+        self.takes_from((!is_awaited(change)).then_some(&*change.by), event)
     }
 
     /// The same for one of an agent or session with this name, or else for an event of any sender.

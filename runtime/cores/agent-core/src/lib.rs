@@ -30,6 +30,7 @@ mod reports;
 mod results;
 mod selection;
 mod standing;
+mod swi_datagrams;
 mod tenure;
 mod triggers;
 mod unhandled;
@@ -38,8 +39,9 @@ pub use action::{Action, Failure, Interest, LettersFirst, Note, Order, Question}
 pub use agent::{Agent, MAX_CURSOR_LAG, Settings};
 pub use input::{Answer, Input, LoadReason, Release, Request, Unread, Verdict, View};
 pub use letters::{UNRECORDED, letters_of, reason_and_place};
-pub use selection::{Wanted, Watches, heard, swi_message, trigger_of};
+pub use selection::{Wanted, Watches, heard, trigger_of};
 pub use standing::{Holder, Outdated, Standing};
+pub use swi_datagrams::swi_message;
 pub use tenure::{Program, Tenure};
 pub use triggers::{MAILBOX_BYTES, Mailbox, Read, Steps};
 pub use unhandled::Unhandled;

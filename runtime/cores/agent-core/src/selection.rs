@@ -2,6 +2,7 @@
 
 use crate::echoes::fingerprint;
 use crate::filter::Filter;
+use crate::swi_datagrams::swi_term;
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +11,6 @@ use synod_core::apply::{Change, Effect};
 use synod_core::datagrams::Datagram;
 use synod_core::kb::{Indicator, Position};
 use synod_engine_api::frame::{self, Heard, Trigger, What};
-use synod_term::swi::{self, DatagramError, Swi};
-use synod_term::text::{self, Dialect};
 
 /// The predicates that an agent watches, each with whether only the changes of others count.
 #[derive(Clone, Debug, Default)]
@@ -158,33 +157,6 @@ pub fn heard(
     let (group, from, is_term) = (group.to_string(), from.to_string(), term.is_some());
     let payload = term.unwrap_or(bytes);
     (Heard { group, from, node, site, payload, is_term, fingerprint, has_details: false }, why)
-}
-
-/// Returns the encoded term of a datagram of SWI-Prolog, or `None` for any other datagram.
-pub(crate) fn swi_term(bytes: &[u8], is_swi: bool) -> Result<Option<Vec<u8>>, String> {
-    match swi_message(bytes, is_swi) {
-        Ok(Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) => {
-            term.encode().map(Some).map_err(|e| e.to_string())
-        }
-        Err(DatagramError::NotSwi) => Ok(None),
-        Err(e) => Err(format!("cannot decode a datagram of SWI-Prolog: {e}")),
-    }
-}
-
-/// Reads a datagram of SWI-Prolog. Unless the agent runs on that, dicts and their like are refused, and so arrive as bytes.
-pub fn swi_message(bytes: &[u8], is_swi: bool) -> Result<Swi, DatagramError> {
-    let message = swi::read(bytes)?;
-    let (Swi::Send(term) | Swi::Request { term, .. } | Swi::Reply { term, .. }) = &message;
-    let mut pending = if is_swi { Vec::new() } else { vec![term] };
-    while let Some(part) = pending.pop() {
-        if part.reserved().is_some() {
-            let latin: String = bytes.iter().copied().map(char::from).collect();
-            text::read(latin.split_once('\n').unwrap_or_default().1, Dialect::Swi)?;
-            break;
-        }
-        pending.extend(part.parts());
-    }
-    Ok(message)
 }
 
 #[cfg(test)]
