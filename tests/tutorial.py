@@ -15,7 +15,8 @@ rest of a word. The commands of an `sh` block, and those for which the page show
     indexes vary            do not compare log indexes from here on
     excerpt of FILE         the next block has lines of this file
 
-Process ids, TICKET and NODE in a command are replaced by what an earlier command has printed.
+Process ids, TICKET and NODE in a command are replaced by what an earlier command has printed. Before each command, no
+agent may have a fallback from the evaluator to Scryer.
 
 Everything runs in namespaces of its own, with a temporary HOME. It needs bash, curl, ip and util-linux.
 Hosts need root: for other users the test ends at the first host, says so, and exits with 77 if all before it was right.
@@ -249,12 +250,25 @@ def node_status(path: Path) -> Any:
             return None
 
 
+def statuses(folder: Path) -> list[Any]:
+    """Returns the status of each node that runs."""
+    sockets = [Path(parent, "control.sock") for parent, _, names in os.walk(folder) if "control.sock" in names]
+    return list(filter(None, map(node_status, sockets)))
+
+
+def check_fallbacks(folder: Path) -> None:
+    """The tutorials' handlers and goals are ordinary ones, so the evaluator has to run them without Scryer."""
+    for status in statuses(folder):
+        for agent in status["agents"]:
+            if fallbacks := agent.get("fallbacks"):
+                raise Failure(f"before this command, the agent {agent['name']} has fallen back to Scryer: {fallbacks}")
+
+
 def backlog(folder: Path) -> list[str]:
     """Returns what the nodes have yet to do. They finish it in the time that a reader takes to type a command."""
     work = []
     indexes: dict[str, int] = {}
-    sockets = [Path(parent, "control.sock") for parent, _, names in os.walk(folder) if "control.sock" in names]
-    for status in filter(None, map(node_status, sockets)):
+    for status in statuses(folder):
         for agent in status["agents"]:
             if agent.get("lag") and agent["state"] not in ("standby", "stopped"):
                 work.append(f"the agent {agent['name']} has events to handle")
@@ -379,6 +393,7 @@ class Reader:
         command = re.sub(r"\w+", lambda word: self.copied.get(word[0], word[0]), step.command)
         shown = step.shown or []
         wait_for(lambda: not backlog(self.folder), lambda: " and ".join(backlog(self.folder)))
+        check_fallbacks(self.folder)
 
         if FOREGROUND.match(command):
             terminal.begin(command)

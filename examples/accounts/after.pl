@@ -4,6 +4,7 @@ After the commands in before.pl:
 
     $ synod agent stop accounts
     $ synod run --detach examples/accounts/after.pl --agent accounts
+    agent accounts runs in space local
     $ synod query 'account(alice, Currency, Cents)'
     Currency = eur, Cents = 1200.
 

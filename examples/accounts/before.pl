@@ -3,6 +3,7 @@
 With `synod up` in another terminal:
 
     $ synod run --detach examples/accounts/before.pl --agent accounts
+    agent accounts runs in space local
     $ synod broadcast 'deposit(alice, 12)'
     $ synod query 'account(alice, Euros)'
     Euros = 12.

@@ -1,15 +1,46 @@
-//! Tests that run the commands at the tops of the examples.
+//! Tests that run the commands at the tops of the examples, and check that these need no fallback to Scryer.
 
 use crate::support::{has_swi, in_namespace, installed, skip, stated_commands};
 use crate::tunnel_lo::{WATCHED_ROUTE, assert_nothing_left_the_host};
-use crate::world::{Process, RunOutput, SYNOD, World, ask, json_lines, wait_for};
-use serde_json::Value;
+use crate::world::{Process, RunOutput, SYNOD, TIMEOUT, World, ask, json_lines, wait_for};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::net::UdpSocket;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Runs the commands of an example in order, in a shell at the root of the repository. Returns the process of `synod
-/// run`, with its output so far.
+/// What only the machine can run: the example, and the reason in its `fallbacks`.
+const OF_MACHINE: &[(&str, &str)] = &[
+    // The migration, once before any handler: the node's own goal `migrate_batch/2` hands it the new facts, which cannot be taken
+    // back. The program does not name that predicate, so neither does the reason.
+    ("examples/accounts/after.pl", "other"),
+    // `lend/2` commits in the middle of another agent's query. The evaluator does only what it can take back if it gives up.
+    ("examples/library/library.pl", "transaction/1"),
+    // `count/2` waits for several agents at once, and passes on what they print. That cannot be taken back either.
+    ("examples/words.pl", "remote_maplist/4"),
+];
+
+/// Waits until the agents have handled their events, and checks that the evaluator has run all but [`OF_MACHINE`].
+fn assert_evaluated(world: &World, example: &str) {
+    let mut agents = Vec::new();
+    wait_for("the agents to handle their events", || {
+        let (_, listed) = ask(&world.data, "GET", "/v1/agents", &Value::Null).unwrap();
+        agents = listed.as_array().unwrap().clone();
+        agents.iter().all(|agent| agent["lag"].as_u64().unwrap_or(0) == 0)
+    });
+    let reasons = agents.iter().filter_map(|agent| agent["fallbacks"].as_object());
+    let reasons: BTreeSet<_> = reasons.flat_map(|it| it.keys().map(String::as_str)).collect();
+    let excused = OF_MACHINE.iter().filter(|it| it.0 == example).map(|it| it.1).collect();
+    assert_eq!(reasons, excused, "the fallbacks of {example}");
+}
+
+/// Runs the commands of an example. Returns the process of `synod run`, with its output so far.
 fn run_stated(world: &World, example: &str) -> Process {
+    follow(world, example).unwrap_or_else(|| panic!("{example} is run"))
+}
+
+/// Runs them in order, in a shell at the root of the repository. Returns the process if one of them goes on running.
+fn follow(world: &World, example: &str) -> Option<Process> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(root.join(example)).unwrap();
     let commands = stated_commands(&text);
@@ -54,7 +85,8 @@ fn run_stated(world: &World, example: &str) -> Process {
             assert_eq!(stdout, expected, "{line}: {ran:?}");
         }
     }
-    running.unwrap_or_else(|| panic!("{example} is run"))
+    assert_evaluated(world, example);
+    running
 }
 
 #[test]
@@ -121,6 +153,33 @@ fn prices_come_from_a_stock_program() {
     });
 }
 
+#[test]
+fn a_device_gets_a_number() {
+    in_namespace("examples::a_device_gets_a_number", "ip route add 239.0.0.0/8 dev lo", || {
+        let world = World::new();
+        let node = world.up(&[]);
+        let example = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/numbers.pl");
+        node.run_agent(example, "numbers", json!({"multicast": ["239.0.0.7:4007"]}));
+        let device = UdpSocket::bind("127.0.0.1:0").unwrap();
+        device.set_read_timeout(Some(TIMEOUT)).unwrap();
+        for (name, number) in [(b"\x01pump", 1), (b"\x01door", 2), (b"\x01pump", 1)] {
+            device.send_to(name, "239.0.0.7:4007").unwrap();
+            let mut answer = [0; 3];
+            device.recv(&mut answer).unwrap();
+            assert_eq!(answer, [2, 0, number]);
+        }
+        assert_evaluated(&world, "examples/numbers.pl");
+    });
+}
+
+#[test]
+fn accounts_get_currencies() {
+    let world = World::new();
+    let _node = world.up(&[]);
+    follow(&world, "examples/accounts/before.pl");
+    follow(&world, "examples/accounts/after.pl");
+}
+
 /// The script checks its own steps. Nothing may take the default route.
 #[test]
 fn the_chain_holds_as_the_readme_shows() {
@@ -178,6 +237,7 @@ fn a_trip_is_booked_and_one_without_a_car_is_undone() {
         world.run_ok(["transact", "request(13)"]);
         agency.until("/cancel/hotel/13");
         agency.until("/cancel/flight/13");
+        assert_evaluated(&world, "examples/trip.pl");
     });
 }
 
