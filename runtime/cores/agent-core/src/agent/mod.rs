@@ -386,7 +386,7 @@ impl<C: Clone> Agent<C> {
 
     fn check_holder(&mut self, view: &impl View) {
         let Phase::Standby(standby) = &mut self.phase else { return };
-        let step = standby.check(view);
+        let step = standby.check(view, self.now);
         self.follow_standby(view, step);
     }
 

@@ -22,6 +22,10 @@ use synod_engine_api::frame::{Level, Source};
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest interval between two checks of the holder.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// An engine whose replica ages is kept so many times as long as its renewal has taken, up to a limit. Under load a replica
+/// ages several times a second, and a takeover replaces an engine that is too far behind.
+const KEEP_FACTOR: u32 = 100;
+const MAX_KEEP_TIME: Duration = Duration::from_secs(60);
 /// How long a node that lacks events of an agent leaves it to the others.
 const GAP_DELAY: Duration = Duration::from_secs(10);
 const GAP_REASON: &str = "this node lacks events that the agent has not handled, so it waits ten seconds for a standby \
@@ -43,6 +47,9 @@ pub(super) struct Standby {
     free_since: Option<Time>,
     /// Whether the node lacked a permission at the last check.
     was_unfit: bool,
+    /// When the running renewal of an ageing engine has begun, and until when the engine is not renewed again.
+    renewing_since: Option<Time>,
+    kept_until: Time,
 }
 
 /// What the agent has to do for a standby.
@@ -82,6 +89,9 @@ impl Standby {
     pub(super) fn on_load(&mut self, now: Time, has_succeeded: bool) {
         self.has_engine |= has_succeeded;
         self.checked_at = (!self.has_engine).then_some(now);
+        if let Some(since) = self.renewing_since.take() {
+            self.kept_until = now + (now.since(since) * KEEP_FACTOR).min(MAX_KEEP_TIME);
+        }
     }
 
     pub(super) fn next_check(&self) -> Time {
@@ -94,10 +104,12 @@ impl Standby {
         Interest { engine: false, changes: !self.has_news, timeout: Some(self.next_check()) }
     }
 
-    pub(super) fn check(&mut self, view: &impl View) -> StandbyStep {
+    pub(super) fn check(&mut self, view: &impl View, now: Time) -> StandbyStep {
         self.has_news = false;
         // The node may soon drop changes that the engine lacks. A fresh one starts from a snapshot.
-        match !self.has_engine || self.checked_at.is_some() && view.is_engine_ageing() {
+        let is_due = self.checked_at.is_some() && self.kept_until <= now && view.is_engine_ageing();
+        self.renewing_since = is_due.then_some(now);
+        match !self.has_engine || is_due {
             true => StandbyStep::Load,
             false => StandbyStep::Ask(Question::Standing),
         }
@@ -246,6 +258,23 @@ mod tests {
         let me = Candidate { tenure: &tenure, program: &program(), shared };
         let (answer, mut out) = (Answer::Standing(standing), Outbox::<()>::new());
         standby.on_answer(&Space::default(), answer, me, Time::ZERO, &mut out)
+    }
+
+    #[test]
+    fn under_load_a_standby_spends_little_of_its_time_on_fresh_engines() {
+        let (mut standby, mut now, mut loads) = (Standby::with_engine(), Time::ZERO, 0);
+        let busy = Space { is_engine_ageing: true, ..Space::default() };
+        while now < Time::ZERO + Duration::from_secs(60) {
+            let step = standby.check(&busy, now);
+            now = now + Duration::from_millis(200);
+            if let StandbyStep::Load = step {
+                standby.on_load(now, true);
+                loads += 1;
+            } else {
+                see(&mut standby, &mut None, Some("there"), program().hash);
+            }
+        }
+        assert_eq!(loads, 3);
     }
 
     #[test]

@@ -15,14 +15,17 @@ use synod_term::{Term, cbor::Writer};
 
 /// A space whose log has one event.
 #[derive(Default)]
-pub(super) struct Space(Mutex<Mailbox>);
+pub(super) struct Space {
+    pub(super) mailbox: Mutex<Mailbox>,
+    pub(super) is_engine_ageing: bool,
+}
 
 const EVENT: u64 = 3;
 const END: u64 = 9;
 
 impl View for Space {
     fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
-        self.0.try_lock().unwrap()
+        self.mailbox.try_lock().unwrap()
     }
     fn applied(&self) -> u64 {
         END
@@ -56,7 +59,7 @@ impl View for Space {
         END
     }
     fn is_engine_ageing(&self) -> bool {
-        false
+        self.is_engine_ageing
     }
     fn has_engine_old_subjects(&self) -> bool {
         false
