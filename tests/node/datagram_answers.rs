@@ -1,8 +1,10 @@
 //! Agents that send bytes by `datagram_send/2`. `lans/answers.rs` has the answers through tunnels.
 
 use crate::support::{has_swi, in_namespace};
+use crate::tunnel_lo::WATCHED_ROUTE;
 use crate::world::{TIMEOUT, World, wait_for};
 use serde_json::json;
+use socket2::SockRef;
 use std::net::{Ipv4Addr, UdpSocket};
 
 const GROUP: (Ipv4Addr, u16) = (Ipv4Addr::new(224, 0, 0, 251), 5353);
@@ -67,6 +69,8 @@ fn answers(engine: &str) {
         let refusal = format!("nothing was sent to {to}");
         wait_for("the refusal", || node.log("a").iter().any(|line| line.contains(&refusal)));
     }
+    let warnings = node.get("/v1/status")["warnings"].to_string();
+    assert!(warnings.contains("a: 2 of its datagrams were not sent"), "{warnings}");
     stranger.set_nonblocking(true).unwrap();
     assert!(stranger.recv(&mut [0]).is_err());
     node.down();
@@ -84,4 +88,40 @@ fn an_agent_answers_with_bytes_on_swi() {
     if has_swi(test) {
         in_namespace(test, "ip route add 224.0.0.0/4 dev lo", || answers("swi"));
     }
+}
+
+#[test]
+fn an_agent_that_is_far_behind_answers_each_sender_in_order() {
+    let test = "datagram_answers::an_agent_that_is_far_behind_answers_each_sender_in_order";
+    in_namespace(test, WATCHED_ROUTE, || {
+        let world = World::on_loopback();
+        let node = world.up(&[]);
+        let text = ":- use_module(library(synod)).
+            on(datagram(Message, Details)) :- memberchk(from(From), Details), datagram_send(From, Message).";
+        let (program, options) = (world.program("a.pl", text), json!({"max_time_ms": 60_000}));
+        node.run_agent(&program, "a", options.clone());
+        world.run_ok(["agent", "stop", "a"]);
+        world.run_ok(
+            "tunnel add t --group 239.0.0.2 --port 20005 --capture lo --order local".split(' '),
+        );
+        let askers = ["127.0.0.1:0", "127.0.0.2:0"].map(|at| UdpSocket::bind(at).unwrap());
+        for n in 0..100 {
+            // Runs of one sender, with equal lengths and with different ones.
+            let asker = &askers[n / 25 % 2];
+            SockRef::from(asker).set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
+            asker.send_to(n.to_string().as_bytes(), "239.0.0.2:20005").unwrap();
+        }
+        wait_for("them to be ordered", || node.get("/v1/tunnels")[0]["order"]["datagrams"] == 100);
+        // More than a node keeps of its log in memory.
+        for _ in 0..18 {
+            node.broadcast(&format!("filler(\"{}\")", "x".repeat(1_000_000)));
+        }
+        node.run_agent(&program, "a", options);
+        for n in 0..100 {
+            let (asker, mut answer) = (&askers[n / 25 % 2], [0; 9]);
+            asker.set_read_timeout(Some(TIMEOUT)).unwrap();
+            let len = asker.recv(&mut answer).unwrap();
+            assert_eq!(answer[..len], *n.to_string().as_bytes());
+        }
+    });
 }

@@ -293,7 +293,7 @@ impl JoinSpec {
 }
 
 /// Opens a socket that only sends by IPv6, on an interface or by the route, from a port that other sockets may share.
-pub fn voice_v6(interface: &Interface, port: u16) -> Result<UdpSocket, JoinError> {
+pub(crate) fn voice_v6(interface: &Interface, port: u16) -> Result<UdpSocket, JoinError> {
     let socket = Socket::new(Domain::IPV6, Type::DGRAM.nonblocking(), Some(Protocol::UDP))
         .map_err(kernel("opening a UDP socket"))?;
     socket.set_only_v6(true).map_err(kernel("setting IPV6_V6ONLY"))?;

@@ -39,11 +39,14 @@ pub mod site;
 mod spec;
 mod sys;
 pub mod tunnel;
+mod unsent;
+mod voice;
 
 pub use join::{
     Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
-    voice_v6,
 };
 pub use recent::Recent;
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
 pub use sys::{allow_fragments, drop_count};
+pub use unsent::{Unsent, UnsentCount};
+pub use voice::{AgentDatagram, Voice};

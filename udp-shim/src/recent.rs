@@ -15,7 +15,7 @@ impl<K, V, const N: usize> Default for Recent<K, V, N> {
     }
 }
 
-impl<K: Ord, V: Copy, const N: usize> Recent<K, V, N> {
+impl<K: Ord, V: Clone, const N: usize> Recent<K, V, N> {
     /// Sets the value of a key, and makes the key the newest.
     pub fn insert(&mut self, key: K, value: V) {
         if self.new.len() >= N {
@@ -26,7 +26,7 @@ impl<K: Ord, V: Copy, const N: usize> Recent<K, V, N> {
 
     /// The value of a key, unless the key is forgotten.
     pub fn get(&self, key: &K) -> Option<V> {
-        self.new.get(key).or_else(|| self.old.get(key)).copied()
+        self.new.get(key).or_else(|| self.old.get(key)).cloned()
     }
 
     /// Whether nothing was ever inserted.

@@ -253,8 +253,8 @@ on(T) :- writeq(T), nl.
     let (from, term) = (|| "bert".to_owned(), || encoded("f(X,Y,X)"));
     node.handle(vec![Trigger::Start]);
     let heard = |from: &str, is_term, payload| Heard {
-        group: "239.0.0.2:20005".into(),
-        from: from.into(),
+        group: "239.0.0.2:20005".parse().unwrap(),
+        from: from.parse().unwrap(),
         node: "n".into(),
         site: "s".into(),
         payload,
@@ -270,9 +270,7 @@ on(T) :- writeq(T), nl.
         Trigger::Sent { from: from(), term: encoded("[]") },
         Trigger::Timer { term: encoded("'hello world'") },
         Trigger::Datagram { heard: heard("10.0.0.1:4711", false, b"%-prolog-\n\0\xff".to_vec()) },
-        Trigger::Datagram {
-            heard: Heard { group: "subnet".into(), ..heard("[::1]:5", true, encoded("1.5")) },
-        },
+        Trigger::Datagram { heard: heard("[::1]:5", true, encoded("1.5")) },
         Trigger::OrderedDatagram {
             position: position.clone(),
             heard: heard("127.64.0.1:4711", false, b"\0\xff".to_vec()),
@@ -296,7 +294,7 @@ on(T) :- writeq(T), nl.
             "sent(bert,[])",
             "timer('hello world')",
             "datagram(ip(239,0,0,2):20005,ip(10,0,0,1):4711,bytes(['%',-,p,r,o,l,o,g,-,'\\n','\\x0\\',ÿ]))",
-            "udp(subnet,ip6([:,:,'1']):5,1.5)",
+            "udp('239.0.0.2:20005',ip6([:,:,'1']):5,1.5)",
             "datagram(9-2,ip(239,0,0,2):20005,ip(127,64,0,1):4711,bytes(['\\x0\\',ÿ]))",
             "udp(9-2,'239.0.0.2:20005',ip(127,64,0,1):4711,g([]))",
             "gap(3,7)",

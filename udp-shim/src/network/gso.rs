@@ -12,7 +12,7 @@ use crate::sys::{self, GsoBatch};
 use crate::tunnel::{Family, Groups};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io::{self, IoSlice};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 
 /// The mark of a batch that was sent.
@@ -104,7 +104,7 @@ pub(super) const MAX_GSO_DATAGRAMS: usize = 64;
 
 /// The number of datagrams, from the first on, that fit in one GSO packet. They have equal lengths; only the last may
 /// be shorter.
-pub(super) fn gso_run(datagrams: &[&[u8]]) -> usize {
+pub(crate) fn gso_run(datagrams: &[&[u8]]) -> usize {
     let Some(len) = datagrams.first().map(|bytes| bytes.len()).filter(|len| *len > 0) else {
         return datagrams.len().min(1);
     };
@@ -113,6 +113,16 @@ pub(super) fn gso_run(datagrams: &[&[u8]]) -> usize {
     let ends_shorter =
         datagrams[..most].get(same).is_some_and(|bytes| (1..len).contains(&bytes.len()));
     same + usize::from(ends_shorter)
+}
+
+/// Sends a [run](gso_run) as one packet, with a time-to-live or else 0. Returns false if its datagrams have to be sent one by
+/// one.
+pub(crate) fn send_as_one(socket: &UdpSocket, (to, ttl): (SocketAddr, u8), run: &[&[u8]]) -> bool {
+    let [first, _, ..] = run else { return false };
+    let parts: Vec<IoSlice<'_>> = run.iter().map(|bytes| IoSlice::new(bytes)).collect();
+    let len = u16::try_from(first.len()).unwrap_or(u16::MAX);
+    let batch = GsoBatch { datagrams: &parts, len, to, from: None, ttl, traffic_class: 0 };
+    sys::send_gso(socket.as_fd(), &batch).is_ok()
 }
 
 /// A datagram of another host.

@@ -5,14 +5,14 @@
 //! long as any socket of this host is a member on `lo`, applications that have joined on another interface receive it
 //! too, since `IP_MULTICAST_ALL` is on by default. The memberships that are held here serve this purpose.
 
-use super::gso::{Foreign, gso_run};
+use super::gso::{Foreign, gso_run, send_as_one};
 use super::interface_sender::InterfaceSender;
 use super::listeners::Listeners;
 use super::local_segment::LocalSegment;
 use super::monitor::PortBinder;
 use super::sockets::send_all;
 use crate::join::{MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES};
-use crate::sys::{self, GsoBatch, Outgoing};
+use crate::sys::{self, Outgoing};
 use crate::tunnel::is_broadcast;
 use parking_lot::Mutex;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -181,13 +181,10 @@ impl Injector {
         while !rest.is_empty() {
             let (run, later) = rest.split_at(gso_run(rest));
             rest = later;
-            let parts: Vec<IoSlice<'_>> = run.iter().map(|bytes| IoSlice::new(bytes)).collect();
-            let len = u16::try_from(run[0].len()).unwrap_or(u16::MAX);
-            let batch = GsoBatch { datagrams: &parts, len, to, from: None, ttl, traffic_class: 0 };
-            if run.len() > 1 && sys::send_gso(stand_in.as_fd(), &batch).is_ok() {
+            if send_as_one(stand_in, (to, ttl), run) {
                 continue;
             }
-            // If that fails, they are sent one by one.
+            let parts: Vec<IoSlice<'_>> = run.iter().map(|bytes| IoSlice::new(bytes)).collect();
             let one = |part| Outgoing { parts: std::slice::from_ref(part), to, from: None, ttl };
             let all: Vec<_> = parts.iter().map(one).collect();
             failed += send_all(stand_in.as_fd(), &all);

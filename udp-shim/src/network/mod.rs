@@ -31,7 +31,7 @@ mod firewall;
 mod firewall_watch;
 mod forwarding;
 mod gateway;
-mod gso;
+pub(crate) mod gso;
 mod inject;
 mod interface_sender;
 mod kernel_config;

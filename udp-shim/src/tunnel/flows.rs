@@ -82,13 +82,6 @@ impl Flows {
         Some(flow.actual)
     }
 
-    /// The actual address of the source of IPv4 that has last used a port.
-    pub(super) fn at_port(&self, port: u16) -> Option<SocketAddr> {
-        let all = (port, Ipv4Addr::UNSPECIFIED.into())..=(port, Ipv4Addr::BROADCAST.into());
-        let latest = self.flows.range(all).max_by_key(|(_, flow)| flow.used.latest());
-        latest.map(|(_, flow)| flow.actual)
-    }
-
     /// Forgets the idle sources.
     pub(super) fn expire(&mut self, now: Duration) {
         let idle = self.idle;

@@ -533,11 +533,6 @@ impl Tunnel {
         self.flows.addresses()
     }
 
-    /// The address of the application that events name by this node's virtual address and a port.
-    pub fn application_at(&self, source: SocketAddr) -> Option<SocketAddr> {
-        self.flows.at_port(source.port()).filter(|_| source.ip() == self.me)
-    }
-
     /// The number of known sources on this side.
     pub fn sources(&self) -> usize {
         self.flows.len()

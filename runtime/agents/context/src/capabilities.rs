@@ -1,5 +1,6 @@
 //! The node's capabilities, as programs see them.
 
+use futures_util::future::BoxFuture;
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::pin::Pin;
@@ -7,6 +8,7 @@ use synod_api::ErrorBody;
 use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::tunnel::Origin;
+use synod_udp_shim::{AgentDatagram, Unsent};
 
 /// The answer of a capability.
 pub type Solving = Pin<Box<dyn Future<Output = Result<Term, ErrorBody>> + Send>>;
@@ -21,4 +23,11 @@ pub trait Capabilities: Send + Sync {
 
     /// Whether some member may append datagrams to a space, if that can be known.
     fn may_order(&self, space: &Space) -> Option<bool>;
+
+    /// Sends datagrams of a space's agent through tunnels, in their order. Returns those that were given up.
+    fn send_datagrams<'a>(
+        &'a self,
+        space: &'a Space,
+        datagrams: &'a [AgentDatagram],
+    ) -> BoxFuture<'a, Vec<Unsent>>;
 }

@@ -431,8 +431,8 @@ impl AgentHandle {
     }
 
     /// Returns a multicast group of the agent.
-    pub fn multicast_group(&self, scope: &str) -> Option<Arc<MulticastGroup>> {
-        self.multicast_groups.get()?.of(scope).cloned()
+    pub fn multicast_group(&self, address: std::net::SocketAddr) -> Option<Arc<MulticastGroup>> {
+        self.multicast_groups.get()?.at(address).cloned()
     }
 
     /// Whether it may get datagrams.

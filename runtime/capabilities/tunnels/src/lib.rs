@@ -99,8 +99,8 @@ pub(crate) struct Tunnels {
     closer: Closer,
     /// Held while a tunnel is added or removed.
     changing: tokio::sync::Mutex<()>,
-    /// The datagrams of agents that other nodes are to send.
-    agents: agents::Queues,
+    /// The datagrams of agents on their way between nodes.
+    agents: agents::Relay,
     net: OnceLock<Weak<Net>>,
     host: OnceLock<Arc<dyn Host>>,
     /// Whether the kept tunnels have been opened. The node is in the network before.

@@ -217,7 +217,7 @@ impl Opener {
 
     /// Starts the tasks that follow the peers, and that order what is captured.
     fn follow(&self, host: &Arc<dyn Host>, shared: &Arc<Shared>) -> AbortHandle {
-        shared.ordering.iter().for_each(|ordering| ordering.start(host));
+        shared.ordering.iter().for_each(|ordering| ordering.start(host, shared.bridge_runtime()));
         let update = running::update_peers(Arc::clone(shared), Arc::clone(&self.peers_changed));
         tokio::spawn(update).abort_handle()
     }

@@ -20,8 +20,9 @@ use synod_core::datagrams::{
 use synod_core::time::Time;
 use synod_space::{Ended, NotProposed, OBSERVER_ERROR, Reply, Space};
 use synod_store::folder::random;
-use synod_udp_shim::Recent;
-use synod_udp_shim::tunnel::is_broadcast;
+use synod_udp_shim::tunnel::{Carried, is_broadcast};
+use synod_udp_shim::{Recent, Voice};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -42,8 +43,8 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(5);
 const HOPELESS_TIME: Duration = Duration::from_secs(5);
 /// The sockets of a tunnel that closes count as empty after this time without a datagram, or after ten such times.
 const QUIET_TIME: Duration = Duration::from_millis(20);
-/// Sources that agents can answer, at least.
-const MAX_SOURCES: usize = 4096;
+/// Sources that agents can answer, at least. An agent may be far behind, and many programs take a new port for each request.
+const MAX_SOURCES: usize = 1 << 18;
 
 /// Makes a tunnel's captured datagrams events of a space. It outlasts a change of the tunnel's other options.
 pub(super) struct Ordering {
@@ -56,7 +57,10 @@ pub(super) struct Ordering {
     unordered: tokio::sync::Mutex<Unordered>,
     /// Whether its events are such as earlier releases do not know.
     needs_level: AtomicBool,
-    sources: Mutex<Recent<SocketAddr, (), MAX_SOURCES>>,
+    /// The sources as events name them, each with the address at which it receives.
+    sources: Mutex<Recent<SocketAddr, IpAddr, MAX_SOURCES>>,
+    /// The socket that has last sent answers of agents.
+    pub(super) voice: Mutex<Option<Voice>>,
     /// Notified when datagrams are waiting.
     woken: Notify,
     /// Why no datagrams become events, if none do, and since when.
@@ -107,6 +111,7 @@ impl Ordering {
             publisher: Mutex::default(),
             unordered: unordered.into(),
             sources: Mutex::default(),
+            voice: Mutex::default(),
             woken: Notify::new(),
             trouble: Mutex::default(),
             told: Mutex::default(),
@@ -114,15 +119,15 @@ impl Ordering {
         }
     }
 
-    /// Adds captured datagrams, in their order, each with its source and its destination. It does not block.
-    pub(super) fn offer(&self, datagrams: Vec<(SocketAddr, SocketAddr, &[u8])>) {
+    /// Adds captured datagrams, in their order, each with the source that its event names. It does not block.
+    pub(super) fn offer(&self, datagrams: Vec<(SocketAddr, Carried<'_>)>) {
         let at = self.now();
         let (mut publisher, mut sources) = (self.publisher(), self.sources.lock());
-        for (from, to, bytes) in datagrams {
+        for (from, Carried { source, to, bytes, .. }) in datagrams {
             // The scope of an address means nothing on another host.
             let from = SocketAddr::new(from.ip(), from.port());
             let group = if is_broadcast(to.ip()) { Ipv4Addr::BROADCAST.into() } else { to.ip() };
-            sources.insert(from, ());
+            sources.insert(from, source.ip());
             self.needs_level.fetch_or(to.is_ipv6(), Relaxed);
             publisher.offer(Captured {
                 at,
@@ -135,9 +140,9 @@ impl Ordering {
         self.woken.notify_one();
     }
 
-    /// Whether a datagram of this source was offered lately.
-    pub(super) fn has_source(&self, source: SocketAddr) -> bool {
-        self.sources.lock().get(&source).is_some()
+    /// Where the source of an event receives, if a datagram of it was offered lately.
+    pub(super) fn actual_source(&self, source: SocketAddr) -> Option<SocketAddr> {
+        Some(SocketAddr::new(self.sources.lock().get(&source)?, source.port()))
     }
 
     pub(super) fn info(&self) -> TunnelOrder {
@@ -167,10 +172,11 @@ impl Ordering {
         ))
     }
 
-    /// Begins to propose captured datagrams, unless it does so already.
-    pub(super) fn start(self: &Arc<Self>, host: &Arc<dyn Host>) {
+    /// Begins to propose captured datagrams, unless it does so already. `runtime` is the one that captures them, so that no
+    /// other thread is woken in between.
+    pub(super) fn start(self: &Arc<Self>, host: &Arc<dyn Host>, runtime: &Handle) {
         self.task
-            .get_or_init(|| tokio::spawn(Arc::clone(self).run(Arc::clone(host))).abort_handle());
+            .get_or_init(|| runtime.spawn(Arc::clone(self).run(Arc::clone(host))).abort_handle());
     }
 
     /// Waits until the tunnel has read what its sockets hold.

@@ -4,12 +4,11 @@ use super::table::Table;
 use super::{Tunnels, agents, doctor, metrics, origins, routes, verbs};
 use futures_util::future::BoxFuture;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::sync::Arc;
-use synod_api::ErrorBody;
-use synod_capability::{Call, Capability, Host, Metrics, Part, Routes, Tab};
+use std::sync::{Arc, Weak};
+use synod_capability::{Capability, Host, Metrics, Part, Routes, Tab};
 use synod_space::Space;
-use synod_term::Term;
 use synod_udp_shim::tunnel::Origin;
+use synod_udp_shim::{AgentDatagram, Unsent};
 
 /// The tunnels, for the node's list of capabilities.
 pub static CAPABILITY: Capability = Capability {
@@ -56,18 +55,13 @@ impl Part for Tunnels {
         routes::router(self, host)
     }
 
-    fn predicates(&self) -> &'static [&'static str] {
-        &["tunnel_send"]
-    }
-
-    fn solve(
-        self: Arc<Self>,
-        host: Arc<dyn Host>,
-        call: Call,
-    ) -> BoxFuture<'static, Result<Term, ErrorBody>> {
-        Box::pin(async move {
-            agents::send(&self.table, &self.agents, &*host, call).await.map(|()| Term::EMPTY)
-        })
+    fn send_datagrams<'a>(
+        &'a self,
+        space: &'a Space,
+        datagrams: &'a [AgentDatagram],
+    ) -> Option<BoxFuture<'a, Vec<Unsent>>> {
+        let net = self.net.get().and_then(Weak::upgrade);
+        Some(Box::pin(agents::send(&self.table, &self.agents, net, space, datagrams)))
     }
 
     fn origin(&self, space: &Space, group: SocketAddrV4, source: Ipv4Addr) -> Option<Origin> {
@@ -83,7 +77,7 @@ impl Part for Tunnels {
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.table.warnings()
+        self.table.warnings().into_iter().chain(self.agents.warning()).collect()
     }
 
     fn write_metrics(&self, metrics: &mut Metrics) {

@@ -185,11 +185,6 @@ impl Shared {
         self.lock().tunnel.source_addresses()
     }
 
-    /// Where the source of an event receives: the reverse of [`Self::event_source`].
-    pub(super) fn actual_source(&self, source: SocketAddr) -> SocketAddr {
-        self.lock().tunnel.application_at(source).unwrap_or(source)
-    }
-
     /// Whether the tunnel carries a group and port.
     pub(super) fn carries(&self, to: SocketAddr) -> bool {
         self.lock().tunnel.groups().contains(to)
@@ -480,7 +475,7 @@ impl Shared {
             }
             let Some(captured) = tunnel.captured(now, source, to, bytes.len()) else { continue };
             if self.ordering.is_some() {
-                ordered.push((self.event_source(tunnel, captured.source), to, bytes));
+                ordered.push((self.event_source(tunnel, captured.source), one));
             }
             let is_on_segment =
                 !near.is_empty() && self.injector.segment().is_reached_from(source.ip());

@@ -16,20 +16,23 @@ impl Service for Tunnels {
 
     /// Frames are too many and too small to wake another thread for each of them.
     fn runs_on_bridge(&self, protocol: &str) -> bool {
-        protocol == link::STREAM
+        [link::STREAM, agents::STREAM].contains(&protocol)
     }
 
     fn serve(
         self: Arc<Self>,
-        _: Arc<Net>,
+        net: Arc<Net>,
         peer: PeerId,
         protocol: &'static str,
         stream: Stream,
     ) -> Serving {
+        let node = net.node().to_owned();
         Box::pin(async move {
             match protocol {
                 reachability::STREAM => reachability::serve(stream).await,
-                agents::STREAM => agents::serve(&self.table, &self.host, peer, stream).await,
+                agents::STREAM => {
+                    self.agents.serve(&self.table, &self.host, &node, peer, stream).await
+                }
                 tcp::STREAM => tcp::serve(&self.table, peer, stream).await,
                 _ => self.table.serve_frames(peer, stream, &self.is_resumed).await,
             }

@@ -37,8 +37,8 @@ pub enum Action<C> {
     Kill,
     /// Speak with the engine, if there is one. That may show that it has died or is behind.
     Engine(Order),
-    /// Carry out an effect of a run, and then take out of the mailbox what it cancels.
-    Perform(Effect),
+    /// Carry out effects of a run in their order, and after each take out of the mailbox what it cancels.
+    Perform(Vec<Effect>),
     /// End the agent's watches and subscriptions, and then restart its mailbox.
     Reset,
     /// Try for a short time to commit a command. The agent ends whatever becomes of it.

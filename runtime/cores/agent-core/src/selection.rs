@@ -154,7 +154,7 @@ pub fn heard(
     let (term, fingerprint) = (swi_term(&bytes, is_swi), fingerprint(from.port(), &bytes));
     let why = term.as_ref().err().map(|why| format!("from {from}: {why}"));
     let term = term.ok().flatten();
-    let (group, from, is_term) = (group.to_string(), from.to_string(), term.is_some());
+    let is_term = term.is_some();
     let payload = term.unwrap_or(bytes);
     (Heard { group, from, node, site, payload, is_term, fingerprint, has_details: false }, why)
 }
@@ -177,7 +177,7 @@ mod tests {
         let (heard, why) = of(b"%-prolog-\nsend('caf\xe9')", Some("north"));
         assert_eq!((heard.is_term, why), (true, None));
         assert_eq!(heard.payload, Term::atom("caf\u{e9}").encode().unwrap());
-        let names = [heard.group, heard.from, heard.site, heard.node];
+        let names = [heard.group.to_string(), heard.from.to_string(), heard.site, heard.node];
         assert_eq!(names, ["239.0.0.2:20005", "127.64.0.1:7", "north", "n"]);
         for (bytes, is_told) in [(&b"\0\xff"[..], false), (b"", false), (b"%-prolog-\nsend(", true)]
         {

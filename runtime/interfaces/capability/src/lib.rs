@@ -43,6 +43,7 @@ use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::tunnel::Origin;
+use synod_udp_shim::{AgentDatagram, Unsent};
 pub use term::{read_text, text_of};
 pub use threads::blocking;
 
@@ -138,6 +139,15 @@ pub trait Part: Service {
 
     /// Whether some member may append datagrams to a space, if this part knows of such things.
     fn may_order(&self, _space: &Space) -> Option<bool> {
+        None
+    }
+
+    /// Sends datagrams of a space's agent, in their order, if this part can. The result has those that it has given up.
+    fn send_datagrams<'a>(
+        &'a self,
+        _space: &'a Space,
+        _datagrams: &'a [AgentDatagram],
+    ) -> Option<BoxFuture<'a, Vec<Unsent>>> {
         None
     }
 

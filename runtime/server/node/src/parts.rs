@@ -19,6 +19,7 @@ use synod_space::Space;
 use synod_term::Term;
 use synod_udp_shim::network::monitor::Monitor;
 use synod_udp_shim::tunnel::Origin;
+use synod_udp_shim::{AgentDatagram, Unsent};
 
 /// Creates the parts of a node.
 pub(super) fn parts(
@@ -86,6 +87,26 @@ impl Capabilities for Handle {
 
     fn may_order(&self, space: &Space) -> Option<bool> {
         self.node().ok()?.parts.iter().find_map(|part| part.may_order(space))
+    }
+
+    fn send_datagrams<'a>(
+        &'a self,
+        space: &'a Space,
+        datagrams: &'a [AgentDatagram],
+    ) -> BoxFuture<'a, Vec<Unsent>> {
+        Box::pin(async move {
+            let node = match self.node() {
+                Ok(node) => node,
+                Err(why) => return Vec::from_iter(Unsent::all(datagrams, why.message)),
+            };
+            let sending = node.parts.iter().find_map(|part| part.send_datagrams(space, datagrams));
+            match sending {
+                Some(sending) => sending.await,
+                None => {
+                    Vec::from_iter(Unsent::all(datagrams, "this build of Synod has no tunnels"))
+                }
+            }
+        })
     }
 }
 

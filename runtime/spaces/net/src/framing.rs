@@ -10,10 +10,27 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Writes a message.
 pub async fn write_message(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
-    let len = u32::try_from(bytes.len()).map_err(io::Error::other)?;
     // In one piece, since each write is encrypted and sent for itself.
-    stream.write_all(&[&len.to_be_bytes(), bytes].concat()).await?;
+    let mut whole = Vec::new();
+    push_message(&mut whole, bytes)?;
+    stream.write_all(&whole).await?;
     stream.flush().await
+}
+
+/// Appends a message to those that are written together.
+pub fn push_message(messages: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
+    let len = u32::try_from(bytes.len()).map_err(io::Error::other)?.to_be_bytes();
+    messages.reserve(len.len() + bytes.len());
+    messages.extend_from_slice(&len);
+    messages.extend_from_slice(bytes);
+    Ok(())
+}
+
+/// Whether bytes that were read ahead begin with a whole message.
+pub fn has_message(bytes: &[u8]) -> bool {
+    bytes
+        .split_first_chunk()
+        .is_some_and(|(len, rest)| rest.len() >= u32::from_be_bytes(*len) as usize)
 }
 
 /// Reads the next message, which may have up to `max_len` bytes.
@@ -109,6 +126,10 @@ mod tests {
             write_message(&mut stream, message).await.unwrap();
         }
         assert_eq!(stream[..9], *b"\0\0\0\x05first");
+        assert_eq!(
+            [0, 3, 8, 9].map(|len| has_message(&stream[..len])),
+            [false, false, false, true]
+        );
         let mut rest = &stream[..];
         for message in [&b"first"[..], b"", b"last"] {
             assert_eq!(read_message(&mut rest, 5).await.unwrap(), message);

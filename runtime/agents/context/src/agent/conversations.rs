@@ -1,26 +1,24 @@
 //! What an agent has lately heard and sent by UDP: whom the agent may answer, and which datagrams are its own. No I/O.
 
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, SocketAddrV4};
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Instant;
 use synod_agent_core::echoes::Sender;
-use synod_udp_shim::Recent;
+use synod_udp_shim::{Recent, UnsentCount};
 
 /// Senders that can be answered, at least.
 const MAX_SENDERS: usize = 4096;
 /// Own datagrams that are recognised when they return, at least.
 const MAX_ECHOES: usize = 65_536;
 
-/// An event's index in the log, and its number within the command.
-pub type Event = (u64, u32);
-
 /// How an address was last heard of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
-    /// At the agent's sockets for this multicast group.
-    InMulticastGroup(SocketAddrV4),
-    /// As the source of an ordered datagram.
-    InLog(Event),
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Way {
+    /// The group to which it has sent.
+    pub group: SocketAddr,
+    /// The node that has ordered its datagram; none if the agent's own sockets have received that.
+    pub capturer: Option<Arc<str>>,
 }
 
 /// The UDP traffic of one agent.
@@ -40,6 +38,8 @@ pub struct Conversations {
     pub echoes: u64,
     /// When an answer was last dropped as an echo.
     pub last_echo: Option<Instant>,
+    /// Its datagrams that were given up for other reasons.
+    pub unsent: UnsentCount,
 }
 
 impl Conversations {

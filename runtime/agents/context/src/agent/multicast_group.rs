@@ -56,9 +56,9 @@ pub struct MulticastGroup {
 }
 
 impl MulticastGroups {
-    /// Returns one by its name in `on(udp(Scope, _, _))`.
-    pub(crate) fn of(&self, scope: &str) -> Option<&Arc<MulticastGroup>> {
-        self.all.iter().find(|multicast| multicast.scope() == scope)
+    /// Returns one by its group and port.
+    pub(crate) fn at(&self, address: SocketAddr) -> Option<&Arc<MulticastGroup>> {
+        self.all.iter().find(|multicast| address == multicast.address.into())
     }
 }
 

@@ -214,7 +214,8 @@ pub(crate) async fn open_udp_request(
     term: &[u8],
     time: Duration,
 ) -> Result<OpenCall, Term> {
-    let multicast = context.agent(agent).and_then(|agent| agent.multicast_group(&scope));
+    let multicast =
+        context.agent(agent).and_then(|agent| agent.multicast_group(scope.parse().ok()?));
     let multicast = multicast.ok_or_else(|| existence_error("udp_scope", Term::atom(scope)))?;
     if engine.calls.len() >= MAX_CALLS {
         return Err(limit_error("open_calls"));

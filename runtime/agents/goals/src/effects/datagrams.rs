@@ -6,23 +6,19 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_agent_core::echoes::{Said, fingerprint};
-use synod_context::agent::conversations::{Event, Way};
+use synod_context::agent::conversations::Way;
 use synod_context::agent::echoes::TOPIC;
 use synod_context::agent::multicast_group::MulticastGroup;
 use synod_context::{AgentHandle, Context};
-use synod_core::apply::Effect;
-use synod_core::datagrams::Datagram;
-use synod_engines::ask::capability::ask_capability;
 use synod_net::Net;
 use synod_prolog::frame::{Cause, Trigger};
-use synod_space::Space;
 use synod_term::Term;
 use synod_term::swi::{self, Swi};
 use synod_udp_shim::tunnel::{AGENTS_PORT, ECHOES_PORT, needs_its_port};
+use synod_udp_shim::{AgentDatagram, Unsent};
 
 const UNHEARD: &str =
     "an agent may send only to its groups, and to senders that it has recently heard on this node";
-const TOO_OLD: &str = "the datagram from that address is too old to be answered";
 /// What the agent's log and `status` say of echoes.
 pub const ECHO: &str = "agents answer each other's datagrams, which could go on without end: let the handler \
     ignore answers, or send from a timer to go on with purpose";
@@ -31,89 +27,131 @@ const ECHO_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Notes the datagrams among the triggers that an agent is about to handle.
 pub fn note_heard(agent: &AgentHandle, triggers: &[Trigger]) {
+    let mut conversations = agent.conversations.lock();
     for (trigger, heard) in triggers.iter().filter_map(|it| Some((it, it.heard()?))) {
-        let in_log = trigger.position().map(|at| Way::InLog((at.index, at.n)));
-        let way = in_log.or_else(|| heard.group.parse().ok().map(Way::InMulticastGroup));
-        if let Some((from, way)) = heard.from.parse().ok().zip(way) {
-            agent.conversations.lock().heard.insert(from, way);
+        let capturer = trigger.position().map(|_| heard.node.as_str().into());
+        conversations.heard.insert(heard.from, Way { group: heard.group, capturer });
+    }
+}
+
+/// The datagrams that one run of an agent sends. Those for tunnels leave together, at [`Self::flush`].
+pub(super) struct Outbox<'a> {
+    context: &'a Context,
+    agent: &'a AgentHandle,
+    for_tunnels: Vec<AgentDatagram>,
+}
+
+impl<'a> Outbox<'a> {
+    pub(super) fn new(context: &'a Context, agent: &'a AgentHandle) -> Self {
+        Self { context, agent, for_tunnels: Vec::new() }
+    }
+
+    /// Sends bytes, in the handler of a datagram or elsewhere.
+    pub(super) async fn send(&mut self, to: SocketAddr, bytes: Vec<u8>, cause: Option<Cause>) {
+        let Self { context, agent, .. } = *self;
+        match (Outgoing { context, agent, to, cause }).send(bytes).await {
+            Ok(left) => self.for_tunnels.extend(left),
+            Err(why) => self.give_up(1, &to.to_string(), &why),
         }
+    }
+
+    /// Sends an encoded term. As SWI-Prolog does, the agent hears what it sends to its own multicast groups.
+    pub(super) async fn send_term(&mut self, scope: &str, term: &[u8], cause: Option<Cause>) {
+        let Self { context, agent, .. } = *self;
+        let term = Term::decode_spelled(term).map_err(|e| e.to_string());
+        let bytes = term.and_then(|it| swi::write(&Swi::Send(it)).map_err(|e| e.to_string()));
+        let sent = match (bytes, scope.parse()) {
+            (Err(why), _) => Err(why),
+            (Ok(_), Err(_)) => Err(UNHEARD.to_owned()),
+            (Ok(bytes), Ok(to)) => {
+                let Some(multicast) = agent.multicast_group(to) else {
+                    return self.send(to, bytes, cause).await;
+                };
+                let outgoing = Outgoing { context, agent, to, cause };
+                outgoing.by_socket(&multicast, &bytes, false).await.map_err(|e| e.to_string())
+            }
+        };
+        if let Err(why) = sent {
+            self.give_up(1, scope, &why);
+        }
+    }
+
+    /// Hands the waiting datagrams to the tunnels.
+    pub(super) async fn flush(&mut self) {
+        let datagrams = std::mem::take(&mut self.for_tunnels);
+        let unsent = match self.context.capabilities.get() {
+            _ if datagrams.is_empty() => return,
+            Some(all) => all.send_datagrams(&self.agent.space, &datagrams).await,
+            None => {
+                Vec::from_iter(Unsent::all(&datagrams, "the node has not started its tunnels yet"))
+            }
+        };
+        unsent.iter().for_each(|it| self.give_up(it.count, &it.to.to_string(), &it.why));
+    }
+
+    fn give_up(&self, count: usize, to: &str, why: &str) {
+        self.agent.conversations.lock().unsent.add(count, why);
+        let more = if count > 1 { format!(" ({count} datagrams)") } else { String::new() };
+        self.agent.log.line("error", &format!("nothing was sent to {to}: {why}{more}"));
     }
 }
 
 /// A datagram that an agent sends.
-pub(super) struct Outgoing<'a> {
-    pub(super) context: &'a Context,
-    pub(super) agent: &'a AgentHandle,
-    pub(super) to: &'a str,
+struct Outgoing<'a> {
+    context: &'a Context,
+    agent: &'a AgentHandle,
+    to: SocketAddr,
     /// The datagram whose handler has asked for it.
-    pub(super) cause: Option<Cause>,
+    cause: Option<Cause>,
 }
 
 impl Outgoing<'_> {
-    /// Sends an encoded term. As SWI-Prolog does, the agent hears what it sends to its own multicast groups.
-    pub(super) async fn send_term(&self, term: &[u8]) -> Result<(), String> {
-        let term = Term::decode_spelled(term).map_err(|e| e.to_string())?;
-        let bytes = swi::write(&Swi::Send(term)).map_err(|e| e.to_string())?;
-        let Some(multicast) = self.agent.multicast_group(self.to) else {
-            return self.send(&bytes).await;
-        };
-        let sent = self.by_socket(&multicast, multicast.address.into(), &bytes, false);
-        sent.await.map_err(|e| e.to_string())
-    }
-
-    /// Sends bytes.
-    pub(super) async fn send(&self, bytes: &[u8]) -> Result<(), String> {
-        let Self { context, agent, .. } = *self;
-        let to: SocketAddr = self.to.parse().map_err(|_| UNHEARD)?;
-        let ordered = self.cause.as_ref().and_then(|it| Some((it, it.position.as_ref()?)));
-        if let Some((cause, _)) = ordered {
+    /// Sends bytes by the agent's own socket, or returns them as a datagram for a tunnel.
+    async fn send(&self, bytes: Vec<u8>) -> Result<Option<AgentDatagram>, String> {
+        let Self { agent, to, .. } = *self;
+        let ordered = self.cause.as_ref().filter(|it| it.capturer.is_some());
+        if let Some(cause) = ordered {
             if agent.conversations.lock().is_own(cause.fingerprint) {
-                return Ok(());
+                return Ok(None);
             }
             // All agents that send through tunnels have this port, so their circles could not be told from a timer's.
-            if cause.port == AGENTS_PORT {
+            if cause.from.port() == AGENTS_PORT {
                 self.count_echo();
-                return Ok(());
+                return Ok(None);
             }
         }
-        let in_log = |event| ordered_at(&agent.space, event).ok_or(TOO_OLD);
-        let cause = ordered.map(|(_, at)| in_log((at.index, at.n))).transpose()?;
         let by_socket = async |multicast: Option<Arc<MulticastGroup>>| {
             let multicast = multicast.ok_or(UNHEARD)?;
-            self.by_socket(&multicast, to, bytes, true).await.map_err(|e| e.to_string())
+            self.by_socket(&multicast, &bytes, true).await.map(|()| None).map_err(|e| e.to_string())
         };
-        if let own @ Some(_) = agent.multicast_group(&to.to_string()) {
+        if let own @ Some(_) = agent.multicast_group(to) {
             return by_socket(own).await;
         }
-        let heard = agent.conversations.lock().heard.get(&to);
-        let answered = match (cause.filter(|it| [it.from, it.to].contains(&to)), heard) {
-            (Some(cause), _) => Some(cause),
-            (None, Some(Way::InMulticastGroup(of))) => {
-                return by_socket(agent.multicast_group(&of.to_string())).await;
+        let Way { group, capturer } = match ordered.filter(|it| [it.from, it.group].contains(&to)) {
+            Some(it) => Way { group: it.group, capturer: it.capturer.as_deref().map(Arc::from) },
+            None if to.ip().is_multicast() || to.ip() == Ipv4Addr::BROADCAST => {
+                Way { group: to, capturer: None }
             }
-            (None, _) if to.ip().is_multicast() || to.ip() == Ipv4Addr::BROADCAST => None,
-            (None, Some(Way::InLog(event))) => Some(in_log(event)?),
-            (None, None) => return Err(UNHEARD.to_owned()),
+            None => {
+                let way = agent.conversations.lock().heard.get(&to).ok_or(UNHEARD)?;
+                if way.capturer.is_none() {
+                    return by_socket(agent.multicast_group(way.group)).await;
+                }
+                way
+            }
         };
-        let (node, multicast) = answered.map_or((String::new(), to), |it| (it.by.node, it.to));
-        let port = if needs_its_port(multicast, bytes) { multicast.port() } else { AGENTS_PORT };
-        if !self.may_send((port, multicast), bytes, None, true) {
-            return Ok(());
-        }
-        let payload = bytes.iter().copied().map(char::from).collect();
-        let arguments = [node, multicast.to_string(), to.to_string(), payload].map(Term::string);
-        let goal = Term::structure("tunnel_send", arguments).encode().map_err(|e| e.to_string())?;
-        ask_capability(context, &agent.definition.name, &agent.space, &goal, None).await.map(drop)
+        let port = if needs_its_port(group, &bytes) { group.port() } else { AGENTS_PORT };
+        let may_send = self.may_send((port, group), &bytes, None, true);
+        Ok(may_send.then_some(AgentDatagram { capturer, group, to, bytes }))
     }
 
     async fn by_socket(
         &self,
         multicast: &MulticastGroup,
-        to: SocketAddr,
         bytes: &[u8],
         is_unheard: bool,
     ) -> io::Result<()> {
-        let address = SocketAddr::from(multicast.address);
+        let (to, address) = (self.to, SocketAddr::from(multicast.address));
         let has_multicast_port = needs_its_port(address, bytes);
         let port = if has_multicast_port { address } else { multicast.socket.local_addr()? }.port();
         if !self.may_send((port, address), bytes, Some(multicast), is_unheard) {
@@ -137,7 +175,8 @@ impl Outgoing<'_> {
     ) -> bool {
         let said = Said { port, fingerprint: fingerprint(port, bytes) };
         // Devices send from the multicast group's port, too.
-        let port_of = |it: &Cause| if it.port == multicast.port() { 0 } else { it.port };
+        let port_of =
+            |it: &Cause| if it.from.port() == multicast.port() { 0 } else { it.from.port() };
         let cause =
             self.cause.as_ref().map(|it| Said { port: port_of(it), fingerprint: it.fingerprint });
         let verdict = {
@@ -174,15 +213,5 @@ impl Outgoing<'_> {
         if own.last_echo.replace(Instant::now()).is_none_or(|at| at.elapsed() >= ECHO_INTERVAL) {
             self.agent.log.line("warning", &format!("nothing was sent to {}: {ECHO}", self.to));
         }
-    }
-}
-
-/// An ordered datagram, while the feed has it. The trigger lacks the node that has captured the datagram.
-fn ordered_at(space: &Space, (index, n): Event) -> Option<Datagram> {
-    let changes = space.feed().changes_after(index.checked_sub(1)?, 0)?.changes;
-    let change = changes.first().filter(|change| change.index == index)?;
-    match change.effects.iter().find(|(number, _)| *number == n)? {
-        (_, Effect::Emitted { event }) => Datagram::read(&change.by, event),
-        _ => None,
     }
 }

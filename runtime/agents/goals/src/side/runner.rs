@@ -167,9 +167,7 @@ impl Runner {
                 engine.send_outcome(proposal, outcome).await?;
             }
             Step::Perform(effects) => {
-                for effect in effects {
-                    effects::perform(context, agent, &goal.context.rights, effect).await;
-                }
+                effects::perform(context, agent, &goal.context.rights, effects).await;
             }
             Step::Tell(id, event) => tell(context, self.clients.get(&id), event).await,
             Step::TellProblems(id, found) => {

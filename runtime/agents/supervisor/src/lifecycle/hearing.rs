@@ -1,4 +1,5 @@
-//! What `status` says of agents and their datagrams: handlers that nothing can reach, and echoes.
+//! What `status` says of agents and their datagrams: handlers that nothing can reach, echoes, and other datagrams that
+//! were not sent.
 
 use crate::Agents;
 use std::time::Duration;
@@ -28,6 +29,12 @@ pub fn datagram_warnings(agents: &Agents) -> Vec<String> {
         all.extend(unreached);
         if own.last_echo.is_some_and(|at| at.elapsed() < ECHO_TIME) {
             all.push(format!("{name}: {} of its datagrams were not sent: {ECHO}", own.echoes));
+        }
+    }
+    for agent in context.agents() {
+        if let Some((count, why)) = agent.conversations.lock().unsent.recent() {
+            let name = &agent.definition.name;
+            all.push(format!("{name}: {count} of its datagrams were not sent: {why}"));
         }
     }
     all

@@ -1,6 +1,7 @@
 //! Registers with the node what an agent wants to be told of.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use synod_context::{AgentHandle, Context};
 use synod_core::kb::Indicator;
@@ -18,17 +19,36 @@ pub(super) struct Watches {
 }
 
 impl Watches {
-    /// Carries out an effect of the agent that has `name` in its space.
+    /// Carries out effects of the agent that has `name` in its space.
     pub(super) async fn perform(
         &mut self,
         context: &Arc<Context>,
         handle: &AgentHandle,
         name: &str,
-        effect: Effect,
+        all: Vec<Effect>,
+    ) {
+        let mut leaving = Vec::new();
+        for effect in all {
+            if effect.is_of_agent() {
+                effects::perform(context, handle, &Rights::Own, take(&mut leaving)).await;
+                self.register(context, handle, name, &effect);
+            } else {
+                leaving.push(effect);
+            }
+        }
+        effects::perform(context, handle, &Rights::Own, leaving).await;
+    }
+
+    fn register(
+        &mut self,
+        context: &Arc<Context>,
+        handle: &AgentHandle,
+        name: &str,
+        effect: &Effect,
     ) {
         let Self { predicates, goals } = self;
-        handle.status.watches().apply(&effect);
-        match &effect {
+        handle.status.watches().apply(effect);
+        match effect {
             Effect::Watch { name: functor, arity, others } => {
                 let (of, not_by) = (Indicator::new(functor, *arity), others.then_some(name));
                 predicates
@@ -45,10 +65,9 @@ impl Watches {
             Effect::UnwatchGoal { goal } => goals.unwatch(goal),
             Effect::Subscribe { topic } => handle.subscribe(topic),
             Effect::Unsubscribe { topic } => handle.unsubscribe(topic),
-            _ if effect.is_of_agent() => {}
-            _ => return effects::perform(context, handle, &Rights::Own, effect).await,
+            _ => {}
         }
-        handle.mailbox.lock().cancel(&effect);
+        handle.mailbox.lock().cancel(effect);
     }
 
     /// Ends all registrations, and empties the agent's mailbox.

@@ -167,8 +167,8 @@ impl Task {
             Action::Adopt => self.adopt(),
             Action::Discard => (self.loading, self.fresh) = (None, None),
             Action::Kill => self.engine.take().into_iter().for_each(|_| self.handle.log.end_line()),
-            Action::Perform(effect) => {
-                self.watches.perform(&self.context, &self.handle, &self.name, effect).await;
+            Action::Perform(effects) => {
+                self.watches.perform(&self.context, &self.handle, &self.name, effects).await;
             }
             Action::Reset => {
                 (self.reader, self.log_end) = Default::default();

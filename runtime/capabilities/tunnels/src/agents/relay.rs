@@ -1,177 +1,215 @@
-//! The way of an agent's datagrams to the node that sends them: a queue and a stream for each such node. An agent never waits
-//! for a peer. Each message on the stream is one datagram:
+//! The way of an agent's datagrams to the node that sends them: a queue and a stream for each such node.
 //!
-//! ```text
-//! space id (32 bytes) | group and port (6) | destination and port (6) | payload
-//! ```
-//!
-//! With IPv6, both addresses are 0.0.0.0 there, and follow before the payload (16 bytes each).
+//! The answers of one batch are written together, and those that arrive together are sent together. An agent that answers
+//! faster than the stream carries waits for room in the queue, but not for a peer that takes nothing.
 
-use super::send_here;
+use super::here::Exit;
+use super::message::{self, SpaceId};
 use crate::table::Table;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_bridge::{PeerId, Stream};
 use synod_capability::Host;
-use synod_net::framing::{read_message, write_message};
+use synod_net::framing::{has_message, push_message, read_message};
 use synod_net::{Net, Place};
-use synod_udp_shim::MAX_DATAGRAM_BYTES;
-use tokio::io::AsyncReadExt;
-use tokio::sync::mpsc::{Receiver, Sender, channel};
+use synod_udp_shim::{AgentDatagram, Unsent, UnsentCount};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 pub(crate) const STREAM: &str = "synod/tunnel-send/1";
-const HEAD_BYTES: usize = 32 + 6 + 6;
-/// Datagrams and bytes that wait for one node, at most.
-const MAX_QUEUED: usize = 16_384;
+/// Bytes that wait for one node, at most.
 const MAX_QUEUED_BYTES: usize = 4 << 20;
-/// How long a peer may take to accept the stream or a datagram, or to send its first datagram.
+/// A write ends with the message that passes this size. A read has no more.
+const CHUNK_BYTES: usize = 32 << 10;
+/// How long an agent waits for room in a queue. After that, none waits until the stream has taken something.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a peer may take to accept the stream or a write, or to send its first datagram.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A datagram of an agent.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Outgoing {
-    /// The id of the agent's space.
-    pub(super) space: [u8; 32],
-    /// Selects the tunnel.
-    pub(super) group: SocketAddr,
-    /// The group, or a source that has sent to the group.
-    pub(super) to: SocketAddr,
-    pub(super) bytes: Vec<u8>,
+/// Messages that are written together.
+struct Chunk {
+    bytes: Vec<u8>,
+    datagrams: usize,
+    _room: OwnedSemaphorePermit,
 }
-
-impl Outgoing {
-    pub(super) fn is_for_group(&self) -> bool {
-        self.to == self.group
-    }
-
-    fn encode(&self) -> Vec<u8> {
-        let (mut head, mut v6) = (self.space.to_vec(), Vec::new());
-        for at in [self.group, self.to] {
-            match at.ip() {
-                IpAddr::V4(ip) => head.extend(ip.octets()),
-                IpAddr::V6(ip) => {
-                    head.extend([0; 4]);
-                    v6.extend(ip.octets());
-                }
-            }
-            head.extend(at.port().to_be_bytes());
-        }
-        [&head[..], &v6, &self.bytes].concat()
-    }
-
-    fn decode(message: &[u8]) -> Option<Self> {
-        let (space, rest) = message.split_first_chunk()?;
-        let (group, rest) = rest.split_first_chunk()?;
-        let (to, mut rest) = rest.split_first_chunk()?;
-        let is_v6 = group[..4] == [0; 4];
-        let mut address = |&[a, b, c, d, high, low]: &[u8; 6]| {
-            let ip = match is_v6 {
-                true => IpAddr::from(*rest.split_off(..16)?.first_chunk::<16>()?),
-                false => Ipv4Addr::new(a, b, c, d).into(),
-            };
-            Some(SocketAddr::new(ip, u16::from_be_bytes([high, low])))
-        };
-        let (group, to) = (address(group)?, address(to)?);
-        Some(Self { space: *space, group, to, bytes: rest.to_vec() })
-    }
-}
-
-/// A message, and its share of the queue's bytes.
-type Queued = (Vec<u8>, OwnedSemaphorePermit);
 
 struct Queue {
-    messages: Sender<Queued>,
+    chunks: UnboundedSender<Chunk>,
     room: Arc<Semaphore>,
+    is_stalled: Arc<AtomicBool>,
 }
 
+/// Both ends of the streams.
 #[derive(Default)]
-pub(crate) struct Queues(Mutex<BTreeMap<PeerId, Queue>>);
+pub(crate) struct Relay {
+    queues: Mutex<BTreeMap<PeerId, Arc<Queue>>>,
+    /// What was given up after its agent had handed it over.
+    unsent: Arc<Mutex<UnsentCount>>,
+}
 
-impl Queues {
-    pub(super) fn send(&self, net: &Arc<Net>, place: Place, one: &Outgoing) -> Result<(), String> {
-        let full = format!("too many datagrams are queued for the node {}", place.node);
-        let mut all = self.0.lock();
-        all.retain(|_, queue| !queue.messages.is_closed());
-        let queue = all.entry(place.peer).or_insert_with(|| {
-            let ((messages, waiting), net) = (channel(MAX_QUEUED), Arc::downgrade(net));
-            tokio::spawn(async move {
-                if let Err(e) = write_all(net, &place, waiting).await {
-                    tracing::warn!("datagrams of agents have not reached {}: {e}", place.node);
+impl Relay {
+    /// Queues datagrams for a node. Returns those for which there is no room.
+    pub(super) async fn send(
+        &self,
+        net: &Arc<Net>,
+        place: Place,
+        space: SpaceId,
+        mut datagrams: &[AgentDatagram],
+    ) -> Option<Unsent> {
+        while !datagrams.is_empty() {
+            let (mut bytes, mut len) = (Vec::new(), 0);
+            while let Some(one) = datagrams.get(len).filter(|_| bytes.len() < CHUNK_BYTES) {
+                if let Err(e) = push_message(&mut bytes, &message::encode(&space, one)) {
+                    return Unsent::all(datagrams, e);
                 }
-            });
-            Queue { messages, room: Arc::new(Semaphore::new(MAX_QUEUED_BYTES)) }
-        });
-        let message = one.encode();
-        let room = Arc::clone(&queue.room).try_acquire_many_owned(message.len() as u32);
-        room.ok().and_then(|room| queue.messages.try_send((message, room)).ok()).ok_or(full)
+                len += 1;
+            }
+            if self.queue(net, &place).push(bytes, len).await.is_none() {
+                let why = format!("too many datagrams are queued for the node {}", place.node);
+                return Unsent::all(datagrams, why);
+            }
+            datagrams = &datagrams[len..];
+        }
+        None
+    }
+
+    /// The warning that `synod status` shows.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let unsent = self.unsent.lock();
+        let (count, why) = unsent.recent()?;
+        Some(format!("{count} datagrams of agents were not sent: {why}"))
+    }
+
+    /// Returns the queue for a node. When a stream ends, what waits for it is lost, and the next datagram opens another.
+    fn queue(&self, net: &Arc<Net>, place: &Place) -> Arc<Queue> {
+        let mut all = self.queues.lock();
+        all.retain(|_, queue| !queue.chunks.is_closed());
+        Arc::clone(all.entry(place.peer).or_insert_with(|| {
+            let ((chunks, waiting), is_stalled) = (unbounded_channel(), Arc::default());
+            let writer = Writer { waiting, is_stalled: Arc::clone(&is_stalled), writing: 0 };
+            // On the thread that owns the connection, so that no other is woken in between.
+            let runtime = net.bridge().map_or_else(Handle::current, |it| it.runtime().clone());
+            runtime.spawn(writer.run(Arc::downgrade(net), place.clone(), Arc::clone(&self.unsent)));
+            Arc::new(Queue { chunks, room: Arc::new(Semaphore::new(MAX_QUEUED_BYTES)), is_stalled })
+        }))
+    }
+
+    /// Sends the datagrams of a peer's agents, as long as the peer is a member of their spaces. `node` is this node's name.
+    pub(crate) async fn serve(
+        &self,
+        table: &Table,
+        host: &OnceLock<Arc<dyn Host>>,
+        node: &str,
+        peer: PeerId,
+        stream: Stream,
+    ) -> io::Result<()> {
+        let mut stream = BufReader::with_capacity(CHUNK_BYTES, stream);
+        let mut arrived = timeout(PEER_TIMEOUT, read_arrived(&mut stream)).await??;
+        loop {
+            for (id, run) in arrived {
+                let mut spaces = host.get().map(|it| it.spaces()).unwrap_or_default();
+                spaces.retain(|it| it.id() == id && it.admits(&peer.to_bytes()));
+                let space = spaces.pop().ok_or(io::ErrorKind::PermissionDenied)?;
+                let unsent = match Exit::find(table, &space, run[0].group, Some(peer)) {
+                    Ok(exit) => exit.send(&run),
+                    Err(why) => Vec::from_iter(Unsent::all(&run, why)),
+                };
+                // All members of this name get the datagrams, and only one can send them.
+                let namesakes =
+                    || space.membership().members().values().filter(|it| it.node == node).count();
+                for Unsent { count, to, why } in unsent.into_iter().filter(|_| namesakes() < 2) {
+                    if self.unsent.lock().add(count, &why) {
+                        tracing::warn!("nothing was sent to {to} for an agent of {peer}: {why}");
+                    }
+                }
+            }
+            arrived = read_arrived(&mut stream).await?;
+        }
     }
 }
 
-/// Writes until the stream ends. What waits then is lost, and the next datagram opens another stream.
-async fn write_all(net: Weak<Net>, place: &Place, mut waiting: Receiver<Queued>) -> io::Result<()> {
-    let Some(net) = net.upgrade() else { return Ok(()) };
-    let mut stream =
-        timeout(PEER_TIMEOUT, net.open_to(place, STREAM)).await?.map_err(io::Error::other)?;
-    drop(net);
-    loop {
-        let next = tokio::select! {
-            next = waiting.recv() => next,
-            // The peer never writes. Noticing its restart now saves the next datagram.
-            _ = stream.read_u8() => None,
+impl Queue {
+    async fn push(&self, bytes: Vec<u8>, datagrams: usize) -> Option<()> {
+        let len = bytes.len() as u32;
+        let room = match Arc::clone(&self.room).try_acquire_many_owned(len) {
+            Ok(room) => room,
+            Err(_) if self.is_stalled.load(Relaxed) => return None,
+            Err(_) => {
+                let room = timeout(ROOM_TIMEOUT, Arc::clone(&self.room).acquire_many_owned(len));
+                room.await.inspect_err(|_| self.is_stalled.store(true, Relaxed)).ok()?.ok()?
+            }
         };
-        let Some((message, _room)) = next else { return Ok(()) };
-        timeout(PEER_TIMEOUT, write_message(&mut stream, &message)).await??;
+        self.chunks.send(Chunk { bytes, datagrams, _room: room }).ok()
     }
 }
 
-/// Sends the datagrams of a peer's agents, as long as the peer is a member of their spaces.
-pub(crate) async fn serve(
-    table: &Table,
-    host: &OnceLock<Arc<dyn Host>>,
-    peer: PeerId,
-    mut stream: Stream,
-) -> io::Result<()> {
-    let max_len = HEAD_BYTES + 32 + MAX_DATAGRAM_BYTES;
-    let mut message = timeout(PEER_TIMEOUT, read_message(&mut stream, max_len)).await??;
-    let mut reported = None;
-    loop {
-        let one = Outgoing::decode(&message).ok_or(io::ErrorKind::InvalidData)?;
-        let mut spaces = host.get().map(|it| it.spaces()).unwrap_or_default();
-        spaces.retain(|it| it.id() == one.space && it.admits(&peer.to_bytes()));
-        let sent = send_here(
-            table,
-            &spaces.pop().ok_or(io::ErrorKind::PermissionDenied)?,
-            Some(peer),
-            &one,
-        );
-        if let Some(why) = sent.err().filter(|why| reported.as_ref() != Some(why)) {
-            tracing::warn!("nothing was sent to {} for an agent of {peer}: {why}", one.to);
-            reported = Some(why);
+/// The task that writes one queue to its stream.
+struct Writer {
+    waiting: UnboundedReceiver<Chunk>,
+    is_stalled: Arc<AtomicBool>,
+    /// The datagrams of the write that is under way.
+    writing: usize,
+}
+
+impl Writer {
+    async fn run(mut self, net: Weak<Net>, place: Place, unsent: Arc<Mutex<UnsentCount>>) {
+        let ended = self.write_all(net, &place).await;
+        self.waiting.close();
+        let mut lost = self.writing;
+        while let Ok(chunk) = self.waiting.try_recv() {
+            lost += chunk.datagrams;
         }
-        message = read_message(&mut stream, max_len).await?;
+        if lost > 0 {
+            let why = ended.err().unwrap_or_else(|| io::ErrorKind::ConnectionReset.into());
+            tracing::warn!("{lost} datagrams of agents have not reached {}: {why}", place.node);
+            unsent.lock().add(lost, &format!("the node {} was out of reach: {why}", place.node));
+        }
+    }
+
+    /// Writes until the stream ends.
+    async fn write_all(&mut self, net: Weak<Net>, place: &Place) -> io::Result<()> {
+        let Some(net) = net.upgrade() else { return Ok(()) };
+        let mut stream =
+            timeout(PEER_TIMEOUT, net.open_to(place, STREAM)).await?.map_err(io::Error::other)?;
+        drop(net);
+        loop {
+            let next = tokio::select! {
+                next = self.waiting.recv() => next,
+                // The peer never writes. Noticing its restart now saves the next datagram.
+                _ = stream.read_u8() => None,
+            };
+            let Some(chunk) = next else { return Ok(()) };
+            self.writing = chunk.datagrams;
+            let write = async {
+                stream.write_all(&chunk.bytes).await?;
+                stream.flush().await
+            };
+            timeout(PEER_TIMEOUT, write).await??;
+            self.writing = 0;
+            self.is_stalled.store(false, Relaxed);
+        }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn any_bytes_with_a_whole_head_are_one_datagram() {
-        for len in 0..=u8::MAX {
-            let message: Vec<u8> = (0..len).map(|n| n.wrapping_mul(len)).collect();
-            let again = Outgoing::decode(&message).map(|one| one.encode());
-            assert_eq!(again, (message.len() >= HEAD_BYTES).then_some(message));
+/// Waits for a datagram, and returns it with those that have arrived behind it, in runs of one space and group.
+async fn read_arrived(
+    stream: &mut BufReader<Stream>,
+) -> io::Result<Vec<(SpaceId, Vec<AgentDatagram>)>> {
+    let mut runs: Vec<(SpaceId, Vec<AgentDatagram>)> = Vec::new();
+    while runs.is_empty() || has_message(stream.buffer()) {
+        let bytes = read_message(stream, message::MAX_BYTES).await?;
+        let (space, one) = message::decode(&bytes).ok_or(io::ErrorKind::InvalidData)?;
+        match runs.last_mut() {
+            Some((id, run)) if *id == space && run[0].group == one.group => run.push(one),
+            _ => runs.push((space, vec![one])),
         }
-        let [group, to] = ["[ff02::99]:7", "[fe80::1]:9"].map(|it| it.parse().unwrap());
-        let one = Outgoing { space: [1; 32], group, to, bytes: vec![5] };
-        assert_eq!(Outgoing::decode(&one.encode()[..HEAD_BYTES + 31]), None);
-        assert_eq!(Outgoing::decode(&one.encode()), Some(one));
     }
+    Ok(runs)
 }

@@ -70,7 +70,7 @@ impl Shared {
             let new = || (FrameWriter::new(&self.head(tunnel, number)), carried.to.is_ipv6());
             frame.get_or_insert_with(new).0.push(&carried);
             if self.ordering.is_some() {
-                ordered.push((carried.source, carried.to, carried.bytes));
+                ordered.push((carried.source, carried));
             }
         }
         send(frame);

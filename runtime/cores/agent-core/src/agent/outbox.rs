@@ -3,7 +3,7 @@
 
 use crate::action::{Action, Note, Order};
 use std::collections::VecDeque;
-use synod_engine_api::frame::Level;
+use synod_engine_api::frame::{Effect, Level};
 
 pub(super) struct Outbox<C> {
     actions: VecDeque<Action<C>>,
@@ -28,6 +28,14 @@ impl<C> Outbox<C> {
 
     pub(super) fn act(&mut self, action: Action<C>) {
         self.actions.push_back(action);
+    }
+
+    /// Consecutive effects are one action, so that the driver can send their datagrams together.
+    pub(super) fn perform(&mut self, effect: Effect) {
+        match self.actions.back_mut() {
+            Some(Action::Perform(effects)) => effects.push(effect),
+            _ => self.act(Action::Perform(vec![effect])),
+        }
     }
 
     pub(super) fn order(&mut self, order: Order) {

@@ -5,7 +5,7 @@ use super::proposal::Proposal;
 use super::rebuilding::take_steps;
 use super::serving::Serving;
 use super::{Agent, Pending, Phase, Purpose};
-use crate::action::{Action, Note, Order, Question};
+use crate::action::{Note, Order, Question};
 use crate::held::note_arrivals;
 use crate::input::{LoadReason, Release, Verdict, View};
 use crate::letters::Letters;
@@ -331,7 +331,7 @@ impl<C: Clone> Agent<C> {
         if effect.is_cancellation() {
             self.queue.drop_taken(|item| effect.cancels(&item.trigger));
         }
-        self.out.act(Action::Perform(effect));
+        self.out.perform(effect);
     }
 }
 

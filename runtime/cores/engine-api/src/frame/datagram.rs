@@ -12,7 +12,7 @@ const MAX_DATAGRAM_BYTES: usize = 65_507;
 impl Effect {
     /// Returns the effect of `datagram_send(To, Data)`, in the handler of a trigger or elsewhere.
     pub fn datagram(to: &Term, data: &Term, trigger: Option<&Trigger>) -> Result<Self, Ball> {
-        let to = address(to).ok_or_else(|| wrong("udp_address", to))?.to_string();
+        let to = address(to).ok_or_else(|| wrong("udp_address", to))?;
         let bytes = payload(data).ok_or_else(|| wrong("bytes", data))?;
         if bytes.len() > MAX_DATAGRAM_BYTES {
             return Err(errors::resource("datagram_bytes"));
@@ -32,7 +32,7 @@ impl Effect {
 }
 
 fn cause(trigger: &Trigger) -> Option<Cause> {
-    Some(trigger.heard()?.as_cause(trigger.position()))
+    Some(trigger.heard()?.as_cause(trigger.position().is_some()))
 }
 
 fn wrong(domain: &str, culprit: &Term) -> Ball {

@@ -1,11 +1,12 @@
 //! What a run does beside writing facts, and the node carries out.
 
 use super::Trigger;
-use super::heard::{Cause, endpoint};
+use super::heard::Cause;
 use super::shared::Level;
 use super::wire::wire_enum;
 use crate::terms::arguments::indicator;
-use synod_core::datagrams::octets;
+use core::net::SocketAddr;
+use synod_core::datagrams::{endpoint, octets};
 use synod_term::Term;
 use synod_term::spelling::normal;
 
@@ -109,8 +110,8 @@ wire_enum! {
         },
         /// Send bytes to a multicast group, or to the sender of a datagram.
         15 => Datagram {
-            /// The destination as `Address:Port` text.
-            to: String,
+            /// The destination.
+            to: SocketAddr,
             /// The payload.
             bytes: Vec<u8>,
             /// The datagram whose handler sends this one.
@@ -136,7 +137,7 @@ impl Effect {
                 ("udp_send", vec![atom(scope), term(bytes)?])
             }
             Self::Datagram { to, bytes, .. } => {
-                ("datagram_send", vec![endpoint(to), octets(bytes)])
+                ("datagram_send", vec![endpoint(*to), octets(bytes)])
             }
             Self::After { micros, term: bytes } => ("after", vec![seconds(*micros), term(bytes)?]),
             Self::Every { micros, term: bytes } => ("every", vec![seconds(*micros), term(bytes)?]),

@@ -3,11 +3,10 @@
 //! A program with a clause for `datagram(Message, Details)` gets every datagram in that form. Any other gets one of the
 //! older forms, which tell a term from bytes by their name, and an ordered datagram by a first argument.
 
-use super::shared::Position;
 use super::wire::wire_struct;
 use crate::terms::value::Value;
 use core::net::SocketAddr;
-use synod_core::datagrams::{self, octets, read_endpoint};
+use synod_core::datagrams::{endpoint, octets, read_endpoint};
 use synod_term::{Term, shape};
 
 /// The form of a datagram that is the same in every set-up.
@@ -19,10 +18,10 @@ pub(super) const FORMS: [(&str, usize); 5] =
 wire_struct! {
     /// A datagram for an agent.
     pub struct Heard {
-        /// The group as `Address:Port` text.
-        pub group: String,
-        /// The source, likewise.
-        pub from: String,
+        /// The group and port that it was sent to.
+        pub group: SocketAddr,
+        /// Its source.
+        pub from: SocketAddr,
         /// The node that has captured it, or else the one that has received it.
         pub node: String,
         /// The site of that node.
@@ -41,10 +40,12 @@ wire_struct! {
 wire_struct! {
     /// The datagram whose handler sends another.
     pub struct Cause {
-        /// Its position, if it is ordered. Senders at two sites may have the same address.
-        pub position: Option<Position>,
-        /// The port of its source.
-        pub port: u16,
+        /// The group and port that it was sent to.
+        pub group: SocketAddr,
+        /// Its source.
+        pub from: SocketAddr,
+        /// The node that has captured it, if it is ordered. Senders at two sites may have the same address.
+        pub capturer: Option<String>,
         /// As in [`Heard`].
         pub fingerprint: u64,
     }
@@ -61,21 +62,21 @@ impl Heard {
             let message =
                 if self.is_term { Value::Compound("term", vec![payload]) } else { payload };
             let origin = Some([&*self.site, &*self.node]);
-            let details = details(endpoint(&self.group), endpoint(&self.from), origin, place);
+            let details = details(endpoint(self.group), endpoint(self.from), origin, place);
             return Value::Compound("datagram", vec![message, details.into()]);
         }
         let (name, group) = match self.is_term {
-            true => ("udp", Term::atom(&*self.group)),
-            false => ("datagram", endpoint(&self.group)),
+            true => ("udp", Term::atom(self.group.to_string())),
+            false => ("datagram", endpoint(self.group)),
         };
-        let first = place.into_iter().chain([group, endpoint(&self.from)]).map(Value::from);
+        let first = place.into_iter().chain([group, endpoint(self.from)]).map(Value::from);
         Value::Compound(name, first.chain([payload]).collect())
     }
 
     /// Returns it as the cause of what its handler sends.
-    pub(super) fn as_cause(&self, position: Option<&Position>) -> Cause {
-        let port = self.from.parse().map_or(0, |at: SocketAddr| at.port());
-        Cause { position: position.cloned(), port, fingerprint: self.fingerprint }
+    pub(super) fn as_cause(&self, is_ordered: bool) -> Cause {
+        let Self { group, from, fingerprint, .. } = *self;
+        Cause { group, from, capturer: is_ordered.then(|| self.node.clone()), fingerprint }
     }
 }
 
@@ -98,11 +99,6 @@ fn detail<'a>(details: &'a Term, wanted: &str) -> Option<&'a Term> {
         Term::Compound(name, value) if **name == *wanted => value.first(),
         _ => None,
     })
-}
-
-/// Returns the term for `Address:Port` text.
-pub(super) fn endpoint(text: &str) -> Term {
-    text.parse().map_or_else(|_| Term::atom(text), datagrams::endpoint)
 }
 
 /// Reads `ip(A,B,C,D):Port`, `ip6(Text):Port`, or an atom such as the scope of `on(udp(..))`.
@@ -132,7 +128,7 @@ pub(super) fn in_form(term: &[u8], has_details: bool) -> Option<Vec<u8>> {
     let Term::Compound(name, mut parts) = Term::decode_spelled(term).ok()? else { return None };
     let last = parts.pop()?;
     let other = if has_details {
-        let (from, group) = (parts.pop()?, datagrams::endpoint(address(&parts.pop()?)?));
+        let (from, group) = (parts.pop()?, endpoint(address(&parts.pop()?)?));
         let message = if &*name == "udp" { Term::structure("term", [last]) } else { last };
         Term::structure("datagram", [message, details(group, from, None, parts.pop())])
     } else {
@@ -199,8 +195,8 @@ mod tests {
             let [old, new] = [old, new].map(|it| it.replace('F', "ip(10,1,2,3):999"));
             let [plain, detailed] = [false, true].map(|has_details| {
                 let heard = Heard {
-                    group: group.into(),
-                    from: "10.1.2.3:999".into(),
+                    group: group.parse().unwrap(),
+                    from: "10.1.2.3:999".parse().unwrap(),
                     node: "n".into(),
                     site: "s".into(),
                     payload: payload.cloned().unwrap_or(vec![0, b'a', 255]),

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 /// One of each frame, and inside them one of each type and most variants.
 fn heard() -> Heard {
     Heard {
-        group: "239.0.0.2:20005".into(),
-        from: "10.0.0.1:9".into(),
+        group: "239.0.0.2:20005".parse().unwrap(),
+        from: "10.0.0.1:9".parse().unwrap(),
         node: "n".into(),
         site: "s".into(),
         payload: vec![0, 255],
@@ -201,9 +201,9 @@ fn samples() -> (Vec<ToEngine>, Vec<FromEngine>) {
                 Effect::Log { level: Level::Warning, text: "hm".into() },
                 Effect::Output { bytes: b"hello\n".to_vec() },
                 Effect::Datagram {
-                    to: "10.0.0.1:7".into(),
+                    to: "[fe80::1]:9".parse().unwrap(),
                     bytes: vec![0, 255],
-                    cause: Some(heard().as_cause(Some(&Position::new(4, 2, 9)))),
+                    cause: Some(heard().as_cause(true)),
                 },
                 Effect::UdpSend { scope: "239.0.0.2:20005".into(), term: term(), cause: None },
                 Effect::WatchGoal { goal: term() },

@@ -281,7 +281,7 @@ impl Trigger {
 
     /// Returns the bytes of its texts and terms.
     pub fn payload_size(&self) -> usize {
-        self.size() + self.heard().map_or(0, |it| it.payload.len() + it.group.len() + it.from.len())
+        self.size() + self.heard().map_or(0, |it| it.payload.len() + it.node.len() + it.site.len())
     }
 
     /// Whether it is `start`, now or in a past run.

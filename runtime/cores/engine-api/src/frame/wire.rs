@@ -1,6 +1,7 @@
 //! The encoding of frames in CBOR: a struct is an array of its fields, and an enum an array of the number and the
 //! fields of its variant. Two macros declare a type together with its encoding.
 
+use core::net::{IpAddr, SocketAddr};
 use std::any::Any;
 use synod_term::cbor::{Error, Reader, Writer};
 
@@ -34,6 +35,24 @@ plain! {
     bool: |w, b| { w.bool(*b); }, |r| r.bool();
     String: |w, s| { w.text(s); }, |r| r.text().map(str::to_owned);
     Vec<u8>: |w, b| { w.bytes(b); }, |r| r.bytes().map(<[u8]>::to_vec);
+}
+
+impl Wire for SocketAddr {
+    fn write(&self, w: &mut Writer) {
+        match self.ip() {
+            IpAddr::V4(ip) => w.array(2).bytes(&ip.octets()),
+            IpAddr::V6(ip) => w.array(2).bytes(&ip.octets()),
+        };
+        self.port().write(w);
+    }
+
+    fn read(r: &mut Reader<'_>) -> Result<Self, Error> {
+        r.array_of(2)?;
+        let octets = r.bytes()?;
+        let v4 = <[u8; 4]>::try_from(octets).map(IpAddr::from);
+        let ip = v4.or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from));
+        Ok(Self::new(ip.map_err(|_| r.invalid("not an IP address"))?, u16::read(r)?))
+    }
 }
 
 impl<T: Wire> Wire for Option<T> {

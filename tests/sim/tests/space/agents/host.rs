@@ -241,7 +241,13 @@ impl Shell {
                 }
             }
             Action::Engine(order) => self.tell_engine(world, order, applied),
-            Action::Perform(frame::Effect::Send { term, .. }) => world.agents.oracle.sent(&term),
+            Action::Perform(effects) => {
+                for effect in effects {
+                    if let frame::Effect::Send { term, .. } = effect {
+                        world.agents.oracle.sent(&term);
+                    }
+                }
+            }
             Action::Reset => self.mailbox.lock().unwrap().restart(),
             Action::LastCommand(command) => world.propose_as_admin(self.m, command),
             Action::Release(epoch, claim) => {
