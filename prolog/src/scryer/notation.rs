@@ -44,7 +44,9 @@ impl Notation {
 impl host::Notation for Notation {
     fn write(&self, value: &Term) -> Option<String> {
         let mut text = String::new();
-        plain::write(value, self, &mut text).map(|()| text)
+        let known =
+            plain::Operators { names: &self.operators, are_fixed: self.has_fixed_operators };
+        plain::write(value, known, &mut text).map(|()| text)
     }
 
     /// Removes the loader's warnings about singletons, which the check pass reports with columns, and about predicates that

@@ -1,15 +1,22 @@
 //! Answers whose text is the same whatever the machine knows: without variables, without operators but that of pairs, and
 //! without names that need escapes. To write them here is several times as fast as in the machine.
 
-use super::notation::Notation;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use synod_solver::float_text;
 use synod_term::Term;
 
+/// What is known of a program's operators.
+#[derive(Clone, Copy)]
+pub(super) struct Operators<'a> {
+    pub(super) names: &'a BTreeSet<String>,
+    /// Whether `-` is the standard's operator, and stays so.
+    pub(super) are_fixed: bool,
+}
+
 /// Appends the text of a plain term.
-pub(super) fn write(term: &Term, notation: &Notation, out: &mut String) -> Option<()> {
-    let operators = &*notation.operators;
+pub(super) fn write(term: &Term, known: Operators<'_>, out: &mut String) -> Option<()> {
+    let operators = known.names;
     match term {
         // Writing to a string cannot fail.
         Term::Integer(n) => drop(write!(out, "{n}")),
@@ -22,20 +29,20 @@ pub(super) fn write(term: &Term, notation: &Notation, out: &mut String) -> Optio
         Term::String(text) => write_string(text, out)?,
         Term::List(items) => {
             out.push('[');
-            write_all(items, notation, out)?;
+            write_all(items, known, out)?;
             out.push(']');
         }
-        Term::Compound(_, args) if is_pair(term) && notation.has_fixed_operators => {
-            write_operand(&args[0], notation, out)?;
+        Term::Compound(_, args) if is_pair(term) && known.are_fixed => {
+            write_operand(&args[0], known, out)?;
             out.push('-');
             // It would need brackets.
             (!is_pair(&args[1])).then_some(())?;
-            write_operand(&args[1], notation, out)?;
+            write_operand(&args[1], known, out)?;
         }
         Term::Compound(name, args) => {
             out.push_str(plain_name(name, operators)?);
             out.push('(');
-            write_all(args, notation, out)?;
+            write_all(args, known, out)?;
             out.push(')');
         }
         _ => return None,
@@ -48,18 +55,18 @@ fn is_pair(term: &Term) -> bool {
 }
 
 /// A negative number may need a space or brackets beside an operator.
-fn write_operand(term: &Term, notation: &Notation, out: &mut String) -> Option<()> {
+fn write_operand(term: &Term, known: Operators<'_>, out: &mut String) -> Option<()> {
     let start = out.len();
-    write(term, notation, out)?;
+    write(term, known, out)?;
     (!out[start..].starts_with('-')).then_some(())
 }
 
-fn write_all(terms: &[Term], notation: &Notation, out: &mut String) -> Option<()> {
+fn write_all(terms: &[Term], known: Operators<'_>, out: &mut String) -> Option<()> {
     for (n, term) in terms.iter().enumerate() {
         if n > 0 {
             out.push(',');
         }
-        write(term, notation, out)?;
+        write(term, known, out)?;
     }
     Some(())
 }

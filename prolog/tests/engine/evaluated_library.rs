@@ -220,8 +220,8 @@ fn a_query_of_the_past_is_evaluated_and_can_be_taken_over() {
 /// Returns an ordered datagram with these bytes.
 fn datagram(node: &Node, payload: &[u8]) -> Trigger {
     let heard = Heard {
-        group: "239.0.0.2:20005".into(),
-        from: "10.1.2.3:999".into(),
+        group: "239.0.0.2:20005".parse().unwrap(),
+        from: "10.1.2.3:999".parse().unwrap(),
         node: "n1".into(),
         site: "n1".into(),
         payload: payload.into(),
