@@ -150,7 +150,7 @@ const PACKAGES: &[(&str, &str, &str)] = &[
     (
         "synod-tunnels",
         "runtime/capabilities/tunnels",
-        "api bridge capability cli core net space store term udp-shim",
+        "api bridge capability cli core net space store udp-shim",
     ),
     ("synod-udp-shim", "udp-shim", ""),
     (

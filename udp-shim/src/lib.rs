@@ -29,6 +29,7 @@
 
 #![deny(unsafe_code)]
 
+mod agent_datagram;
 mod buffers;
 mod interface;
 mod join;
@@ -42,6 +43,7 @@ pub mod tunnel;
 mod unsent;
 mod voice;
 
+pub use agent_datagram::AgentDatagram;
 pub use join::{
     Datagram, Join, JoinError, MAX_DATAGRAM_BYTES, RECEIVE_BUFFER_BYTES, ReceiveBuffer, Warning,
 };
@@ -49,4 +51,4 @@ pub use recent::Recent;
 pub use spec::{Interface, JoinSpec, ParseJoinSpecError};
 pub use sys::{allow_fragments, drop_count};
 pub use unsent::{Unsent, UnsentCount};
-pub use voice::{AgentDatagram, Voice};
+pub use voice::Voice;

@@ -1,6 +1,6 @@
 //! Datagrams of agents that were given up, and what `synod status` says of them.
 
-use crate::voice::AgentDatagram;
+use crate::agent_datagram::AgentDatagram;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 

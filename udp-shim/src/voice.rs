@@ -1,4 +1,4 @@
-//! The datagrams that agents send through a tunnel, and the socket by which they leave a host.
+//! The socket by which the datagrams of agents leave a host.
 
 use crate::buffers::raise_send_buffer;
 use crate::join::{JoinError, voice_v6};
@@ -8,27 +8,6 @@ use crate::unsent::Unsent;
 use socket2::SockRef;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::Arc;
-
-/// A datagram of an agent.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AgentDatagram {
-    /// The node that has captured the datagram which this one answers, if it answers one.
-    pub capturer: Option<Arc<str>>,
-    /// Selects the tunnel.
-    pub group: SocketAddr,
-    /// The group, or a source that has sent to the group.
-    pub to: SocketAddr,
-    /// The payload.
-    pub bytes: Vec<u8>,
-}
-
-impl AgentDatagram {
-    /// Whether it goes to the whole group.
-    pub fn is_for_group(&self) -> bool {
-        self.to == self.group
-    }
-}
 
 /// A socket that only sends, from a port that other sockets may share.
 #[derive(Debug)]
