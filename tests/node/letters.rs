@@ -378,7 +378,10 @@ fn no_letter_is_dropped_for_another_one_unnoticed() {
         agent["why"].as_str().unwrap().contains("the limit of dead letters is reached ("),
         "{agent}"
     );
-    assert_eq!(agent["near"], json!(["size of letters: 95 % of the limit"]));
+    // On a slow machine, the ninth event has waited long enough to be named, too.
+    let near = agent["near"].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
+    let limits = Vec::from_iter(near.filter(|it| !it.starts_with("behind: ")));
+    assert_eq!(limits, ["size of letters: 95 % of the limit"]);
     let letters = node.letters("a");
     assert_eq!(letters.len(), 8);
     let dropped = format!("the oldest were dropped: {}", letters[0]["position"].as_str().unwrap());
