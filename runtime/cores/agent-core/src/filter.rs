@@ -171,9 +171,9 @@ impl Filter {
 
     /// The same for one of an agent or session with this name, or else for an event of any sender.
     pub fn takes_from(&self, by: Option<&str>, event: &[u8]) -> bool {
-        match by.filter(|by| Datagram::is_one(by, event)) {
-            Some(by) => self.datagrams.as_ref().is_none_or(|it| it.take(by, event)),
-            None => self.takes_event(by, event),
+        match by.is_some_and(|by| Datagram::is_one(by, event)) {
+            true => self.datagrams.as_ref().is_none_or(|it| it.take(event)),
+            false => self.takes_event(by, event),
         }
     }
 
@@ -209,13 +209,13 @@ impl Filter {
 }
 
 impl Datagrams {
-    fn take(&self, by: &str, event: &[u8]) -> bool {
+    fn take(&self, event: &[u8]) -> bool {
         // Most programs take all or none, and decoding costs more than the rest of the filter.
         match (self.takes_bytes, &self.terms[..]) {
             (false, []) => false,
             (true, terms) if terms.contains(&Form::Any) => true,
-            _ => Datagram::read(by, event).is_none_or(|it| {
-                let term = swi_term(&it.bytes, self.is_swi).ok().flatten();
+            _ => Datagram::payload(event).is_none_or(|bytes| {
+                let term = swi_term(&bytes, self.is_swi).ok().flatten();
                 term.map_or(self.takes_bytes, |term| self.take_term(&term))
             }),
         }

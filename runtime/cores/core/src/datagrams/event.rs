@@ -57,6 +57,11 @@ impl Datagram {
             && matches!(shape::functor(event), Some(("datagram", 5 | 6)))
     }
 
+    /// Decodes only the payload of an event that [is one](Self::is_one).
+    pub fn payload(event: &[u8]) -> Option<Vec<u8>> {
+        read_octets(Term::decode(shape::argument(event, 5)?).ok()?)
+    }
+
     /// Decodes an event of a session with this label; `None` if it is not a datagram of a tunnel.
     pub fn read(label: &str, event: &[u8]) -> Option<Self> {
         let name = label.strip_prefix(SESSION_PREFIX)?;
@@ -66,12 +71,7 @@ impl Datagram {
             _ => None,
         };
         let [tunnel, node, to, from, content] = arguments(event, "datagram")?;
-        let [content] = arguments(content, "bytes")?;
-        let bytes = match content {
-            Term::String(text) => text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<_>>(),
-            Term::List(items) if items.is_empty() => Some(Vec::new()),
-            _ => None,
-        }?;
+        let bytes = read_octets(content)?;
         let (to, from) = (read_endpoint(&to)?, read_endpoint(&from)?);
         let by = Capturer { tunnel: atom(tunnel)?, node: atom(node)?, site };
         (by.tunnel == name).then_some(Self { by, to, from, bytes })
@@ -95,6 +95,14 @@ pub(super) fn event(
 pub fn octets(bytes: &[u8]) -> Term {
     let content: String = bytes.iter().map(|&byte| char::from(byte)).collect();
     Term::structure("bytes", [Term::string(content)])
+}
+
+fn read_octets(term: Term) -> Option<Vec<u8>> {
+    match arguments(term, "bytes")? {
+        [Term::String(text)] => text.chars().map(|c| u8::try_from(c).ok()).collect(),
+        [Term::List(items)] if items.is_empty() => Some(Vec::new()),
+        _ => None,
+    }
 }
 
 /// Returns `ip(A,B,C,D):Port`, as in SWI-Prolog, or `ip6(Text):Port`. Text is no atom, since addresses are an open set.

@@ -67,6 +67,7 @@ fn a_datagram_is_an_event_that_people_can_read_and_comes_back_exactly() {
     for bytes in [vec![], vec![0], vec![255; 65_507], all] {
         let datagram = datagram(bytes);
         let event = datagram.event().unwrap();
+        assert_eq!(Datagram::payload(&event).as_ref(), Some(&datagram.bytes));
         assert_eq!(Datagram::read("tunnel:prices", &event), Some(datagram));
         assert!(Datagram::is_one("tunnel:prices", &event) && !Datagram::is_one("prices", &event));
     }
