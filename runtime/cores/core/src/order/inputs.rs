@@ -1,5 +1,6 @@
 //! Handling of events from the network, the clock and the disk.
 
+use super::commit_broadcast::{inform, is_notice};
 use super::probation::OwnLog;
 use super::store::Store;
 use super::types::{Entry, HardState, Output, RequestError, Role, SnapshotMeta};
@@ -31,8 +32,13 @@ impl Order {
             Ok(mut message) => {
                 self.reads.stamp(&mut message);
                 self.slow_links.note_answer_to_probe(&message);
+                let (is_notice, replies) =
+                    (is_notice(&self.raft.raft, &message), self.raft.raft.msgs.len());
                 // Raft only fails for local messages and unknown senders, which were rejected before.
                 drop(self.raft.step(message));
+                if is_notice {
+                    self.raft.raft.msgs.truncate(replies);
+                }
             }
             Err(why) => self.outputs.push_back(Output::Refused { from, why }),
         }
@@ -53,8 +59,9 @@ impl Order {
     // Time and elections.
 
     pub(super) fn timeout(&mut self, now: Time) {
-        if self.commit_broadcast.take_due(now) && self.role() == Role::Leader {
-            self.raft.raft.bcast_append();
+        let is_leader = self.role() == Role::Leader;
+        if let Some(informed) = self.commit_broadcast.take_due(now).filter(|_| is_leader) {
+            inform(&mut self.raft.raft, |id| !informed.contains(id));
         }
         if now < self.next_tick {
             return;

@@ -170,7 +170,7 @@ impl Order {
             }
             Input::Compacted { snapshot, first_index } => self.compacted(snapshot, first_index),
             Input::Fetched { first, entries } => self.fetched(first, entries),
-            Input::BroadcastNextCommit => self.commit_broadcast.request(),
+            Input::AnnounceNextCommit { to } => self.commit_broadcast.request(to),
             Input::StopVoting => self.stop_voting(),
             Input::Message { from, bytes } => self.message(from, &bytes),
             Input::Persisted { number } => self.persisted(number),

@@ -1,5 +1,6 @@
 //! Converting what Raft has ready into outputs.
 
+use super::commit_broadcast::inform;
 use super::members::{ChangeSet, MemberChange, Members};
 use super::message;
 use super::reads::Reads;
@@ -177,15 +178,14 @@ impl Order {
         }
     }
 
-    /// Has this leader broadcast a commit of entries after `before`, or schedules this.
+    /// Informs the followers that wait for a commit of entries after `before`, and schedules that for the others.
     fn schedule_commit_broadcast(&mut self, before: u64) {
         let delay = self.config.commit_broadcast_delay;
         if delay.is_zero() || self.members.is_alone(self.config.node) {
             return;
         }
-        if self.commit_broadcast.on_commit(before, self.now + delay) {
-            self.raft.raft.bcast_append();
-        }
+        let waiting = self.commit_broadcast.on_commit(before, self.now + delay);
+        inform(&mut self.raft.raft, |id| waiting.contains(id));
     }
 
     fn committed_entry(&mut self, entry: &eraftpb::Entry) -> Option<Committed> {

@@ -116,8 +116,11 @@ pub enum Input {
         /// Contiguous entries from `first` on.
         entries: Vec<Entry>,
     },
-    /// A follower waits for the next proposals, so the leader broadcasts their commit at once.
-    BroadcastNextCommit,
+    /// A follower waits for the next proposals, so the leader informs it of their commit at once.
+    AnnounceNextCommit {
+        /// The follower.
+        to: u64,
+    },
     /// A message from a peer.
     Message {
         /// The sender, as authenticated by the transport.

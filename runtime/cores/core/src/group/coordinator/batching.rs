@@ -7,7 +7,7 @@ use crate::command::{Batch, Command, Tag};
 use crate::order::{Input, Role};
 use crate::restricted;
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The maximum number of commands in a batch.
 const MAX_BATCH: usize = 4096;
@@ -211,10 +211,12 @@ impl<T, A> Coordinator<T, A> {
                 return;
             }
             // A follower waits until it learns that its proposal is committed, or that it has its turn.
-            if shares.iter().any(|share| share.member != member)
-                || batch.commands.iter().any(|command| Command::may_end_reservation(command))
-            {
-                self.actions.push_back(Action::Raft(Input::BroadcastNextCommit));
+            let waiting = match batch.commands.iter().any(|it| Command::may_end_reservation(it)) {
+                true => BTreeSet::from_iter(cx.membership.members().keys().copied()),
+                false => shares.iter().map(|share| share.member).collect(),
+            };
+            for to in waiting.into_iter().filter(|it| *it != member) {
+                self.actions.push_back(Action::Raft(Input::AnnounceNextCommit { to }));
             }
             let request_id = self.next_request_id();
             self.batching.proposed.insert(request_id, shares);
@@ -267,7 +269,6 @@ pub(super) fn count(commands: &[Bytes]) -> u32 {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use std::collections::BTreeSet;
 
     proptest! {
         #[test]

@@ -126,15 +126,21 @@ fn change(out: &[TestAction]) -> (u64, &[order::MemberChange]) {
     }
 }
 
-/// Returns the batches that are passed to Raft, with their request ids. Nothing else may be done, except that batches
-/// with other members' commands are hurried.
+/// Returns the batches that are passed to Raft, with their request ids. Nothing else may be done, except that the
+/// commit of each is announced to the other members that have commands in it.
 fn batches(mut actions: Vec<TestAction>) -> Vec<(u64, Batch)> {
-    let is_hurry =
-        |action: &TestAction| matches!(action, Action::Raft(ToRaft::BroadcastNextCommit));
-    let hurried = actions.extract_if(.., |action| is_hurry(action)).count();
+    let mut announced = Vec::new();
+    actions.retain(|action| {
+        let Action::Raft(ToRaft::AnnounceNextCommit { to }) = action else { return true };
+        announced.push(*to);
+        false
+    });
     let batches = batches_of(actions);
-    let is_foreign = |(_, batch): &&(u64, Batch)| batch.tags.iter().any(|tag| tag.member != 1);
-    assert_eq!(hurried, batches.iter().filter(is_foreign).count());
+    let others = |(_, batch): &(u64, Batch)| {
+        let members = batch.tags.iter().map(|tag| tag.member).filter(|it| *it != 1);
+        std::collections::BTreeSet::from_iter(members)
+    };
+    assert_eq!(announced, Vec::from_iter(batches.iter().flat_map(others)));
     batches
 }
 

@@ -7,32 +7,38 @@ use std::time::Duration;
 
 const DELAY: Duration = Duration::from_millis(1);
 
-/// Two voters without delays of the disk or the network. The first one leads.
-struct Pair {
-    orders: [Order; 2],
+/// Three voters without delays of the disk or the network. The first one leads.
+struct Trio {
+    orders: [Order; 3],
     now: Time,
-    /// The last index that each knows to be committed.
-    through: [u64; 2],
+    /// How many proposals each knows to be committed.
+    committed: [usize; 3],
+    /// How many messages each has sent.
+    sent: [usize; 3],
+    /// The one whose messages are lost.
+    unheard: Option<usize>,
 }
 
-impl Pair {
+impl Trio {
     fn new(delay: Duration) -> Self {
         let order = |node| {
             let config =
                 Config { commit_broadcast_delay: delay, ..Config::new(node, [7; 32], node) };
-            Order::new(config, Recovered::empty(Members::of_voters([1, 2])), Time::ZERO).unwrap()
+            Order::new(config, Recovered::empty(Members::of_voters([1, 2, 3])), Time::ZERO).unwrap()
         };
-        let mut pair = Self { orders: [order(1), order(2)], now: Time::ZERO, through: [0; 2] };
-        pair.handle(Input::Campaign);
-        assert_eq!(pair.orders[0].role(), Role::Leader);
-        pair.wait();
-        pair
+        let (orders, now) = ([1, 2, 3].map(order), Time::ZERO);
+        let mut trio = Self { orders, now, committed: [0; 3], sent: [0; 3], unheard: None };
+        trio.handle(Input::Campaign);
+        assert_eq!(trio.orders[0].role(), Role::Leader);
+        trio.wait();
+        trio.sent = [0; 3];
+        trio
     }
 
     /// Passes an input to the leader, and carries out all outputs.
     fn handle(&mut self, input: Input) {
         self.orders[0].handle(self.now, input);
-        while self.step(0) || self.step(1) {}
+        while (0..3).any(|place| self.step(place)) {}
     }
 
     fn step(&mut self, place: usize) -> bool {
@@ -41,11 +47,12 @@ impl Pair {
             Output::Persist(Persist { number, .. }) => {
                 self.orders[place].handle(self.now, Input::Persisted { number });
             }
-            Output::Send { to, message, .. } => {
+            Output::Send { to, message, .. } if self.unheard != Some(place) => {
+                self.sent[place] += 1;
                 let message = Input::Message { from: place as u64 + 1, bytes: message };
                 self.orders[to as usize - 1].handle(self.now, message);
             }
-            Output::Commit { through, .. } => self.through[place] = through.index,
+            Output::Commit { entries, .. } => self.committed[place] += entries.len(),
             _ => {}
         }
         true
@@ -66,35 +73,51 @@ impl Pair {
 
 #[test]
 fn a_follower_learns_of_a_commit_with_the_next_entries_or_a_little_later() {
-    let mut pair = Pair::new(DELAY);
-    let start = pair.through[0];
-    pair.propose();
-    assert_eq!(pair.through, [start + 1, start]);
-    pair.propose();
-    assert_eq!(pair.through, [start + 2, start + 1]);
-    let before = pair.now;
-    assert_eq!(pair.wait(), "commit");
-    assert_eq!(pair.through, [start + 2, start + 2]);
-    assert_eq!(pair.now, before + DELAY);
-    assert_eq!(pair.wait(), "heartbeat", "there is nothing to broadcast");
+    let mut trio = Trio::new(DELAY);
+    trio.propose();
+    assert_eq!(trio.committed, [1, 0, 0]);
+    trio.propose();
+    assert_eq!(trio.committed, [2, 1, 1]);
+    let before = trio.now;
+    assert_eq!(trio.wait(), "commit");
+    assert_eq!(trio.committed, [2, 2, 2]);
+    assert_eq!(trio.now, before + DELAY);
+    assert_eq!(trio.wait(), "heartbeat", "there is nothing to broadcast");
 }
 
 #[test]
-fn a_requested_commit_broadcast_is_sent_at_once() {
-    let mut pair = Pair::new(DELAY);
-    let start = pair.through[0];
-    pair.propose();
-    pair.handle(Input::BroadcastNextCommit);
-    pair.propose();
-    assert_eq!(pair.through, [start + 2, start + 2]);
-    pair.propose();
-    assert_eq!(pair.through, [start + 3, start + 2], "only one was requested");
+fn only_a_follower_that_waits_is_informed_at_once_and_none_replies() {
+    let mut trio = Trio::new(DELAY);
+    trio.handle(Input::AnnounceNextCommit { to: 3 });
+    trio.handle(Input::AnnounceNextCommit { to: 9 });
+    trio.propose();
+    assert_eq!((trio.committed, trio.sent), ([1, 0, 1], [3, 1, 1]));
+    assert_eq!(trio.wait(), "commit");
+    assert_eq!((trio.committed, trio.sent), ([1, 1, 1], [4, 1, 1]));
+    trio.propose();
+    assert_eq!(trio.committed, [2, 1, 1], "only one was requested");
+    trio.wait();
+    assert_eq!(trio.committed, [2, 2, 2]);
+}
+
+#[test]
+fn a_follower_whose_acknowledgement_was_lost_repeats_it() {
+    let mut trio = Trio::new(DELAY);
+    trio.unheard = Some(2);
+    trio.propose();
+    trio.unheard = None;
+    let is_known = |trio: &Trio| {
+        trio.orders[0].progress().iter().all(|it| it.matched == trio.orders[0].last().index)
+    };
+    trio.wait();
+    assert!(trio.committed == [1, 1, 1] && !is_known(&trio));
+    (0..Config::new(1, [7; 32], 1).heartbeat_ticks).for_each(|_| _ = trio.wait());
+    assert!(is_known(&trio));
 }
 
 #[test]
 fn every_commit_is_broadcast_at_once_without_a_delay() {
-    let mut pair = Pair::new(Duration::ZERO);
-    let start = pair.through[0];
-    pair.propose();
-    assert_eq!(pair.through, [start + 1, start + 1]);
+    let mut trio = Trio::new(Duration::ZERO);
+    trio.propose();
+    assert_eq!(trio.committed, [1, 1, 1]);
 }
