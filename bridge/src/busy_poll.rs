@@ -1,9 +1,12 @@
-//! Busy polling: while messages are expected, the bridge's thread polls its sockets and yields to other threads,
-//! instead of sleeping until a socket wakes it.
+//! Busy polling: while messages are expected, the bridge's thread polls its sockets instead of sleeping until a socket
+//! wakes it. That keeps an idle processor awake, so it ends as soon as other threads have work there.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+
+/// A yield that takes longer has let another thread work.
+const MAX_IDLE_YIELD: Duration = Duration::from_micros(20);
 
 /// The deadline until which the thread of a runtime polls.
 #[derive(Debug)]
@@ -21,7 +24,7 @@ impl BusyPoll {
         Self { origin: Instant::now(), deadline, is_polling, extended: Notify::new() }
     }
 
-    /// Polls for at least this time from now on.
+    /// Polls for this time from now on, while the processor is otherwise idle.
     pub(crate) fn extend(&self, by: Duration) {
         let deadline = u64::try_from((self.origin.elapsed() + by).as_nanos()).unwrap_or(u64::MAX);
         self.deadline.fetch_max(deadline, Ordering::AcqRel);
@@ -34,7 +37,11 @@ impl BusyPoll {
     pub(crate) async fn run(&self) {
         loop {
             while self.is_before_deadline() {
+                let before = Instant::now();
                 std::thread::yield_now();
+                if before.elapsed() > MAX_IDLE_YIELD {
+                    self.deadline.store(0, Ordering::Release);
+                }
                 // The runtime polls its sockets meanwhile.
                 tokio::task::yield_now().await;
             }

@@ -78,8 +78,8 @@ use mailbox::Sender;
 pub use observing::{LogServer, ServedEntries};
 use observing::{ObserverShared, ObserverStatus};
 pub use open::{ELECTION_TIMEOUT, FOUNDER, LocalMember, OpenSpace, OpenSpaceError};
-use order_thread::OrderInput;
 pub use order_thread::closed_index;
+use order_thread::{Entrance, OrderInput};
 use parking_lot::Mutex;
 pub use polling::BUSY_POLL;
 pub use progress::MemberProgress;
@@ -133,7 +133,7 @@ pub struct Space {
 struct Inner {
     name: String,
     id: [u8; 32],
-    order: Sender<OrderInput>,
+    order: Entrance,
     apply: Sender<ApplyInput>,
     /// The threads own it.
     replica: Weak<apply_thread::LockedReplica>,
@@ -254,7 +254,7 @@ impl Space {
     /// Receives gossip about the space, as an observer.
     pub fn receive_gossip(&self, from: Bytes, bytes: Bytes) {
         if self.inner.shared.enter_inbox(bytes.len()) {
-            drop(self.inner.order.send(OrderInput::Gossip { from, bytes }));
+            drop(self.inner.order.enter(OrderInput::Gossip { from, bytes }));
         }
     }
 
@@ -366,7 +366,7 @@ impl Space {
     /// Makes the space read-only for good, because its folder is a copy and another node is the member.
     pub fn set_restored(&self, why: String) {
         self.inner.shared.set_restored(why);
-        drop(self.inner.order.send(Input::StopVoting.into()));
+        drop(self.inner.order.enter(Input::StopVoting.into()));
     }
 
     /// Waits until the log is found to have lost entries that this node had acknowledged.
@@ -410,7 +410,7 @@ impl Space {
     /// The last entry of this member's log, committed or not. None if nothing can be appended to it.
     pub async fn log_end(&self) -> Option<Position> {
         let (reply, end) = oneshot::channel();
-        self.inner.order.send(OrderInput::LogEnd(reply)).ok()?;
+        self.inner.order.enter(OrderInput::LogEnd(reply)).ok()?;
         end.await.ok()
     }
 
@@ -418,7 +418,7 @@ impl Space {
     pub async fn recover(&self, words: String) -> Result<(), String> {
         let (reply, result) = oneshot::channel();
         let closed = || "the space is being closed".to_owned();
-        self.inner.order.send(OrderInput::Recover(words, reply)).map_err(|_| closed())?;
+        self.inner.order.enter(OrderInput::Recover(words, reply)).map_err(|_| closed())?;
         result.await.map_err(|_| closed())?
     }
 
@@ -440,13 +440,13 @@ impl Space {
     /// Receives a frame from a peer. Never blocks: if too many frames wait, it is dropped.
     pub fn receive(&self, peer: Bytes, bytes: Bytes) {
         if self.inner.shared.enter_inbox(bytes.len()) {
-            drop(self.inner.order.send(Input::Frame { peer, bytes }.into()));
+            drop(self.inner.order.enter(Input::Frame { peer, bytes }.into()));
         }
     }
 
     /// Receives a snapshot from a peer, which is on disk, and the frame that followed it.
     pub fn receive_snapshot(&self, peer: Bytes, file: PathBuf, meta: SnapshotMeta, frame: Bytes) {
-        drop(self.inner.order.send(Input::Snapshot { peer, file, meta, frame }.into()));
+        drop(self.inner.order.enter(Input::Snapshot { peer, file, meta, frame }.into()));
     }
 
     /// Called when a snapshot that a peer has sent could not be received or stored.
@@ -460,7 +460,7 @@ impl Space {
             true => Input::Connected(peer),
             false => Input::Disconnected(peer),
         };
-        drop(self.inner.order.send(input.into()));
+        drop(self.inner.order.enter(input.into()));
     }
 
     /// Sends a request to the leader and waits until it is carried out.
@@ -469,7 +469,7 @@ impl Space {
         let (reply, result) = oneshot::channel();
         let lost =
             || "the leader has not answered: `synod space members` shows who leads".to_owned();
-        self.inner.order.send(Input::LeaderRequest(ask, reply).into()).map_err(|_| lost())?;
+        self.inner.order.enter(Input::LeaderRequest(ask, reply).into()).map_err(|_| lost())?;
         match tokio::time::timeout(REQUEST_TIMEOUT, result).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(lost()),
@@ -526,7 +526,7 @@ impl Space {
             std::mem::take(&mut *threads)
         };
         self.inner.shared.close();
-        drop(self.inner.order.send(OrderInput::Stop));
+        drop(self.inner.order.enter(OrderInput::Stop));
         for thread in threads {
             if thread.join().is_err() {
                 tracing::error!("a thread of the space {} had panicked", self.inner.name);

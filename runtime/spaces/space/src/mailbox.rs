@@ -11,6 +11,9 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvError, RecvTimeoutError, SendError, TryRecvError};
 use std::time::{Duration, Instant};
 
+/// A yield that takes longer has let another thread work. A processor that is busy wakes a sleeper quickly.
+const MAX_IDLE_YIELD: Duration = Duration::from_micros(20);
+
 /// Creates a channel. It is unbounded: the senders have to limit what they send.
 pub(super) fn mailbox<T>() -> (Sender<T>, Receiver<T>) {
     let inner = Inner { queue: VecDeque::new(), senders: 1, is_asleep: false, is_closed: false };
@@ -36,6 +39,23 @@ struct Inner<T> {
 impl<T> Shared<T> {
     fn lock(&self) -> MutexGuard<'_, Inner<T>> {
         self.inner.lock()
+    }
+
+    fn sleep(&self, timeout: Option<Duration>) {
+        // A timeout beyond the range of the clock is none.
+        let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+        let mut inner = self.lock();
+        while inner.queue.is_empty()
+            && inner.senders > 0
+            && deadline.is_none_or(|at| Instant::now() < at)
+        {
+            inner.is_asleep = true;
+            match deadline {
+                Some(at) => _ = self.wake.wait_until(&mut inner, at),
+                None => self.wake.wait(&mut inner),
+            }
+            inner.is_asleep = false;
+        }
     }
 
     /// Releases the lock, then wakes the receiver if it sleeps.
@@ -96,16 +116,14 @@ impl<T> Receiver<T> {
         self.wait(None).map_err(|_| RecvError)
     }
 
-    /// Waits for the next message for a short time, without sleeping: polls, and yields to threads that have work.
-    pub(super) fn poll(&mut self, timeout: Duration) -> Option<T> {
-        let started = Instant::now();
-        loop {
-            match self.try_recv() {
-                Ok(message) => return Some(message),
-                Err(TryRecvError::Empty) if started.elapsed() < timeout => std::thread::yield_now(),
-                Err(_) => return None,
-            }
-        }
+    /// Returns a way to wait for a message while others use the receiver.
+    pub(super) fn watch(&self) -> Watch<T> {
+        Watch { shared: Arc::clone(&self.shared) }
+    }
+
+    /// Whether all messages have been received.
+    pub(super) fn is_empty(&self) -> bool {
+        self.taken.is_empty() && self.shared.lock().queue.is_empty()
     }
 
     /// Waits for the next message, but not longer than the timeout.
@@ -135,31 +153,38 @@ impl<T> Receiver<T> {
     }
 
     fn wait(&mut self, timeout: Option<Duration>) -> Result<T, RecvTimeoutError> {
-        if let Some(message) = self.taken.pop_front() {
-            return Ok(message);
+        if self.taken.is_empty() {
+            self.shared.sleep(timeout);
         }
-        // A timeout beyond the range of the clock is none.
-        let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        let mut inner = self.shared.lock();
-        loop {
-            std::mem::swap(&mut self.taken, &mut inner.queue);
-            if let Some(message) = self.taken.pop_front() {
-                return Ok(message);
+        self.try_recv().map_err(|why| match why {
+            TryRecvError::Empty => RecvTimeoutError::Timeout,
+            TryRecvError::Disconnected => RecvTimeoutError::Disconnected,
+        })
+    }
+}
+
+/// Waits for messages without taking them. Only one thread may wait at a time, and only when the receiver is empty.
+pub(super) struct Watch<T> {
+    shared: Arc<Shared<T>>,
+}
+
+impl<T> Watch<T> {
+    /// Waits for a short time without sleeping, unless other threads want the processor. Returns whether a message is there.
+    pub(super) fn poll(&self, timeout: Duration) -> bool {
+        let started = Instant::now();
+        while self.shared.lock().queue.is_empty() {
+            let before = started.elapsed();
+            std::thread::yield_now();
+            if before >= timeout || started.elapsed() - before > MAX_IDLE_YIELD {
+                return false;
             }
-            if inner.senders == 0 {
-                return Err(RecvTimeoutError::Disconnected);
-            }
-            let left = deadline.map(|at| at.saturating_duration_since(Instant::now()));
-            if left.is_some_and(|left| left.is_zero()) {
-                return Err(RecvTimeoutError::Timeout);
-            }
-            inner.is_asleep = true;
-            match left {
-                Some(left) => _ = self.shared.wake.wait_for(&mut inner, left),
-                None => self.shared.wake.wait(&mut inner),
-            }
-            inner.is_asleep = false;
         }
+        true
+    }
+
+    /// Sleeps until a message is there, all senders were dropped, or the time is up.
+    pub(super) fn sleep(&self, timeout: Option<Duration>) {
+        self.shared.sleep(timeout);
     }
 }
 
@@ -186,12 +211,15 @@ mod tests {
         assert_eq!(receiver.try_recv(), Err(TryRecvError::Empty));
         let timeout = Duration::from_millis(1);
         assert_eq!(receiver.recv_timeout(timeout), Err(RecvTimeoutError::Timeout));
-        assert_eq!(receiver.poll(timeout), None);
+        assert!(!receiver.watch().poll(timeout) && receiver.is_empty());
         sender.send(0).unwrap();
-        assert_eq!(receiver.poll(Duration::ZERO), Some(0));
+        receiver.watch().sleep(None);
+        assert!(receiver.watch().poll(Duration::ZERO) && !receiver.is_empty());
+        assert_eq!(receiver.try_recv(), Ok(0));
         sender.send(1).unwrap();
         other.send(2).unwrap();
         assert_eq!(receiver.try_recv(), Ok(1));
+        assert!(!receiver.is_empty());
         sender.send(3).unwrap();
         assert_eq!([receiver.recv().unwrap(), receiver.recv().unwrap()], [2, 3]);
         drop(sender);
@@ -205,7 +233,8 @@ mod tests {
         assert_eq!(receiver.recv(), Err(RecvError));
         assert_eq!(receiver.try_recv(), Err(TryRecvError::Disconnected));
         assert_eq!(receiver.recv_timeout(timeout), Err(RecvTimeoutError::Disconnected));
-        assert_eq!(receiver.poll(Duration::MAX), None, "nobody is left who could send");
+        // Nobody is left who could send.
+        receiver.watch().sleep(None);
     }
 
     #[test]

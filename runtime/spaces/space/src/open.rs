@@ -11,8 +11,8 @@ use super::high_water::{HighWater, end_of};
 use super::links::Links;
 use super::mailbox::{Receiver, mailbox};
 use super::observing::{ObserverShared, ObserverThread};
+use super::order_thread::{Entrance, NOTICE_DELAY, OrderDriver, OrderInput, OrderThread};
 use super::order_thread::{LogWriter, closed_index};
-use super::order_thread::{OrderDriver, OrderInput, OrderThread};
 use super::polling::Polling;
 use super::scrub::Scrubber;
 use super::session::NodeSession;
@@ -53,8 +53,6 @@ pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(600);
 const TICK_MILLIS: u32 = 100;
 /// The number of ticks between a leader's heartbeats. Two in a row can be lost without an election.
 const HEARTBEAT_TICKS: u32 = 2;
-/// How long a leader waits for entries with which to announce a commit to the followers.
-const NOTICE_DELAY: Duration = Duration::from_millis(3);
 
 /// The arguments for opening a space.
 #[derive(Clone, Debug)]
@@ -254,13 +252,13 @@ impl OpenSpace {
             max_forwarded_bytes: MAX_FORWARDED_BYTES,
             supports: if is_member { Level::SUPPORTED } else { Level::FIRST },
         };
-        let order_thread = OrderThread {
-            sequencer: Sequencer::new(start, through, clock::now())?,
-            driver: OrderDriver {
+        let order_thread = OrderThread::new(
+            Sequencer::new(start, through, clock::now())?,
+            OrderDriver {
                 space: self.id,
                 name: inner.name.clone(),
                 inputs,
-                to_self: inner.order.clone(),
+                to_self: inner.order.mailbox.clone(),
                 writer,
                 disk,
                 to_apply: inner.apply.clone(),
@@ -273,8 +271,9 @@ impl OpenSpace {
                 committed: Vec::new(),
                 sent_to_apply: 0,
             },
-        };
-        inner.spawn("order", move || order_thread.run())?;
+        );
+        let entrance = inner.order.clone();
+        inner.spawn("order", move || order_thread.run(&entrance))?;
         inner.spawn("apply", move || apply_thread.run())?;
         if was_sole_voter {
             // A sole voter elects itself and commits its whole log. Wait until everything that was acknowledged before
@@ -313,7 +312,7 @@ impl OpenSpace {
             id: self.id,
             observer: Observer::new(self.id, anchor, place, memory, boot, clock::now()),
             inputs,
-            to_self: inner.order.clone(),
+            to_self: inner.order.mailbox.clone(),
             writer,
             disk,
             apply: inner.apply.clone(),
@@ -383,7 +382,9 @@ impl OpenSpace {
         let levels = Levels::new(shared.clone(), feed.clone());
         let scrubber =
             Scrubber::new(self.name.clone(), shared.clone(), snapshots.clone(), apply.clone());
-        let proposer = Proposer::new(shared.clone(), feed.clone(), subjects.clone(), order.clone());
+        let entrance = Entrance::new(order.clone());
+        let proposer =
+            Proposer::new(shared.clone(), feed.clone(), subjects.clone(), entrance.clone());
         let (scrubber, proposer) = (Arc::new(scrubber), Arc::new(proposer));
         let node_session = NodeSession::new(self.node.clone(), self.seed);
         let inner = Inner {
@@ -416,7 +417,7 @@ impl OpenSpace {
             proposer,
             name: self.name.clone(),
             id: self.id,
-            order,
+            order: entrance,
             sharing,
             scrubber,
             apply,

@@ -2,8 +2,8 @@
 //!
 //! Waking a thread takes 5 µs if its processor is awake, and 20 to 70 µs if that is idle, especially on a virtual
 //! machine. A write on a group of three nodes wakes several threads one after the other. So while small writes follow
-//! each other closely, a thread polls for the next message, and yields to all others that have work. As with Linux's
-//! haltpoll, polling stops if it has not paid off recently. So an idle node sleeps, and so does one whose writes are
+//! each other closely, a thread polls for the next message. As with Linux's haltpoll, polling stops when other threads
+//! have work, or if it has not paid off recently. So an idle node sleeps, and so does one whose writes are
 //! further apart.
 
 use std::time::Duration;

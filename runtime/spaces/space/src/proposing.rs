@@ -7,8 +7,7 @@
 use super::feed::Feed;
 use super::latency::Latency;
 use super::levels::Levels;
-use super::mailbox::Sender;
-use super::order_thread::OrderInput;
+use super::order_thread::{Entrance, OrderInput};
 use super::proposal::Pending;
 use super::shared::Shared;
 use super::subjects::SpaceSubjects;
@@ -42,7 +41,7 @@ pub struct Proposer {
     shared: Arc<Shared>,
     feed: Arc<Feed>,
     subjects: Arc<SpaceSubjects>,
-    order: Sender<OrderInput>,
+    order: Entrance,
     levels: Levels,
     voters: Voters,
     latency: Latency,
@@ -53,10 +52,10 @@ impl Proposer {
         shared: Arc<Shared>,
         feed: Arc<Feed>,
         subjects: Arc<SpaceSubjects>,
-        order: Sender<OrderInput>,
+        order: Entrance,
     ) -> Self {
         let levels = Levels::new(Arc::clone(&shared), Arc::clone(&feed));
-        let voters = Voters::new(Arc::clone(&shared), order.clone());
+        let voters = Voters::new(Arc::clone(&shared), order.mailbox.clone());
         Self { shared, feed, subjects, order, levels, voters, latency: Latency::default() }
     }
 
@@ -91,7 +90,7 @@ impl Proposer {
         }
         let pending = Pending::try_new(&self.shared.pending, command.len(), reply);
         let pending = pending.ok_or(NotProposed::Busy)?;
-        self.order.send(Input::Propose(command, pending).into()).map_err(|e| {
+        self.order.enter(Input::Propose(command, pending).into()).map_err(|e| {
             if let SendError(OrderInput::Member(Input::Propose(_, pending))) = e {
                 pending.cancel();
             }

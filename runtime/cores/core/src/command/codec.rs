@@ -16,7 +16,7 @@ use synod_term::cbor::{Error, ErrorKind, Reader, Writer};
 /// The maximum length of an encoded command, in bytes. With the head of a batch it fits into one log entry.
 pub const MAX_COMMAND_BYTES: usize = crate::order::MAX_ENTRY_BYTES - 4096;
 
-const OPEN_SESSION: u64 = 0;
+pub(super) const OPEN_SESSION: u64 = 0;
 pub(super) const TRANSACT: u64 = 1;
 const CLAIM: u64 = 2;
 const LETTER: u64 = 3;
@@ -33,7 +33,7 @@ const REWIND: u64 = 13;
 const EXCHANGE: u64 = 14;
 pub(super) const RAISE: u64 = 15;
 pub(super) const CORRECT_TIME: u64 = 16;
-const RESERVE: u64 = 18;
+pub(super) const RESERVE: u64 = 18;
 pub(super) const UNRESERVE: u64 = 19;
 
 impl Command {

@@ -146,6 +146,15 @@ impl Command {
         matches!((head, u64::from(kind)), (0x88, codec::TRANSACT) | (0x83, codec::UNRESERVE))
     }
 
+    /// Whether these bytes are a command of clients' everyday work, which takes a time in proportion to its size. Others may
+    /// index a whole predicate, exchange its facts, or begin a repair.
+    pub fn is_routine(command: &[u8]) -> bool {
+        use codec::{OPEN_SESSION, RESERVE, TRANSACT, UNRESERVE};
+        use compression::COMPRESSED;
+        matches!(command, [0x80..=0x97, kind, ..]
+            if matches!(u64::from(*kind), OPEN_SESSION | TRANSACT | RESERVE | UNRESERVE | COMPRESSED))
+    }
+
     /// Whether these bytes may be a command that changes the membership: a cheap test.
     pub fn may_change_members(command: &[u8]) -> bool {
         use codec::{ADMIT, RAISE, RECOVER};

@@ -2,10 +2,10 @@
 
 use super::{ApplyInput, Replica};
 use std::sync::{Mutex, MutexGuard, TryLockError, Weak};
-use synod_core::command::{Batch, Checkpoint};
+use synod_core::command::{Batch, Command};
 use synod_core::member::{ApplierDriver, ApplierInput};
 
-/// The maximum size of commands that the order thread applies, in bytes. With more, two threads are faster than one.
+/// The maximum size of commands that another thread applies, in bytes. With more, two threads are faster than one.
 const MAX_BYTES: usize = 4 << 10;
 
 /// Applies committed entries if they are few and the apply thread is idle. Returns whether it did. `sent` is the last
@@ -44,15 +44,15 @@ fn try_lock(replica: &Mutex<Replica>) -> Option<MutexGuard<'_, Replica>> {
     }
 }
 
-/// Whether this is at most a few commands. A checkpoint is not among them, because it can cause a long repair.
+/// Whether this is at most a few commands, none of which can take long. The caller may be the thread of the network.
 fn is_small(committed: &[ApplierInput]) -> bool {
+    let is_routine = |batch: Batch| batch.commands.iter().all(|it| Command::is_routine(it));
     let mut bytes = 0;
     committed.iter().all(|input| match input {
         ApplierInput::Through(_) => true,
         ApplierInput::Entry(entry) => {
             bytes += entry.data.len();
-            let Ok(batch) = Batch::decode(&entry.data) else { return false };
-            bytes <= MAX_BYTES && !batch.commands.iter().any(|c| Checkpoint::may_be_checkpoint(c))
+            bytes <= MAX_BYTES && Batch::decode(&entry.data).is_ok_and(is_routine)
         }
         _ => false,
     })

@@ -104,7 +104,7 @@ impl ObserverThread {
             OrderInput::Recover(_, reply) => {
                 drop(reply.send(Err(super::super::OBSERVER_ERROR.to_owned())));
             }
-            OrderInput::LogEnd(_) => {}
+            OrderInput::LogEnd(_) | OrderInput::Wake => {}
             OrderInput::Stop => return true,
             OrderInput::Member(input) => self.handle_member_input(input),
         }

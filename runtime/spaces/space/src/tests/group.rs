@@ -32,6 +32,8 @@ struct Network {
     cut: Mutex<BTreeSet<(Bytes, Bytes)>>,
     /// The senders and receivers of snapshots.
     snapshots: Mutex<Vec<(Bytes, Bytes)>>,
+    /// The members whose frames each thread has sent.
+    senders: Mutex<std::collections::HashSet<(std::thread::ThreadId, Bytes)>>,
 }
 
 /// The connections of one member.
@@ -52,10 +54,12 @@ impl Links for TestLinks {
         if self.network.cut.lock().contains(&(self.me.clone(), to.clone())) {
             return true;
         }
+        self.network.senders.lock().insert((std::thread::current().id(), self.me.clone()));
         let token = group::token(&KEY, 0, &self.me, peer);
         assert_eq!(group::Frame::token(&frame), Ok(token));
-        let spaces = self.network.spaces.read();
-        spaces.get(&to).map(|space| space.receive(self.me.clone(), frame)).is_some()
+        // The receiver may reply on this thread.
+        let space = self.network.spaces.read().get(&to).cloned();
+        space.map(|space| space.receive(self.me.clone(), frame)).is_some()
     }
 
     fn sign(&self, message: &[u8]) -> Vec<u8> {
@@ -249,6 +253,22 @@ async fn what_is_proposed_anywhere_is_applied_everywhere_and_once() {
     agree(&[&a, &b, &c]).await;
     assert_eq!(b.read_state(|state| state.kb().len()).await, Some(60));
     ["a", "b", "c"].into_iter().for_each(|name| cluster.stop(name));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_proposal_is_forwarded_and_sent_on_without_a_change_of_thread() {
+    let (cluster, [_a, b, _c]) = Cluster::three().await;
+    let has_sent =
+        |name| cluster.network.senders.lock().contains(&(std::thread::current().id(), peer(name)));
+    cluster.network.senders.lock().clear();
+    // An order thread may happen to be at work.
+    for nonce in 0..=u8::MAX {
+        write(&b, nonce, 0).await;
+        if has_sent("b") && has_sent("a") {
+            return;
+        }
+    }
+    panic!("only the order threads have sent frames");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
