@@ -74,10 +74,13 @@ impl Hosts {
         self.places[n].take()
     }
 
-    /// Adds the tunnel `t` on a host, with further members of the request.
+    /// Adds the tunnel `t` on a host, with further members of the request. It is open unless these say who takes part.
     pub(crate) fn add(&self, n: usize, more: Value) -> Value {
         let mut request = json!({"name": "t", "groups": [GROUP], "ports": ["20005-20006"]});
         request.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+        if ["key", "open", "peers", "space"].iter().all(|access| more.get(access).is_none()) {
+            request["open"] = json!(true);
+        }
         self.node(n).post("/v1/tunnels", &request)
     }
 

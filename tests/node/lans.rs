@@ -92,7 +92,10 @@ fn devices_with_the_same_address_reach_each_other_by_aliases() {
          ip addr add 192.168.1.2/24 brd + dev eth0; ip route add default via 192.168.1.1
          sysctl -qew net.bridge.bridge-nf-call-iptables=1",
     );
-    places.serve(&["a2", "b2"], "--preset swi --group ff02::99 --device 192.168.1.11");
+    places.serve(
+        &["a2", "b2"],
+        "--preset swi --group ff02::99 --device 192.168.1.11 --allow-port any",
+    );
     let [neighbour, far, far_box] =
         ["a11", "b10", "b2"].map(|host| places.socket(host, TO.port(), MEMBER));
     let sender = places.socket("a10", 5000, None);
@@ -174,7 +177,7 @@ fn a_second_box_takes_over_and_nothing_is_heard_twice() {
         return;
     };
     let boxes = ["a2", "a3", "b2", "b3"];
-    places.serve(&boxes, "--preset swi");
+    places.serve(&boxes, "--preset swi --allow-port any");
     // At first a forwarder may relay for its standby. Killing the forwarder would then cut the standby off from the far site.
     wait_for("direct paths", || boxes.iter().all(|host| paths::direct_peers(&places, host) == 3));
     let (sender, far) = (places.socket("a10", 5000, None), places.socket("b10", TO.port(), MEMBER));

@@ -400,7 +400,7 @@ fn a_space_that_is_not_there_is_refused_and_one_that_is_left_is_told_of() {
     let order = |n: usize| {
         let world = &hosts.places[n].world;
         let add = ["tunnel", "add", "t", "--group", "239.0.0.2", "--port", "20005"];
-        world.run(add.into_iter().chain(["--order", "bank"]))
+        world.run(add.into_iter().chain(["--order", "bank", "--open"]))
     };
     let refused = order(1);
     assert_eq!(refused.code, 2, "{refused:?}");

@@ -74,7 +74,7 @@ fn a_node_that_redirects_may_do_nothing_that_its_user_may_not() {
 
     // The same holds for a tunnel that is added later.
     let more = json!({"name": "u", "groups": [OTHER.ip()], "ports": [OTHER.port().to_string()],
-                      "capture": "redirect"});
+                      "capture": "redirect", "key": "7".repeat(32)});
     for n in [0, 1] {
         assert_eq!(hosts.node(n).post("/v1/tunnels", &more)["capture"], "redirect");
     }

@@ -35,7 +35,7 @@ fn a_tunnel_outlasts_the_connection_of_its_nodes_and_a_dead_link_after_that() {
     let test =
         "tunnel_udp::a_tunnel_outlasts_the_connection_of_its_nodes_and_a_dead_link_after_that";
     let Some(hosts) = hosts(test, 2) else { return };
-    hosts.add_everywhere(&json!({ "capture": "join" }));
+    hosts.add_everywhere(&json!({"capture": "join", "key": "7".repeat(32)}));
     let (member, sender) = (hosts.member(1), hosts.socket(0, "0.0.0.0:0"));
     wait_udp(&hosts, true);
     block(&hosts, "meta l4proto tcp");

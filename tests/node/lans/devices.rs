@@ -35,11 +35,18 @@ fn a_saved_alias_leads_to_its_device_whatever_happens() {
     };
     places.serve(&["a2", "b2"], "--preset swi");
     let member = places.socket("a10", TO.port(), MEMBER);
-    wait_heard(&places.socket("b10", 0, None), &[&member]);
-    let (alias, _printer) = (places.alias("a2", 10), listen(&places, "b10", 631));
+    let speaker = places.socket("b10", 0, None);
+    wait_heard(&speaker, &[&member]);
+    let alias = places.alias("a2", 10);
+    let _servers = [631, 22].map(|port| listen(&places, "b10", port));
+    let notify = b"NOTIFY * HTTP/1.1\r\nLOCATION: ipp://192.168.1.10:631/\r\n\r\n";
+    speaker.send_to(notify, TO).unwrap();
+    receive(&member);
     let reached =
         |places: &Places, when| wait_for(when, || dial(places, "a10", (alias, 631)).is_some());
     reached(&places, "the printer");
+    assert!(dial(&places, "a10", (alias, 22)).is_none(), "it has not announced that port");
+    assert_eq!(device(&places, "b2", 10)["ports"], json!(["631/tcp"]));
 
     places.sh("b", "ip link set dev b2eth0 down");
     wait_for("the loss of the link", || places.tunnel("b2")["lans"][0]["role"] == "down");
@@ -61,6 +68,7 @@ fn a_saved_alias_leads_to_its_device_whatever_happens() {
     }
     reached(&places, "the printer with its new lease");
 
+    places.synod("b2", "tunnel allow t all");
     connect(&places, "a10", alias, &listen(&places, "b10", 0));
     wait_for("the traffic", || {
         device(&places, "b2", 20)["received_bytes"].as_u64() > Some(1 << 20)
@@ -188,6 +196,7 @@ fn a_laptop_in_a_foreign_lan_opens_a_device_at_home_by_its_name() {
     wait_for("the private network", || {
         !places.synod("a2", "tunnel list").contains("cannot connect")
     });
+    places.synod("a2", "tunnel allow t all --port 80");
     // The laptop even has the address that the device has at home.
     let _device = places.script("a10", &format!("{AVAHI}wait"));
     let mut laptop = places.script("b10", &format!("{AVAHI}{BROWSER}"));

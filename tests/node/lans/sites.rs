@@ -62,6 +62,7 @@ pub(super) fn assert_connects(places: &Places) {
 }
 
 fn assert_reaches_a10(places: &Places) {
+    places.synod("a2", "tunnel allow home all");
     let alias = places.alias("b2", 10);
     let [first, second] =
         [(); 2].map(|()| places.on("a10", || TcpListener::bind("0.0.0.0:0").unwrap()));

@@ -35,6 +35,9 @@ pub struct OpenPorts {
 /// What a rule says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Access {
+    /// Other sites reach the ports that the device has [announced](super::Announced) or has sent from, and those of the
+    /// tunnel. This holds without a rule.
+    Announced,
     /// Other sites reach all ports.
     Open,
     /// Other sites reach these ports, and can answer what the device sends.
@@ -73,7 +76,7 @@ impl Policy {
     }
 
     pub(super) fn access(&self, subject: Subject) -> &Access {
-        self.rule(subject).map_or(&Access::Open, |(_, access)| access)
+        self.rule(subject).map_or(&Access::Announced, |(_, access)| access)
     }
 
     /// The addresses that have a rule of their own.
@@ -85,6 +88,7 @@ impl Policy {
     pub(super) fn digest(&self) -> u32 {
         let digests = self.0.iter().map(|(selector, access)| {
             let text = match access {
+                Access::Announced => format!("{selector} announced"),
                 Access::Open => format!("{selector} open"),
                 Access::Limited(ports) => format!("{selector} {}", ports.texts().join(",")),
                 Access::Excluded => format!("{selector} excluded"),

@@ -5,6 +5,7 @@
 //! The packet does not tell which, so the table has a *doubt*, and asks by ARP whether the known pair is still there.
 
 use super::access::Subject;
+use super::announced::Announced;
 use super::device_id::DeviceId;
 use super::messages::Spoken;
 use super::packet::Mac;
@@ -22,8 +23,9 @@ const QUESTIONS: u8 = 3;
 const QUESTION_TIME: Duration = Duration::from_millis(250);
 /// How long a second interface counts as that of the same host, and a name is not replaced.
 const TRUST_TIME: Duration = Duration::from_secs(60);
-/// How long a port takes answers after it has sent, as in Linux's firewall, and how many ports of a device do at most.
-const ANSWER_TIME: Duration = Duration::from_secs(30);
+/// How long a port that a rule closes takes answers after it has sent, as in Linux's firewall, and how many ports of a device
+/// take answers at most.
+pub(super) const ANSWER_TIME: Duration = Duration::from_secs(30);
 const MAX_ASKING_PORTS: usize = 256;
 /// Ports at which a device takes events of UPnP, at most, and how long they outlast its last subscription or renewal.
 const MAX_DEVICE_CALLBACKS: usize = 8;
@@ -46,6 +48,8 @@ pub struct Device {
     pub ruled_as: Option<Ipv4Addr>,
     /// The ports at which it takes events of UPnP.
     pub callbacks: Vec<u16>,
+    /// The ports that it has announced.
+    pub announced: Announced,
 }
 
 /// The bytes of a device that have crossed the tunnel.
@@ -87,7 +91,7 @@ pub(super) struct Entry {
     subscribed: Duration,
     /// Another interface of the same host, and until when that is believed.
     twin: Option<(Mac, Duration)>,
-    /// The ports that take answers, each until some time.
+    /// The ports that take answers, each with the time at which it has last sent.
     asking: BTreeMap<u16, Duration>,
 }
 
@@ -98,13 +102,16 @@ impl Entry {
     }
 
     pub(super) fn sent_from(&mut self, now: Duration, port: u16) {
-        if self.asking.len() < MAX_ASKING_PORTS || self.asking.contains_key(&port) {
-            self.asking.insert(port, now + ANSWER_TIME);
+        self.asking.insert(port, now);
+        if self.asking.len() > MAX_ASKING_PORTS
+            && let Some((&oldest, _)) = self.asking.iter().min_by_key(|(_, at)| **at)
+        {
+            self.asking.remove(&oldest);
         }
     }
 
-    pub(super) fn takes_answer(&self, now: Duration, port: u16) -> bool {
-        self.asking.get(&port).is_some_and(|until| *until > now)
+    pub(super) fn has_sent_from(&self, now: Duration, port: u16, within: Duration) -> bool {
+        self.asking.get(&port).is_some_and(|at| *at + within > now)
     }
 
     /// Returns whether the name is new. A device that announces several names keeps one of them.
@@ -296,6 +303,7 @@ impl Devices {
                 is_awake: false,
                 ruled_as: None,
                 callbacks: Vec::new(),
+                announced: Announced::default(),
             },
             usage: Usage::default(),
             heard: None,
@@ -373,7 +381,7 @@ impl Devices {
 
     pub(super) fn expire(&mut self, now: Duration) {
         for Entry { device, until, asking, subscribed, .. } in self.all.values_mut() {
-            asking.retain(|_, until| *until > now);
+            asking.retain(|_, at| *at + self.idle.max(ANSWER_TIME) > now);
             if *until <= now {
                 self.is_changed |= std::mem::take(&mut device.is_awake);
             }

@@ -4,6 +4,7 @@
 //! which has to arrive as it is.
 
 use super::Site;
+use super::announced::Announced;
 use super::devices::Sign;
 use super::lan::Lan;
 use super::messages::{Alias, Far, NoticedLan};
@@ -162,6 +163,11 @@ impl Site {
                 lan.is_changed |= entry.subscribe(now, callback_port(device, callback));
             }
         }
+    }
+
+    /// Notes the ports at which a device names itself in the document of a request, as in the URL of what it casts.
+    pub fn offers(&mut self, device: Ipv4Addr, ports: &Announced) {
+        self.lans.iter_mut().for_each(|lan| lan.offer(device, ports.clone()));
     }
 
     /// Whether the box behind an alias has yet to tell the alias of such a device, or to take the events for its callback.

@@ -8,10 +8,12 @@
 //! - UDP to an alias travels in the tunnel's frames, too: the answer to a question may be the first that its sender says.
 //!   All else is translated by the kernel, and crosses a private network (`translation`).
 //! - The box knows its devices by their hardware addresses (`devices`), and tells other boxes of them (`notices`). Other sites
-//!   reach only devices that have spoken on the tunnel, or are listed, as far as the owner's rules allow (`reach`).
+//!   reach only devices that have spoken on the tunnel, or are listed, as far as the owner's rules allow (`reach`). Without
+//!   a rule, they reach only the ports that a device has offered (`announced`).
 
 mod access;
 mod aliases;
+mod announced;
 mod device_id;
 mod devices;
 mod documents;
@@ -32,6 +34,7 @@ mod waiting;
 
 pub use access::{Access, MAX_RULES, OpenPorts, Policy, Selector, mac_text, read_mac};
 pub use aliases::{FarDevice, MAX_ALIASES, RESERVED};
+pub use announced::Announced;
 pub use device_id::DeviceId;
 pub use devices::{Device, MAX_DEVICES, Usage};
 pub use documents::{Dictionary, Exchange};
@@ -247,7 +250,12 @@ impl Site {
         datagram: &Carried<'_>,
     ) -> Result<Option<Way>, Reason> {
         let lan = &mut self.lans[n];
-        let Some(interface) = lan.served(now) else { return Ok(None) };
+        let Some(interface) = lan.served(now) else {
+            if self.spec.groups.contains(datagram.to) {
+                lan.overhear(now, mac, datagram);
+            }
+            return Ok(None);
+        };
         let (is_own, mut to) = (mac == interface.mac, datagram.to);
         if let IpAddr::V4(ip) = to.ip() {
             if lan.aliases.as_ref().is_some_and(|aliases| aliases.range.contains(ip)) {

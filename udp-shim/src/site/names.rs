@@ -20,6 +20,9 @@ const POINTER: u16 = 0xc000;
 const MAX_MESSAGE_BYTES: usize = 9000;
 const A: u16 = 1;
 const AAAA: u16 = 28;
+const SRV: u16 = 33;
+/// The flag of a response, in the third byte of the header.
+const RESPONSE: u8 = 0x80;
 
 /// What becomes of an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +52,29 @@ pub(super) fn host_name(bytes: &[u8], address: Ipv4Addr) -> Option<String> {
         let data = r.take(u16::from_be_bytes([fields[8], fields[9]]).into())?;
         if fields[..2] == A.to_be_bytes() && data == address.octets() {
             return Some(plain_name(&name.join(&b'.')));
+        }
+    }
+}
+
+/// Tells `found` the protocol, such as `_tcp`, and the port of each service in a response (RFC 6763). Ends where the
+/// message does, or is not valid.
+pub(super) fn services(bytes: &[u8], mut found: impl FnMut(&[u8], u16)) -> Option<()> {
+    let header = bytes.get(..HEADER_BYTES).filter(|_| bytes.len() <= MAX_MESSAGE_BYTES)?;
+    (header[2] & RESPONSE != 0).then_some(())?;
+    let mut r = Reader { bytes, at: HEADER_BYTES };
+    for _ in 0..u16::from_be_bytes([header[4], header[5]]) {
+        r.name()?;
+        r.take(4)?;
+    }
+    loop {
+        let (name, fields) = (r.name()?, r.take(10)?);
+        let data = r.take(u16::from_be_bytes([fields[8], fields[9]]).into())?;
+        let is_goodbye = fields[4..8] == [0; 4];
+        if fields[..2] == SRV.to_be_bytes()
+            && !is_goodbye
+            && let ([.., protocol, _], [_, _, _, _, high, low, ..]) = (name.as_slice(), data)
+        {
+            found(protocol, u16::from_be_bytes([*high, *low]));
         }
     }
 }
@@ -144,8 +170,7 @@ fn names_in(kind: u16) -> (usize, usize) {
         15 | 18 | 21 | 36 => (2, 1),
         // PX
         26 => (2, 2),
-        // SRV
-        33 => (6, 1),
+        SRV => (6, 1),
         _ => (0, 0),
     }
 }

@@ -1,8 +1,9 @@
 //! Which devices of a box's LANs take part, by the table of devices and the owner's rules.
 
 use super::access::{Access, Policy, Selector, Subject};
+use super::announced::{Announced, common_ports};
 use super::device_id::DeviceId;
-use super::devices::{Entry, Sign};
+use super::devices::{ANSWER_TIME, Entry, Sign};
 use super::lan::Lan;
 use super::packet::Mac;
 use super::range::AddressRange;
@@ -23,6 +24,18 @@ pub enum Standing {
     Away,
     /// A rule keeps it out.
     Excluded,
+}
+
+impl SiteSpec {
+    /// How other sites reach a device. One that the owner has listed need not speak, and so announces nothing.
+    pub(super) fn access(&self, subject: Subject) -> &Access {
+        match self.policy.access(subject) {
+            Access::Announced if subject.address.is_some_and(|it| self.listed.contains(&it)) => {
+                &Access::Open
+            }
+            access => access,
+        }
+    }
 }
 
 impl Lan {
@@ -106,15 +119,22 @@ impl Lan {
         let (IpAddr::V4(address), port) = (to.ip(), to.port()) else {
             return Err(Reason::NotReachable);
         };
-        let is_answer = || self.devices.at(address).is_some_and(|it| it.takes_answer(now, port));
-        match spec.policy.access(self.subject(address)) {
-            Access::Excluded => Err(Reason::Excluded),
-            _ if !self.is_reachable(spec, address) => Err(Reason::NotReachable),
-            Access::Limited(open) if !open.udp.iter().any(|it| it.has(port)) && !is_answer() => {
-                Err(Reason::ClosedPort)
+        let entry = self.devices.at(address);
+        let is_answer = |within| entry.is_some_and(|it| it.has_sent_from(now, port, within));
+        let is_open = match spec.access(self.subject(address)) {
+            Access::Excluded => return Err(Reason::Excluded),
+            _ if !self.is_reachable(spec, address) => return Err(Reason::NotReachable),
+            Access::Open => true,
+            Access::Limited(open) => {
+                open.udp.iter().any(|it| it.has(port)) || is_answer(ANSWER_TIME)
             }
-            _ => Ok(()),
-        }
+            Access::Announced => {
+                is_answer(spec.idle)
+                    || common_ports(&spec.groups).any(|it| it.has(port))
+                    || entry.is_some_and(|it| it.device.announced.udp.contains(&port))
+            }
+        };
+        if is_open { Ok(()) } else { Err(Reason::ClosedPort) }
     }
 
     /// Decides on a device's datagram for the tunnel. False if the datagram waits until its device is known.
@@ -139,17 +159,36 @@ impl Lan {
             return self.put_off(mac, address, datagram).map(|()| false);
         }
         self.learn_name(now, address, datagram);
-        let access = policy.access(self.subject(address));
-        if is_barred || *access == Access::Excluded {
+        if is_barred || is_excluded(self.subject(address)) {
             return Err(Reason::Excluded);
         }
         if let Some(entry) = self.devices.at_mut(address) {
             entry.usage.sent += datagram.bytes.len() as u64;
-            if let Access::Limited(_) = access {
-                entry.sent_from(now, datagram.source.port());
-            }
+            entry.sent_from(now, datagram.source.port());
         }
+        self.offer(address, Announced::by(datagram, address));
         Ok(true)
+    }
+
+    /// Notes what a device announces while another box forwards, so that its ports stay open when this one takes over.
+    pub(super) fn overhear(&mut self, now: Duration, mac: Mac, datagram: &Carried<'_>) {
+        let IpAddr::V4(address) = datagram.source.ip() else { return };
+        let ports = Announced::by(datagram, address);
+        // Until the forwarder is known, its aliases would pass for devices.
+        if ports != Announced::default()
+            && self.election.others(now).any(|(_, is_forwarder)| is_forwarder)
+            && self.is_device(mac, address)
+            && self.heard(now, mac, address, Sign::Use)
+        {
+            self.offer(address, ports);
+        }
+    }
+
+    /// Notes ports that the device at an address has announced.
+    pub(super) fn offer(&mut self, address: Ipv4Addr, ports: Announced) {
+        if let Some(entry) = self.devices.at_mut(address) {
+            self.is_changed |= entry.device.announced.add(ports);
+        }
     }
 
     /// A device's name is its host name. The product that it tells by SSDP is better than none.

@@ -2,6 +2,7 @@
 
 use super::access::{Access, OpenPorts, Subject};
 use super::aliases::{Aliases, FarDevice};
+use super::announced::common_ports;
 use super::devices::{Device, Entry, Sign, Usage};
 use super::lan::Lan;
 use super::messages::{Alias, Far, Notice, SiteId};
@@ -10,6 +11,7 @@ use super::reach::Standing;
 use super::transit::transit_address;
 use super::translation::{Limit, MAX_TRANSLATED, Served, Translation};
 use super::{BOX_TIMEOUT, Site, host_of};
+use crate::tunnel::Ports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
@@ -178,6 +180,9 @@ impl Site {
             Some(Served { interface, range: aliases.range, taken, far: far.collect(), servers })
         };
         let (mut near, mut limits) = (Vec::new(), BTreeMap::<&OpenPorts, Vec<_>>::new());
+        // All devices without a rule share one limit, so that a packet passes the same few rules however many they are.
+        let open = OpenPorts { tcp: Vec::new(), udp: common_ports(&self.spec.groups).collect() };
+        let mut usual = Limit { open, ..Limit::default() };
         for lan in &self.lans {
             for device in
                 notice.lans.iter().filter(|it| it.site == lan.site).flat_map(|it| &it.devices)
@@ -185,12 +190,22 @@ impl Site {
                 let Some(member) = notice.member else { break };
                 let transit = transit_address(member, device.slot);
                 near.push((device.address, transit));
-                if let Access::Limited(open) = self.spec.policy.access(lan.subject(device.address))
-                {
-                    limits.entry(open).or_default().push(transit);
+                match self.spec.access(lan.subject(device.address)) {
+                    Access::Limited(open) => limits.entry(open).or_default().push(transit),
+                    Access::Announced => {
+                        usual.devices.push(transit);
+                        let Some(entry) = lan.devices.at(device.address) else { continue };
+                        let own = entry.device.announced.with_callbacks(&entry.device.callbacks);
+                        let at = |ports: &Ports| SocketAddrV4::new(transit, ports.first());
+                        usual.own_tcp.extend(own.tcp.iter().map(at));
+                        usual.own_udp.extend(own.udp.iter().map(at));
+                    }
+                    Access::Open | Access::Excluded => {}
                 }
             }
         }
+        usual.own_tcp.truncate(2 * MAX_TRANSLATED);
+        usual.own_udp.truncate(MAX_TRANSLATED / 2);
         Translation {
             tag: String::new(),
             lans: self.lans.iter().filter_map(&mut served).collect(),
@@ -200,7 +215,8 @@ impl Site {
             near,
             limits: limits
                 .into_iter()
-                .map(|(open, devices)| Limit { devices, open: open.clone() })
+                .map(|(open, devices)| Limit { devices, open: open.clone(), ..Limit::default() })
+                .chain([usual])
                 .collect(),
             excluded: self
                 .lans
@@ -224,7 +240,7 @@ impl Site {
             address: subject.address,
             device: entry.map(|it| it.device.clone()),
             standing: lan.standing(&self.spec, subject),
-            access: self.spec.policy.access(subject).clone(),
+            access: self.spec.access(subject).clone(),
             aliases: subject.address.and_then(|it| aliases.remove(&it)).unwrap_or_default(),
             usage: entry.map(|it| it.usage).unwrap_or_default(),
             silence: entry.and_then(|it| Some(now.saturating_sub(it.heard?))),

@@ -158,7 +158,7 @@ fn only_devices_that_have_spoken_or_are_listed_are_reached() {
     a.site.set_overlay(overlay(1, b"b", 2));
     b.site.set_overlay(overlay(2, b"a", 1));
     let reach = |a: &mut Node, now, last: u8| {
-        let udp = a.gets(now, &b, &from(ip(99), &format!("192.168.1.{last}:1"), b""));
+        let udp = a.gets(now, &b, &from(ip(99), &format!("192.168.1.{last}:20005"), b""));
         let near = a.site.translation(now, &a.site.notice(now, &mut Slots::default())).near;
         assert_eq!(udp.is_ok(), near.iter().any(|(device, _)| *device == ip(last)));
         udp.map(|all| all.len())
@@ -325,8 +325,8 @@ fn the_box_that_takes_over_has_the_same_aliases_and_is_the_same_site() {
         target: ip(202)
     }));
     assert_eq!(
-        second.gets(now, &a, &from(ip(10), "192.168.1.20:1", b"")).unwrap(),
-        ["192.168.1.202 192.168.1.20:1"]
+        second.gets(now, &a, &from(ip(10), "192.168.1.20:20005", b"")).unwrap(),
+        ["192.168.1.202 192.168.1.20:20005"]
     );
     assert_eq!(a.gets(now, &second, &from(ip(20), GROUP, b"")).unwrap(), at_a);
     let alias = at_a[0].split(' ').next().unwrap();

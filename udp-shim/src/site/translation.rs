@@ -52,12 +52,16 @@ const COUNTERS: [(&str, &str); 2] = [("sources", "ip saddr"), ("destinations", "
 const MAX_COUNTED: usize = 2 * MAX_TRANSLATED;
 
 /// Devices that other sites reach only at some ports.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Limit {
     /// Their transit addresses.
     pub devices: Vec<Ipv4Addr>,
     /// The ports.
     pub open: OpenPorts,
+    /// Further ports of TCP, each of one of these devices.
+    pub own_tcp: Vec<SocketAddrV4>,
+    /// The same for UDP.
+    pub own_udp: Vec<SocketAddrV4>,
 }
 
 /// What the kernel does for a tunnel of a box.
@@ -189,17 +193,20 @@ impl Translation {
                 format!("guarded ct original ip daddr {it} ct original ip saddr {excluded} drop")
             }));
         }
-        for Limit { devices, open } in &self.limits {
+        for Limit { devices, open, own_tcp, own_udp } in &self.limits {
             let Some(devices) = set(devices.iter()) else { continue };
             let inward = format!("guarded {from} ct direction original ip daddr {devices}");
             rules.push(format!("{inward} meta l4proto != {{ icmp, tcp, udp }} drop"));
-            for (protocol, ports) in [("tcp", &open.tcp), ("udp", &open.udp)] {
+            for (protocol, ports, own) in [("tcp", &open.tcp, own_tcp), ("udp", &open.udp, own_udp)]
+            {
                 let ports = set(ports.iter().map(|it| match it.count() {
                     1 => it.first().to_string(),
                     _ => format!("{}-{}", it.first(), it.last()),
                 }));
                 let others = ports.map(|it| format!(" th dport != {it}")).unwrap_or_default();
-                rules.push(format!("{inward} meta l4proto {protocol}{others} drop"));
+                let own = set(own.iter().map(|it| format!("{} . {}", it.ip(), it.port())));
+                let own = own.map(|it| format!(" ip daddr . th dport != {it}")).unwrap_or_default();
+                rules.push(format!("{inward} meta l4proto {protocol}{others}{own} drop"));
             }
         }
         rules

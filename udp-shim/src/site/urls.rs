@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use std::net::Ipv4Addr;
 
 const HTTP_PORT: u16 = 80;
+/// The ports of URLs that name none.
+const USUAL_PORTS: [(&str, u16); 3] = [("http", HTTP_PORT), ("https", 443), ("rtsp", 554)];
 /// Bytes of a URL's path that are read, at most.
 const MAX_PATH_BYTES: usize = 512;
 
@@ -48,6 +50,44 @@ fn ssdp_header<'a>(bytes: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     })
 }
 
+/// The parts of a datagram of SSDP or WS-Discovery that say where its sender is. Others may repeat a stranger's question.
+pub(super) fn locations(bytes: &[u8]) -> Vec<&[u8]> {
+    if !bytes.trim_ascii_start().starts_with(b"<") {
+        return Vec::from_iter(ssdp_header(bytes, b"location"));
+    }
+    let is_addresses = |element: &&[u8]| {
+        let name = leading(element, |byte| byte.is_ascii_alphanumeric() || b":-_.".contains(&byte));
+        name.rsplit(':').next() == Some("XAddrs")
+    };
+    bytes.split(|byte| *byte == b'<').filter(is_addresses).collect()
+}
+
+/// The ports of the URLs in a text whose host is this address.
+pub(super) fn ports_at(text: &[u8], address: Ipv4Addr) -> Vec<u16> {
+    let port = |colon: usize| {
+        let rest = &text[colon + 3..];
+        let host = leading(rest, is_of_host);
+        (host.parse() == Ok(address)).then_some(())?;
+        if let Some(rest) = rest[host.len()..].strip_prefix(b":") {
+            return leading(rest, |byte| byte.is_ascii_digit()).parse().ok();
+        }
+        let is_it = |scheme: &str| {
+            text[colon.saturating_sub(scheme.len())..colon].eq_ignore_ascii_case(scheme.as_bytes())
+        };
+        USUAL_PORTS.into_iter().find(|(scheme, _)| is_it(scheme)).map(|(_, port)| port)
+    };
+    colons(text).filter_map(port).collect()
+}
+
+/// The places at which the schemes of URLs end.
+fn colons(text: &[u8]) -> impl Iterator<Item = usize> {
+    text.windows(3).enumerate().filter(|(_, window)| *window == b"://").map(|(colon, _)| colon)
+}
+
+fn is_of_host(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b".-".contains(&byte)
+}
+
 /// The product that has sent a datagram of SSDP. Its header names the system, the version of UPnP, and then the product.
 pub(super) fn product(bytes: &[u8]) -> Option<String> {
     let server = std::str::from_utf8(ssdp_header(bytes, b"server")?).ok()?;
@@ -65,11 +105,9 @@ pub(super) fn rewrite_urls(
     mut translate: impl FnMut(Ipv4Addr, Option<Place<'_>>) -> Option<Ipv4Addr>,
 ) -> Cow<'_, [u8]> {
     let (mut rewritten, mut copied) = (Vec::new(), 0);
-    let starts = text.windows(3).enumerate().filter(|(_, window)| *window == b"://");
-    for (colon, _) in starts {
+    for colon in colons(text) {
         let start = colon + 3;
-        let host =
-            leading(&text[start..], |byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+        let host = leading(&text[start..], is_of_host);
         let Ok(address) = host.parse() else { continue };
         let end = start + host.len();
         let (port, rest) = match text[end..].strip_prefix(b":") {

@@ -14,6 +14,8 @@ import { table } from '/console/table.js';
  * @property {string[]} ports
  * @property {string} capture
  * @property {boolean} broadcast
+ * @property {boolean} [open]
+ * @property {string} [space]
  * @property {{interface: string, role: string}[]} [lans]
  * @property {{device: string, exclude?: boolean, ports?: string[]}[]} [rules]
  * @property {Traffic} captured
@@ -36,6 +38,7 @@ import { table } from '/console/table.js';
  * @property {{node: string, alias: string}[]} [aliases]
  * @property {string} state
  * @property {string[]} [ports]
+ * @property {boolean} [announced_only]
  * @property {number} sent_bytes
  * @property {number} received_bytes
  * @property {number} [silent_ms]
@@ -53,6 +56,7 @@ export function create(panel, api) {
     Name: (it) => it.name,
     Groups: (it) => `${[...it.groups, ...(it.broadcast ? ['broadcast'] : [])].join(', ')} : ${it.ports.join(', ')}`,
     Capture: (it) => it.lans?.map((lan) => `${lan.interface} (${lan.role})`).join(', ') ?? it.capture,
+    Access: (it) => (it.open ? 'open to every node' : it.space ? `members of ${it.space}` : 'closed'),
     Rules: (it) => (it.rules ?? []).map(({ device, exclude, ports }) => `${device}: ${exclude ? 'excluded' : ports?.join(', ') ?? 'all ports'}`).join('\n'),
     Sent: (it) => traffic(it.captured),
     Received: (it) => traffic(it.received),
@@ -70,7 +74,8 @@ export function create(panel, api) {
     Address: (it) => it.address ?? '',
     MAC: (it) => it.mac ?? '',
     Alias: (it) => it.alias ?? (it.aliases ?? []).map(({ node, alias }) => `${alias} at ${node}`).join('\n'),
-    State: (it) => (it.ports ? `${it.state}, only ${it.ports.join(', ')}` : it.state),
+    State: (it) => (it.ports ? `${it.state}, only ${it.ports.join(', ')}`
+      : it.announced_only && it.state === 'reachable' ? 'reachable, no port announced' : it.state),
     Sent: (it) => bytes(it.sent_bytes),
     Received: (it) => bytes(it.received_bytes),
     'Silent for': (it) => (it.silent_ms === undefined ? '' : duration(Math.floor(it.silent_ms / 1000))),

@@ -5,7 +5,7 @@ use super::file::File;
 use super::info::info;
 use super::merge::{consequences, merged};
 use super::ordering::{self, Ordering};
-use super::request::{check, transport};
+use super::request::{check, close_by_default, transport};
 use super::types::{How, TunnelChange, TunnelInfo, TunnelRequest};
 use super::{Open, Running, Tunnels, device_rules, lan, upkeep};
 use std::net::IpAddr;
@@ -104,25 +104,26 @@ impl Tunnels {
     /// Checks new options, and completes them and the file, which lacks that tunnel.
     fn prepare(
         &self,
-        net: &Net,
+        net: &Arc<Net>,
         host: &Arc<dyn Host>,
         (request, is_new): (&mut TunnelRequest, bool),
         file: &mut File,
     ) -> Result<(), ErrorBody> {
+        close_by_default(request)?;
         check(request)?;
         transport(request)?;
         if let Some(space) = file.space(&request.name, request.order.as_ref()) {
             ordering::check(&**host, &space, request)?;
         }
-        if let Some(why) = Admitted::new(request, file, net.me(), host)?.trouble() {
+        if let Some(why) = Admitted::new(request, file, net, host)?.trouble() {
             return Err(why);
         }
         self.table.check_here(request, is_new)?;
         device_rules::inherit_rules(request, &file.tunnels)?;
-        let items = |request: &TunnelRequest| 1 + usize::from(!request.lans.is_empty());
+        let items = |it: &TunnelRequest| 1 + usize::from(!it.lans.is_empty() || it.key.is_some());
         if file.tunnels.iter().chain([&*request]).map(items).sum::<usize>() > MAX_TUNNELS {
             let text = format!(
-                "a node has at most {MAX_TUNNELS} tunnels, and one with --lan counts twice"
+                "a node has at most {MAX_TUNNELS} tunnels, and one with --lan or a key counts twice"
             );
             return Err(error(Code::Busy, text));
         }
@@ -159,6 +160,7 @@ impl Tunnels {
     }
 
     /// Describes a tunnel that was opened, once it is in use: datagrams that are sent before the peers take part are lost.
+    /// It has the key, so it is for administrators only.
     async fn settled(&self, net: &Net, name: &str) -> Result<TunnelInfo, ErrorBody> {
         net.announce();
         let parts = self.table.lock().get(name).and_then(|it| {
@@ -173,7 +175,8 @@ impl Tunnels {
             upkeep::watch_firewall(&shared, firewall).await;
         }
         let removed = format!("the tunnel {name} was removed while it was being opened");
-        self.table.lock().get(name).map(info).ok_or_else(|| error(Code::NotFound, removed))
+        let with_key = |it: &Running| TunnelInfo { key: it.request.key.clone(), ..info(it) };
+        self.table.lock().get(name).map(with_key).ok_or_else(|| error(Code::NotFound, removed))
     }
 
     /// Removes a tunnel and its changes to the kernel. Returns remarks for the user.

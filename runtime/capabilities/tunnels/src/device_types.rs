@@ -53,9 +53,12 @@ pub struct TunnelDevice {
     pub aliases: Vec<DeviceAlias>,
     /// `reachable`, `away`, `excluded`, or `private` if it has never used the tunnel.
     pub state: String,
-    /// For a device of this site: the only ports that other sites reach, if a rule limits them.
+    /// For a device of this site: the only ports that other sites reach, unless all are open.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<String>,
+    /// For a device of this site: whether it has no rule, so that `ports` are those that it has announced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub announced_only: bool,
     /// The bytes that it has sent through this box since the tunnel was opened.
     pub sent_bytes: u64,
     /// Likewise the bytes that were sent to it, without multicast and broadcast.

@@ -67,7 +67,8 @@ impl File {
     }
 }
 
-/// The place of the file in a data folder.
+/// The place of the file in a data folder. There, an open tunnel is one without a key, peers or a space, as all releases
+/// read it. Those that know no keys refuse a file that has one.
 pub(super) struct Store {
     path: PathBuf,
 }
@@ -83,11 +84,15 @@ impl Store {
     }
 
     pub(super) fn read(&self) -> Result<File, ErrorBody> {
-        read_or_default(&self.path)
-            .map_err(|e| error(Code::Disk, format!("{}: {e}", self.path.display())))
+        let mut file: File = read_or_default(&self.path)
+            .map_err(|e| error(Code::Disk, format!("{}: {e}", self.path.display())))?;
+        file.tunnels.iter_mut().for_each(|it| it.open |= !it.names_access());
+        Ok(file)
     }
 
     pub(super) fn write(&self, file: &File) -> Result<(), ErrorBody> {
-        write_json(&self.path, file).map(drop).map_err(|e| error(Code::Disk, e.to_string()))
+        let mut file = file.clone();
+        file.tunnels.iter_mut().for_each(|it| it.open = false);
+        write_json(&self.path, &file).map(drop).map_err(|e| error(Code::Disk, e.to_string()))
     }
 }

@@ -13,12 +13,16 @@ use synod_net::Place;
 use synod_udp_shim::tunnel::{Frame, MAX_FRAME_BYTES, read_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// How long a peer may take to send the first frame.
 const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a peer may take to read that it is excluded.
 const EXCLUDED_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a stream waits for the record with its peer's proof of the key, which it may have overtaken, and how often it
+/// looks.
+const PROOF_TIMEOUT: Duration = Duration::from_secs(2);
+const PROOF_INTERVAL: Duration = Duration::from_millis(10);
 const READ_BYTES: usize = 128 << 10;
 
 const NOT_ALLOWED: &str = "it is not among the peers of the tunnel";
@@ -30,6 +34,9 @@ impl Recipient for Table {
         let mut frames: Vec<Frame<'_>> = Vec::new();
         for bytes in messages {
             if let Some(signal) = Signal::read(bytes) {
+                if let Some(shared) = signal.proof.and_then(|_| self.find(signal.tunnel)) {
+                    shared.admitted.prove(from.peer, signal.proof);
+                }
                 find(signal.tunnel).inspect(|shared| shared.receive_signal(from, signal));
             } else if let Ok(frame) = read_frame(bytes) {
                 match frames.last_mut().filter(|last| last.is_continued_by(&frame)) {
@@ -68,6 +75,12 @@ impl Table {
         let first = read_frame(&bytes).map_err(io::Error::other)?;
         // What the peer has queued during a restart follows at once, and would end with the stream.
         drop(timeout(FIRST_FRAME_TIMEOUT, is_resumed.subscribe().wait_for(|is_so| *is_so)).await);
+        let proven = async {
+            while self.find(first.head.tunnel).is_some_and(|it| !it.admitted.is_proven(peer)) {
+                sleep(PROOF_INTERVAL).await;
+            }
+        };
+        drop(timeout(PROOF_TIMEOUT, proven).await);
         if self.find(first.head.tunnel).is_some_and(|shared| !shared.allows(peer)) {
             drop(timeout(EXCLUDED_TIMEOUT, exclude(&mut stream)).await);
             return Err(io::Error::other(NOT_ALLOWED));

@@ -22,6 +22,8 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
         tcp,
         capture: "none".to_owned(),
         space,
+        open: running.request.open,
+        key: None,
         lans: Vec::new(),
         rules: running.request.rules.clone(),
         by_gossip: false,
@@ -67,6 +69,7 @@ pub(super) fn info(running: &Running) -> TunnelInfo {
     info.remarks =
         network.iter().flat_map(Network::current_remarks).chain(status.remarks).collect();
     info.remarks.extend(shared.admitted.trouble().map(|why| why.message));
+    info.remarks.extend(shared.keyless());
     info.remarks.extend(shared.differences());
     info.remarks.extend(shared.detours());
     info.remarks.extend(shared.ordering.as_ref().and_then(|ordering| ordering.warning()));

@@ -7,7 +7,7 @@
 //! DATA/tunnel-aliases/N.json  the devices of its LANs, and the aliases of far devices
 //! ```
 //!
-//! A peer takes part in a tunnel if its record in the directory names it. Frames (`udp-shim/frame.cddl`) are sent to it
+//! A peer takes part in a tunnel if its record in the directory names it, and it is admitted. Frames (`udp-shim/frame.cddl`) are sent to it
 //! by UDP or over a stream, or gossiped to all peers.
 
 mod admitted;
@@ -25,6 +25,8 @@ mod doctor;
 mod file;
 mod incoming;
 mod info;
+mod key;
+mod key_verb;
 mod lan;
 mod latency;
 mod link;
@@ -63,6 +65,7 @@ use closing::Closer;
 pub use device_types::{DeviceAlias, DeviceRule, ForgetDevice, TunnelDevice};
 use devices::RuleEditor;
 use file::Store;
+use key::Key;
 use opening::Opener;
 pub use part::CAPABILITY;
 use request::check;
@@ -232,8 +235,8 @@ impl Tunnels {
         drop(changing);
     }
 
-    /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, [`TTL`],
-    /// [`UDP`], and what the tunnels carry.
+    /// For this node's record in the directory: [`IPV6`] if a tunnel carries it, the names of the open tunnels, the
+    /// proofs of their keys, [`TTL`], [`UDP`], and what the tunnels carry.
     fn record_items(&self) -> Vec<String> {
         // A peer drops what it has queued for a node whose record lacks the tunnel.
         let requests: Vec<TunnelRequest> = if *self.is_resumed.borrow() {
@@ -246,6 +249,10 @@ impl Tunnels {
         let names = requests.iter().map(|request| request.name.clone());
         let mut items: Vec<String> =
             has_ipv6.then(|| IPV6.to_owned()).into_iter().chain(names).collect();
+        let me = self.net.get().and_then(Weak::upgrade).map(|net| net.me());
+        let proof =
+            |it: &TunnelRequest| Some(Key::read(&it.name, it.key.as_ref()?).ok()?.item(me?));
+        items.extend(requests.iter().filter_map(proof));
         let boxes = requests.iter().filter(|request| !request.lans.is_empty());
         items.extend(boxes.map(|request| lan::box_item(&request.name)));
         items.extend((!requests.is_empty()).then(|| lan::DEVICES.to_owned()));

@@ -2,6 +2,7 @@
 
 use crate::device_rules::wrong;
 use crate::presets::PRESETS;
+use crate::request::check_access;
 use crate::types::{How, TunnelChange, TunnelRequest};
 use std::fmt::Display;
 use synod_api::ErrorBody;
@@ -16,7 +17,13 @@ pub(super) fn merged(
     if change.how == How::Replace && given.names_traffic() {
         (new.groups, new.ports, new.broadcast) = Default::default();
     }
+    if !is_removal {
+        check_access(given)?;
+        drop_other_access(given, &mut new);
+    }
     let edit = Edit { is_removal };
+    edit.option("--key", &mut new.key, &given.key)?;
+    edit.option("--open", &mut new.open, &given.open)?;
     edit.list("--group", &mut new.groups, &given.groups)?;
     edit.list("--port", &mut new.ports, &given.ports)?;
     edit.list("--peer", &mut new.peers, &given.peers)?;
@@ -46,6 +53,19 @@ pub(super) fn merged(
         keep_for_presets(old, given, &mut new);
     }
     Ok(new)
+}
+
+/// One way of saying who may take part replaces the others.
+fn drop_other_access(given: &TunnelRequest, new: &mut TunnelRequest) {
+    if given.open || given.key.is_some() {
+        (new.space, new.peers) = Default::default();
+    }
+    if given.names_access() {
+        (new.key, new.open) = Default::default();
+    } else if given.shared_order().is_some() && given.order != new.order {
+        // The space takes the key's place, or a removed member would go on hearing what is appended to its log.
+        new.key = None;
+    }
 }
 
 struct Edit {
@@ -101,8 +121,8 @@ fn check_removal(
         "--lan and --alias can only be replaced: give those that remain, without --remove"
     } else if !given.rules.is_empty() {
         "`synod tunnel forget` removes the rule of a device"
-    } else if new.peers.is_empty() && !old.peers.is_empty() && new.space.is_none() {
-        "without its last --peer, the tunnel would admit all nodes: add another peer first, or remove the tunnel"
+    } else if old.names_nodes() && !new.names_nodes() {
+        "nothing else says who may take part: give another --peer or --space first, or replace them by --key or --open"
     } else {
         return Ok(());
     };
@@ -121,7 +141,7 @@ fn keep_for_presets(old: &TunnelRequest, given: &TunnelRequest, new: &mut Tunnel
     }
 }
 
-/// Says what a change has taken away, and whether it has begun to write to a log.
+/// Says what a change has taken away, whether it has begun to write to a log, and who may take part if that is new.
 pub(super) fn consequences(old: &TunnelRequest, new: &TunnelRequest) -> Vec<String> {
     let groups = old.groups.iter().filter(|it| !new.groups.contains(it)).map(ToString::to_string);
     let ports =
@@ -134,7 +154,16 @@ pub(super) fn consequences(old: &TunnelRequest, new: &TunnelRequest) -> Vec<Stri
         (None, Some(space)) => Some(format!("from now on it appends datagrams to {space}")),
         _ => None,
     };
-    lost.into_iter().chain(order).collect()
+    let access = match (&new.space, &new.key) {
+        (Some(space), _) if old.space != new.space => Some(format!(
+            "from now on it is for members of {space}: do the same on the other nodes"
+        )),
+        (_, Some(_)) if old.key != new.key => {
+            Some("from now on it is for nodes that have the same --key".to_owned())
+        }
+        _ => (new.open && !old.open).then(|| "from now on it is open to every node".to_owned()),
+    };
+    lost.into_iter().chain(order).chain(access).collect()
 }
 
 #[cfg(test)]
@@ -153,6 +182,32 @@ mod tests {
         assert_eq!(consequences(&ordered, &plain), ["it no longer appends datagrams to lab"]);
         assert_eq!(consequences(&plain, &ordered), ["from now on it appends datagrams to lab"]);
         assert!(consequences(&ordered, &ordered).is_empty());
+    }
+
+    #[test]
+    fn only_open_opens_a_tunnel() {
+        let key = "a".repeat(32);
+        let after = |old: Value, how, given: Value| {
+            let change = TunnelChange { options: request(given), how };
+            let mut new = merged(&request(old), &change).unwrap();
+            crate::request::close_by_default(&mut new).unwrap();
+            new
+        };
+        for (old, given, new) in [
+            (json!({"key": key}), json!({"ttl": 1}), json!({"key": key, "ttl": 1})),
+            (json!({"key": key}), json!({"order": "local"}), json!({"key": key, "order": "local"})),
+            (json!({"key": key}), json!({"order": "s"}), json!({"space": "s", "order": "s"})),
+            (json!({"key": key}), json!({"peers": ["a"]}), json!({"peers": ["a"]})),
+            (json!({"open": true}), json!({"space": "s"}), json!({"space": "s"})),
+            (json!({"space": "s"}), json!({"key": key}), json!({"key": key})),
+            (json!({"space": "s", "peers": ["a"]}), json!({"open": true}), json!({"open": true})),
+        ] {
+            assert_eq!(after(old, How::Add, given), request(new));
+        }
+        for access in [json!({"key": key}), json!({"open": true})] {
+            let new = after(access.clone(), How::Remove, access);
+            assert!(!new.open && new.key.is_some_and(|it| it != key));
+        }
     }
 
     #[test]
@@ -193,7 +248,7 @@ mod tests {
             (json!({"ports": ["7"]}), "has no --port 7"),
             (json!({"order": "bank"}), "has no such --order"),
             (json!({"site": "x"}), "has no such --site"),
-            (json!({"peers": ["a"]}), "would admit all nodes"),
+            (json!({"peers": ["a"]}), "who may take part"),
             (json!({"lans": ["eth0"]}), "only be replaced"),
         ] {
             assert!(after(How::Remove, given).unwrap_err().message.contains(why), "{why}");

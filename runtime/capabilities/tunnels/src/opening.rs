@@ -203,15 +203,21 @@ impl Opener {
         file: &File,
         (injector, ordering): (Arc<Injector>, Option<Arc<Ordering>>),
     ) -> Result<Shared, ErrorBody> {
-        let (groups, admitted) = (check(request)?, Admitted::new(request, file, net.me(), host)?);
+        let (groups, admitted) = (check(request)?, Admitted::new(request, file, net, host)?);
         let has_ipv6 = groups.groups().iter().any(IpAddr::is_ipv6);
         let tunnel = Tunnel::new(groups, &net.me().to_bytes(), file.boot);
         let tunnel = tunnel.forgetting_after(idle_timeout(request));
         let topic = Topic::new(&request.name, has_ipv6, transport(request)?, net.bridge());
+        let proof = admitted.proof();
         let shared = Shared::new(&request.name, admitted, injector, ordering, topic, net, tunnel);
         let is_auto = matches!(request.carry.as_deref(), None | Some("auto"));
         let (tunnel, is_box) = (request.name.clone(), !request.lans.is_empty());
-        let udp = host.courier().filter(|_| is_auto).map(|courier| Udp { courier, tunnel, is_box });
+        let udp = host.courier().filter(|_| is_auto).map(|courier| Udp {
+            courier,
+            tunnel,
+            is_box,
+            proof,
+        });
         Ok(shared.with_reachability(&self.reachability).with_udp(udp))
     }
 

@@ -49,9 +49,18 @@ pub(super) fn too_many_sources(
 /// Says that a peer's tunnel is for other nodes only.
 pub(super) fn excluded_by(node: &str) -> String {
     format!(
-        "{node} exchanges nothing with this node, because its tunnel is limited to other nodes by \
-         --peer or --space: join that space, or run `synod tunnel change` there, with \
-         --peer and the id that `synod peer id` shows here"
+        "{node} exchanges nothing with this node, because its tunnel is limited to other nodes: give --key here as \
+         `synod tunnel key` shows it there, join the space of its --space or --order, or run `synod tunnel change` \
+         there, with --peer and the id that `synod peer id` shows here"
+    )
+}
+
+/// Says that nodes have a tunnel of the same name without this one's key.
+pub(super) fn keyless(tunnel: &str, nodes: &[&str]) -> String {
+    format!(
+        "nothing is exchanged with {}, whose tunnel lacks the key of this one: `synod tunnel key {tunnel}` shows the key \
+         of a node, and `synod tunnel change {tunnel} --key KEY` gives it to another",
+        nodes.join(", ")
     )
 }
 

@@ -1,5 +1,6 @@
 //! Validation of the options of a tunnel.
 
+use super::key::Key;
 use super::lan::Options;
 use super::transport::Transport;
 use crate::types::TunnelRequest;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::datagrams::MAX_SITE_BYTES;
+use synod_store::folder::random;
 use synod_udp_shim::tunnel::{Groups, IDLE, MAX_IDLE, MAX_NAME_BYTES, MIN_IDLE, Ports};
 
 /// The maximum number of ports and ranges of ports for TCP.
@@ -27,6 +29,7 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
     let ports = read_ports(&request.ports)?;
     tcp_ports(request)?;
     Options::of(request)?;
+    check_access(request)?;
     if !(MIN_IDLE..=MAX_IDLE).contains(&idle_timeout(request)) {
         let text = "--idle must be between 1s and 30 days (720h)";
         return Err(wrong(text.to_owned()));
@@ -40,6 +43,28 @@ pub(super) fn check(request: &TunnelRequest) -> Result<Groups, ErrorBody> {
         )));
     }
     Ok(groups.map_err(|e| wrong(e.to_string()))?.with_lo(request.lo))
+}
+
+/// Checks who may take part.
+pub(super) fn check_access(request: &TunnelRequest) -> Result<(), ErrorBody> {
+    let ways = [request.open, request.key.is_some(), request.names_nodes()];
+    if ways.into_iter().filter(|is_given| *is_given).count() > 1 {
+        let text =
+            "say in one way who may take part: by --key, by --space and --peer, or by --open";
+        return Err(error(Code::BadRequest, text));
+    }
+    request.key.iter().try_for_each(|key| Key::read(&request.name, key).map(drop))
+}
+
+/// Closes a tunnel whose options do not say who may take part: to the space that it orders into, or else by a new key.
+pub(super) fn close_by_default(request: &mut TunnelRequest) -> Result<(), ErrorBody> {
+    if !request.names_access() {
+        request.space = request.shared_order();
+    }
+    if !request.names_access() {
+        request.key = Some(hex(&random().map_err(|e| error(Code::Internal, e.to_string()))?));
+    }
+    Ok(())
 }
 
 /// The ports at which a tunnel carries TCP.
@@ -65,11 +90,10 @@ pub(super) fn transport(request: &TunnelRequest) -> Result<Transport, ErrorBody>
     let transport = request.carry.as_deref().map(str::parse).transpose().map_err(wrong)?;
     let transport = transport.unwrap_or_default();
     match transport {
-        _ if request.peers.is_empty() && request.space.is_none() => Ok(transport),
-        // Gossip reaches all subscribers of the topic, not only the named peers.
+        _ if request.open => Ok(transport),
+        // Gossip reaches all subscribers of the topic, not only those that may take part.
         Transport::Gossip => Err(wrong(
-            "gossip goes to all nodes that have the tunnel: use --carry streams, or leave out \
-             --peer and --space"
+            "any node can read gossip, so only a tunnel with --open uses it: leave out --carry gossip"
                 .to_owned(),
         )),
         Transport::Auto | Transport::Streams => Ok(Transport::Streams),

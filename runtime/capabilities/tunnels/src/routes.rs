@@ -53,12 +53,17 @@ async fn change(
 
 async fn check(
     State((tunnels, _)): State<Node>,
-    JsonBody(request): JsonBody<TunnelRequest>,
+    JsonBody(mut request): JsonBody<TunnelRequest>,
 ) -> Answer<Value> {
+    let names_access = request.names_access();
+    super::request::close_by_default(&mut request)?;
     // Rules that the owner has added since do not make it another tunnel.
     let is_same = |known: &TunnelRequest| {
+        // Nor does a key that the node has chosen.
+        let is_chosen = !names_access && request.key.is_some();
+        let key = known.key.clone().filter(|_| is_chosen).or_else(|| request.key.clone());
         request.rules.iter().all(|rule| known.rules.contains(rule))
-            && *known == TunnelRequest { rules: known.rules.clone(), ..request.clone() }
+            && *known == TunnelRequest { rules: known.rules.clone(), key, ..request.clone() }
     };
     let exists = tunnels.table.lock().get(&request.name).is_some_and(|it| is_same(&it.request));
     if !exists {

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
+use synod_store::folder::LOCAL;
 
 /// The options of a tunnel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -34,7 +35,14 @@ pub struct TunnelRequest {
     /// default, an hour.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_ms: Option<u64>,
-    /// The ids of the only peers that may take part. By default, all that have a tunnel of this name.
+    /// The key that peers must have: 32 hexadecimal digits. Without `key`, `open`, `peers` and `space`, the tunnel is for
+    /// the members of the space of `order`, or else gets a new key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// Whether every node that can connect may take part.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub open: bool,
+    /// The ids of the only peers that may take part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<String>,
     /// The space whose members alone may take part.
@@ -67,6 +75,21 @@ pub struct TunnelRequest {
 }
 
 impl TunnelRequest {
+    /// Whether it names the nodes that may take part, by their ids or by a space.
+    pub(crate) fn names_nodes(&self) -> bool {
+        self.space.is_some() || !self.peers.is_empty()
+    }
+
+    /// Whether it says in any way who may take part.
+    pub(crate) fn names_access(&self) -> bool {
+        self.names_nodes() || self.key.is_some() || self.open
+    }
+
+    /// The space of `order`, if other nodes can be members of it.
+    pub(crate) fn shared_order(&self) -> Option<String> {
+        self.order.clone().filter(|space| space != LOCAL)
+    }
+
     /// Whether it says what is carried.
     pub(crate) fn names_traffic(&self) -> bool {
         self.broadcast || !self.groups.is_empty() || !self.ports.is_empty()
@@ -121,6 +144,12 @@ pub struct TunnelInfo {
     /// The space whose members alone may take part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
+    /// Whether every node that can connect may take part.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub open: bool,
+    /// The key that peers must have. Only the answers to adding and changing a tunnel have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
     /// The LANs that it serves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lans: Vec<TunnelLan>,

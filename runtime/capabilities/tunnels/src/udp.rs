@@ -1,5 +1,6 @@
 //! Sends a tunnel's frames and signals by UDP, through the node's [`Courier`].
 
+use super::key::Proof;
 use super::signal::{Kind, Signal};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -17,6 +18,7 @@ pub(super) struct Udp {
     pub(super) courier: Arc<dyn Courier>,
     pub(super) tunnel: String,
     pub(super) is_box: bool,
+    pub(super) proof: Option<Proof>,
 }
 
 /// The path to one peer, which the courier keeps up while this exists.
@@ -40,7 +42,8 @@ impl Udp {
     }
 
     pub(super) fn signal(&self, to: PeerId, kind: Kind) {
-        let bytes = Signal { kind, is_box: self.is_box, tunnel: &self.tunnel }.encode().into();
+        let signal = Signal { kind, is_box: self.is_box, proof: self.proof, tunnel: &self.tunnel };
+        let bytes = signal.encode().into();
         self.courier.send(to, vec![Message { bytes, priority: Priority::Urgent, drops: None }]);
     }
 }

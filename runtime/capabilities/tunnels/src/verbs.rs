@@ -2,6 +2,7 @@
 
 use super::device_types::DeviceRule;
 use super::devices::verbs::DeviceVerb;
+use super::key_verb::{self, KeyArgs};
 use super::presets::Preset;
 use super::scan_verb::ScanArgs;
 use super::types::{
@@ -40,6 +41,7 @@ pub(super) const TUNNEL: Verb = Verb {
                 "synod tunnel change home --remove --preset wol",
             ],
         ),
+        ("tunnel key", &["synod tunnel key paxos"]),
         ("tunnel scan", &["synod tunnel scan --lan eth0 --time 1m"]),
         ("tunnel list", &["synod tunnel list"]),
         ("tunnel devices", &["synod tunnel devices home"]),
@@ -59,7 +61,10 @@ pub(super) const TUNNEL: Verb = Verb {
 /// Carry UDP multicast and broadcast between networks
 #[derive(Debug, Subcommand)]
 enum Tunnel {
-    /// Add a tunnel to all nodes that have a tunnel of the same name
+    /// Add a tunnel to other nodes that have a tunnel of the same name
+    ///
+    /// A tunnel is closed to strangers. With --order it is for the members of that space. Otherwise, unless you give an
+    /// option under Access, it gets a new key, and the command for the other hosts is printed.
     ///
     /// Applications need no changes. A datagram sent to one of the groups on this host is received on the other nodes'
     /// hosts, as if all were on one network segment. With --lan, the same holds for every device on a LAN of this host.
@@ -72,7 +77,12 @@ enum Tunnel {
     /// Groups, ports, peers and devices are added, and the other options that you give are set. Those that you leave
     /// out stay as they are, and so do the rules for devices and the aliases. The tunnel reopens, and captures nothing
     /// for a moment.
+    ///
+    /// --key, --open, and --space or --peer replace each other, and --order replaces a key by its space. With --remove,
+    /// --key and --open close the tunnel as if it were new.
     Change(Box<Change>),
+    /// Print the command, with the key, that adds a tunnel on another host
+    Key(KeyArgs),
     /// Discover the groups, ports and senders on a LAN, and print the command that tunnels them
     Scan(ScanArgs),
     /// List the tunnels, with their peers, traffic, and dropped datagrams by cause
@@ -131,7 +141,7 @@ pub(crate) struct Add {
     #[arg(long, env = "SYNOD_ALIAS", hide_env = true, value_name = "RANGE", value_delimiter = ',')]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     alias: Vec<String>,
-    /// Let other sites reach this LAN device, or range, before it has sent anything through the tunnel; may be repeated
+    /// Let other sites reach all ports of this LAN device, or range, even before it has sent anything; may be repeated
     #[arg(
         long,
         env = "SYNOD_DEVICE",
@@ -151,7 +161,8 @@ pub(crate) struct Add {
     )]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     exclude: Vec<String>,
-    /// Let other sites reach only this port of LAN devices, such as 631 or 80/tcp; may be repeated [default: all ports]
+    /// Let other sites reach only this port of LAN devices, such as 631 or 80/tcp; may be repeated [default: those
+    /// that each announces]
     ///
     /// `synod tunnel allow` and `synod tunnel exclude` change the rules later, also for single devices.
     #[arg(
@@ -163,7 +174,15 @@ pub(crate) struct Add {
     )]
     #[arg(help_heading = "LAN", hide_short_help = true)]
     allow_port: Vec<String>,
-    /// Limit the tunnel to the members of this space [default: all nodes that have the tunnel]
+    /// Limit the tunnel to the nodes that have this key, as the first host has printed it [default: a new key]
+    #[arg(long, env = "SYNOD_TUNNEL_KEY", hide_env = true, value_name = "KEY")]
+    #[arg(help_heading = "Access")]
+    key: Option<String>,
+    /// Let every node that can connect hear and send the tunnel's datagrams
+    #[arg(long, env = "SYNOD_TUNNEL_OPEN", hide_env = true)]
+    #[arg(help_heading = "Access", hide_short_help = true)]
+    open: bool,
+    /// Limit the tunnel to the members of this space [default: the space of --order]
     #[arg(long, env = "SYNOD_TUNNEL_SPACE", hide_env = true, value_name = "SPACE")]
     #[arg(help_heading = "Access")]
     space: Option<String>,
@@ -181,8 +200,8 @@ pub(crate) struct Add {
           hide_default_value = true, value_parser = capture)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     capture: String,
-    /// How to send datagrams: streams (one to each peer) or gossip (peers forward them) [default: UDP where it gets
-    /// through, else streams; gossip if there are more than 16 peers]
+    /// How to send datagrams: streams (one to each peer) or gossip (peers forward them; needs --open) [default: UDP
+    /// where it gets through, else streams; with --open, gossip if there are more than 16 peers]
     #[arg(long, env = "SYNOD_CARRY", hide_env = true, value_name = "HOW", default_value = "auto",
           hide_default_value = true, value_parser = ["auto", "streams", "gossip"])]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
@@ -197,7 +216,7 @@ pub(crate) struct Add {
     #[arg(long, env = "SYNOD_IDLE", hide_env = true, value_name = "TIME", value_parser = units::milliseconds)]
     #[arg(help_heading = "Capture and delivery", hide_short_help = true)]
     idle: Option<u64>,
-    /// Limit the tunnel to the peer with this id; may be repeated [default: all nodes that have the tunnel]
+    /// Limit the tunnel to the peer with this id; may be repeated
     #[arg(
         long,
         env = "SYNOD_TUNNEL_PEER",
@@ -281,6 +300,7 @@ impl Tunnel {
                 let how = if change.remove { How::Remove } else { How::Add };
                 change.options.run(&client, global, Some(how)).await
             }
+            Self::Key(key) => key.run(&client, global).await,
             Self::Scan(scan) => scan.run(&client, global).await,
             Self::List => list(&client, global).await,
             Self::Device(verb) => verb.run(&client, global).await,
@@ -301,6 +321,8 @@ impl Add {
             carry: (self.carry != "auto").then_some(self.carry),
             ttl: self.ttl,
             idle_ms: self.idle,
+            key: self.key,
+            open: self.open,
             peers: self.peer,
             order: self.order,
             site: self.site,
@@ -324,6 +346,10 @@ impl Add {
     ) -> Result<Verdict, Failure> {
         let widened: Vec<String> = self.group.iter().filter_map(Range::remark).collect();
         let options = self.request();
+        let may_get_key = match how {
+            None => options.key.is_none(),
+            Some(how) => how == How::Remove && options.names_access(),
+        };
         let info: TunnelInfo = match how {
             None => client.post("/v1/tunnels", &options).await?,
             Some(_)
@@ -353,6 +379,10 @@ impl Add {
                 false => {
                     out.line(format_args!("tunnel {} serves {}{into}", info.name, lans.join(", ")))?
                 }
+            }
+            if let Some(command) = key_verb::command(&info).filter(|_| may_get_key) {
+                out.line(format_args!("run this on each other host, and keep its key secret:"))?;
+                out.line(format_args!("  {command}"))?;
             }
         }
         for remark in widened {
@@ -419,7 +449,7 @@ async fn list(client: &Client, global: &Global) -> Result<Verdict, Failure> {
     let open = tunnels.iter().filter(|tunnel| tunnel.capture != "none");
     for tunnel in open.filter(|tunnel| tunnel.peers.is_empty()) {
         say(format_args!(
-            "synod: tunnel {}: no peer has it at present: add it on other nodes, and see with \
+            "synod: tunnel {}: no peer has it at present: add it on other nodes, with its key if it has one, and see with \
              `synod peer connections` and `synod doctor` whether they are connected",
             tunnel.name
         ));

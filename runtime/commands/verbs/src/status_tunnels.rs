@@ -9,7 +9,7 @@ pub(super) async fn fetch(client: &Client) -> Vec<Value> {
 }
 
 pub(super) fn table(tunnels: &[Value]) -> Table {
-    let mut table = Table::new(["TUNNEL", "SERVES", "PEERS", "OUT", "IN", "DROPPED", ""]);
+    let mut table = Table::new(["TUNNEL", "SERVES", "ACCESS", "PEERS", "OUT", "IN", "DROPPED", ""]);
     for tunnel in tunnels {
         let lan = |lan: &Value| format!("{} ({})", text(&lan["interface"]), text(&lan["role"]));
         let serves = match text(&tunnel["capture"]) {
@@ -17,6 +17,7 @@ pub(super) fn table(tunnels: &[Value]) -> Table {
             "lan" => items(&tunnel["lans"]).iter().map(lan).collect::<Vec<_>>().join(", "),
             capture => format!("this host ({capture})"),
         };
+        let access = if tunnel["open"] == true { "open to every node" } else { "closed" };
         let peers = items(&tunnel["peers"]);
         let open = peers.iter().filter(|peer| peer["open"] == true).count();
         let drops = tunnel["drops"].as_object().into_iter().flatten();
@@ -29,6 +30,7 @@ pub(super) fn table(tunnels: &[Value]) -> Table {
             [
                 text(&tunnel["name"]).to_owned(),
                 serves,
+                access.to_owned(),
                 format!("{open} of {}", peers.len()),
                 tunnel["captured"]["datagrams"].to_string(),
                 tunnel["received"]["datagrams"].to_string(),

@@ -37,19 +37,18 @@ pub(super) fn write_translation(w: &mut Vec<u8>, translation: &Translation) {
         write_range(w, range);
         write_list(w, taken, |w, address| w.extend(address.octets()));
         write_list(w, far, write_pair);
-        write_list(w, servers, |w, server| {
-            w.extend(server.ip().octets());
-            w.extend(server.port().to_be_bytes());
-        });
+        write_list(w, servers, write_socket);
     });
     write_text(w, device.as_deref().unwrap_or_default());
     write_list(w, peers, |w, peer| w.extend(peer.octets()));
     write_list(w, visitors, |w, visitor| w.extend(visitor.octets()));
     write_list(w, near, write_pair);
-    write_list(w, limits, |w, Limit { devices, open }| {
+    write_list(w, limits, |w, Limit { devices, open, own_tcp, own_udp }| {
         write_list(w, devices, |w, device| w.extend(device.octets()));
         write_ports(w, &open.tcp);
         write_ports(w, &open.udp);
+        write_list(w, own_tcp, write_socket);
+        write_list(w, own_udp, write_socket);
     });
     write_list(w, excluded, write_range);
     w.extend(proxy.to_be_bytes());
@@ -64,7 +63,7 @@ pub(super) fn read_translation(r: &mut Reader<'_>) -> Result<Translation, Refuse
                 range: read_range(r)?,
                 taken: read_list(r, Reader::address)?,
                 far: read_list(r, read_pair)?,
-                servers: read_list(r, |r| Ok(SocketAddrV4::new(r.address()?, r.u16()?)))?,
+                servers: read_list(r, read_socket)?,
             })
         })?,
         device: Some(r.text(MAX_NAME_BYTES)?.to_owned()).filter(|name| !name.is_empty()),
@@ -73,7 +72,9 @@ pub(super) fn read_translation(r: &mut Reader<'_>) -> Result<Translation, Refuse
         near: read_list(r, read_pair)?,
         limits: read_list(r, |r| {
             let devices = read_list(r, Reader::address)?;
-            Ok(Limit { devices, open: OpenPorts { tcp: read_ports(r)?, udp: read_ports(r)? } })
+            let open = OpenPorts { tcp: read_ports(r)?, udp: read_ports(r)? };
+            let (own_tcp, own_udp) = (read_list(r, read_socket)?, read_list(r, read_socket)?);
+            Ok(Limit { devices, open, own_tcp, own_udp })
         })?,
         excluded: read_list(r, read_range)?,
         proxy: r.u16()?,
@@ -104,6 +105,15 @@ fn read_list<'a, T>(
     read: impl Fn(&mut Reader<'a>) -> Result<T, Refused>,
 ) -> Result<Vec<T>, Refused> {
     (0..r.u16()?).map(|_| read(r)).collect()
+}
+
+fn write_socket(w: &mut Vec<u8>, socket: &SocketAddrV4) {
+    w.extend(socket.ip().octets());
+    w.extend(socket.port().to_be_bytes());
+}
+
+fn read_socket(r: &mut Reader<'_>) -> Result<SocketAddrV4, Refused> {
+    Ok(SocketAddrV4::new(r.address()?, r.u16()?))
 }
 
 fn write_pair(w: &mut Vec<u8>, (first, second): &(Ipv4Addr, Ipv4Addr)) {

@@ -192,6 +192,38 @@ fn the_narrowest_rule_counts_and_follows_its_device() {
 }
 
 #[test]
+fn without_a_rule_only_what_a_device_offers_is_open_also_after_a_restart_and_a_failover() {
+    let (mut now, mut a, b) = two_sites(WIDE);
+    let mut standby = Node::new("c", 3, WIDE);
+    standby.site.set_interface(now, 0, interface(3, 1));
+    run(&mut now, 2 * SECOND, &mut [&mut a, &mut standby]);
+    let notify = b"NOTIFY * HTTP/1.1\r\nLOCATION: http://192.168.1.10:8200/\r\n\r\n";
+    for node in [&mut a, &mut standby] {
+        node.site.captured(now, (0, mac(10)), &from(ip(10), GROUP, notify)).unwrap();
+    }
+    let to = |to: &str| a.gets(now, &b, &from(ip(99), &format!("192.168.1.{to}"), b"")).err();
+    let closed = Some(Reason::ClosedPort);
+    assert_eq!(
+        ["10:5000", "10:1900", "10:161", "10:8200", "99:161"].map(to),
+        [None, None, closed, closed, None]
+    );
+    a.site.offers(ip(10), &Announced::in_document(b"<a>http://192.168.1.10:81/song</a>", ip(10)));
+    run(&mut now, SECOND, &mut [&mut a, &mut standby]);
+    let open = |node: &mut Node, now| {
+        let (device, address) = ("syn-x".to_owned(), Ipv4Addr::new(10, 0, 0, 1));
+        node.site.set_overlay(Some(Overlay { device, address, members: BTreeMap::new() }));
+        let notice = node.site.notice(now, &mut Slots::default());
+        let limit = node.site.translation(now, &notice).limits.remove(0);
+        assert_eq!((limit.devices.len(), limit.open.tcp.len()), (1, 0));
+        Vec::from_iter(limit.own_tcp.iter().map(SocketAddrV4::port))
+    };
+    run(&mut now, 2 * SECOND, &mut [&mut standby]);
+    assert_eq!(open(&mut standby, now), [8200]);
+    a.restart(&mut now);
+    assert_eq!(open(&mut a, now), [81, 8200]);
+}
+
+#[test]
 fn the_largest_notice_fits_into_a_datagram_and_names_are_plain() {
     let mut a = Node::with("a", vec![("eth0".to_owned(), Some("10.0.64.0/22".parse().unwrap()))]);
     let address = |n: u16| Ipv4Addr::from_bits(0x0a00_0000 + u32::from(n));
@@ -205,6 +237,7 @@ fn the_largest_notice_fits_into_a_datagram_and_names_are_plain() {
         is_awake: true,
         ruled_as: None,
         callbacks: vec![1, 2],
+        announced: Announced::default(),
     });
     let aliases = (0..MAX_ALIASES as u16).map(|n| address(0x4000 + n));
     let far = aliases.clone().map(|it| Alias::new(Far { site: 1, device: it }, it).into());

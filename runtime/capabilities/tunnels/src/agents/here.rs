@@ -39,7 +39,8 @@ impl Exit {
             };
             Self { shared: Arc::clone(&running.open.as_ref()?.shared), group, interfaces }
         };
-        if peer.is_some_and(|peer| !exit.shared.allows(peer)) {
+        // Only a node that has the tunnel proves its key, and the agent's node needs no tunnel.
+        if !exit.shared.admitted.has_key() && peer.is_some_and(|peer| !exit.shared.allows(peer)) {
             let name = exit.shared.name();
             return Err(format!("the agent's node is not among the peers of the tunnel {name}"));
         }

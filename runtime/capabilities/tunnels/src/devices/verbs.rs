@@ -17,8 +17,9 @@ pub(crate) enum DeviceVerb {
     },
     /// Let other sites reach a device of this LAN, on all ports or only some
     ///
-    /// Replaces the device's rule at once, also for open connections. A single device becomes reachable even if it has
-    /// never used the tunnel. The narrowest rule for a device applies.
+    /// Without a rule, other sites reach only the ports that a device has announced. This replaces the device's rule at
+    /// once, also for open connections. A single device becomes reachable even if it has never used the tunnel. The
+    /// narrowest rule for a device applies.
     Allow {
         #[command(flatten)]
         which: Which,
@@ -127,6 +128,10 @@ fn row(device: TunnelDevice) -> [String; 11] {
         Some(alias) => (device.node.unwrap_or_default(), alias.to_string()),
         None => ("here".to_owned(), there.join(", ")),
     };
+    let ports = match (device.announced_only, device.ports.is_empty()) {
+        (false, true) if device.alias.is_none() && device.state != "excluded" => "all".to_owned(),
+        _ => device.ports.join(","),
+    };
     let cells = [
         device.tunnel,
         site,
@@ -135,7 +140,7 @@ fn row(device: TunnelDevice) -> [String; 11] {
         device.mac.unwrap_or_default(),
         alias,
         device.state,
-        device.ports.join(","),
+        ports,
         bytes(device.sent_bytes),
         bytes(device.received_bytes),
         device.silent_ms.map(|ms| seconds(ms / 1000)).unwrap_or_default(),

@@ -54,12 +54,14 @@ pub(super) fn translate_header(headers: &mut HeaderMap, name: &str, dictionary: 
     }
 }
 
-/// Returns a body with its addresses translated if it is a document of the exchange, and otherwise as it is.
+/// Returns a body with its addresses translated if it is a document of the exchange, and otherwise as it is. `read`
+/// gets a document before that.
 pub(super) async fn translate_body(
     headers: &mut HeaderMap,
     mut body: Incoming,
     exchange: Option<Exchange>,
     dictionary: &Dictionary,
+    read: impl FnOnce(&[u8]),
 ) -> hyper::Result<Body> {
     let is_readable = !headers.contains_key(header::CONTENT_ENCODING)
         && !body.is_end_stream()
@@ -73,9 +75,11 @@ pub(super) async fn translate_body(
             return Ok(StreamBody::new(start.chain(BodyStream::new(body))).boxed_unsync());
         }
     }
-    if exchange.is_document(&text)
-        && let Cow::Owned(translated) = dictionary.translate(&text)
-    {
+    if !exchange.is_document(&text) {
+        return Ok(whole(text));
+    }
+    read(&text);
+    if let Cow::Owned(translated) = dictionary.translate(&text) {
         headers.remove(header::TRANSFER_ENCODING);
         headers.insert(header::CONTENT_LENGTH, translated.len().into());
         return Ok(whole(translated));

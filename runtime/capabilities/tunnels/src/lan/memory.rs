@@ -9,12 +9,12 @@ use std::time::Duration;
 use synod_store::folder::{make, write_json};
 use synod_store::json::read_or_default;
 use synod_udp_shim::site::{
-    Alias, Device, DeviceId, Far, FarDevice, LanReport, Site, Usage, mac_text, read_mac,
+    Alias, Announced, Device, DeviceId, Far, FarDevice, LanReport, Site, Usage, mac_text, read_mac,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// The fields with defaults are missing in the files of 0.3.0, which ignores them.
+/// The fields with defaults are missing in the files of earlier releases, which ignore them.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Contents {
     /// By the name of the interface.
@@ -56,6 +56,10 @@ struct StoredDevice {
     is_awake: bool,
     ruled_as: Option<Ipv4Addr>,
     callbacks: Vec<u16>,
+    #[serde(default)]
+    announced_tcp: Vec<u16>,
+    #[serde(default)]
+    announced_udp: Vec<u16>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,14 +106,29 @@ impl StoredAlias {
 
 impl StoredDevice {
     fn of(device: Device) -> Self {
-        let Device { id, address, name, has_spoken, is_awake, ruled_as, callbacks } = device;
-        Self { id: StoredId::of(id), address, name, has_spoken, is_awake, ruled_as, callbacks }
+        let Device { id, address, name, has_spoken, is_awake, ruled_as, callbacks, announced } =
+            device;
+        let (id, Announced { tcp: announced_tcp, udp: announced_udp }) =
+            (StoredId::of(id), announced);
+        Self {
+            id,
+            address,
+            name,
+            has_spoken,
+            is_awake,
+            ruled_as,
+            callbacks,
+            announced_tcp,
+            announced_udp,
+        }
     }
 
     fn read(&self) -> Option<Device> {
         let Self { address, has_spoken, is_awake, ruled_as, .. } = *self;
         let (id, name, callbacks) = (self.id.read()?, self.name.clone(), self.callbacks.clone());
-        Some(Device { id, address, name, has_spoken, is_awake, ruled_as, callbacks })
+        let announced =
+            Announced { tcp: self.announced_tcp.clone(), udp: self.announced_udp.clone() };
+        Some(Device { id, address, name, has_spoken, is_awake, ruled_as, callbacks, announced })
     }
 }
 

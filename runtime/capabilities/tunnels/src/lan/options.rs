@@ -49,7 +49,7 @@ impl Options {
                 "--alias and --device are for the devices of a --lan: name its interface",
             ),
             (
-                !lans.is_empty() && request.space.is_none() && request.peers.is_empty(),
+                !lans.is_empty() && !request.names_nodes(),
                 "--lan opens a LAN to other sites, so name them: --space for the members of a \
                  space, or --peer",
             ),

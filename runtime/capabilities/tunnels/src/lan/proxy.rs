@@ -17,6 +17,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Duration;
+use synod_udp_shim::site::Announced;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -89,7 +90,7 @@ async fn answer(
 }
 
 async fn forward(
-    lans: &Lans,
+    lans: &Arc<Lans>,
     from: Ipv4Addr,
     to: SocketAddrV4,
     mut request: Request<Incoming>,
@@ -130,7 +131,15 @@ async fn forward(
     if is_subscription {
         translate_header(&mut head.headers, CALLBACK, &outward);
     }
-    let body = translate_body(&mut head.headers, body, exchange, &outward).await?;
+    let note_ports = |document: &[u8]| {
+        let ports = Announced::in_document(document, from);
+        lans.change(|site| site.offers(from, &ports));
+    };
+    let body = translate_body(&mut head.headers, body, exchange, &outward, note_ports).await?;
+    if is_subscription || exchange.is_some() {
+        // The server connects at once to the ports that the request names.
+        lans.update_rules().await;
+    }
     let mut response = sender.send_request(Request::from_parts(head, body)).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         let far = upgrade::on(&mut response);
@@ -143,6 +152,6 @@ async fn forward(
     let (inward, exchange) =
         (outward.reversed(), exchange.filter(|_| head.status == StatusCode::OK));
     LINKS.iter().for_each(|name| translate_header(&mut head.headers, name, &inward));
-    let body = translate_body(&mut head.headers, body, exchange, &inward).await?;
+    let body = translate_body(&mut head.headers, body, exchange, &inward, |_| {}).await?;
     Ok(Response::from_parts(head, body))
 }

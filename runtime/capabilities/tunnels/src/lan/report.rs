@@ -114,13 +114,19 @@ impl Lans {
 fn near_device(report: DeviceReport, node: impl Fn(Ipv4Addr) -> Option<String>) -> TunnelDevice {
     let DeviceReport { address, device, standing, access, aliases, usage, silence } = report;
     let alias = |(peer, alias)| Some(DeviceAlias { node: node(peer)?, alias });
+    let open = match &access {
+        Access::Limited(open) => Some(open.clone()),
+        Access::Announced => device.as_ref().map(|it| it.announced.with_callbacks(&it.callbacks)),
+        Access::Open | Access::Excluded => None,
+    };
     TunnelDevice {
         mac: device.as_ref().map(|it| mac_text(it.id.mac)),
         name: device.map(|it| it.name).filter(|name| !name.is_empty()),
         address,
         aliases: aliases.into_iter().filter_map(alias).collect(),
         state: state(standing).to_owned(),
-        ports: if let Access::Limited(open) = access { open.texts() } else { Vec::new() },
+        ports: open.unwrap_or_default().texts(),
+        announced_only: access == Access::Announced,
         sent_bytes: usage.sent,
         received_bytes: usage.received,
         silent_ms: silence.map(|it| it.as_millis() as u64),

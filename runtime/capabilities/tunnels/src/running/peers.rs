@@ -4,6 +4,7 @@ use super::{Shared, State, Tunnel};
 use crate::carried::Carried;
 use crate::detours;
 use crate::link::Link;
+use crate::remarks;
 use crate::transport::{IPV6, TTL, UDP};
 use crate::udp::UdpPath;
 use crate::way::SILENCE;
@@ -96,6 +97,15 @@ impl Shared {
         let allows = self.admitted.now();
         peers.retain(|place| allows(place.peer));
         peers
+    }
+
+    /// Names the nodes that have a tunnel of this name, but not its key.
+    pub(crate) fn keyless(&self) -> Option<String> {
+        let net = self.net.upgrade().filter(|_| self.admitted.has_key())?;
+        let all = net.nodes().nodes_where(|record| record.tunnels.contains(&self.name));
+        let others = all.iter().filter(|place| !self.admitted.is_proven(place.peer));
+        let nodes: Vec<&str> = others.map(|place| &*place.node).collect();
+        (!nodes.is_empty()).then(|| remarks::keyless(&self.name, &nodes))
     }
 
     /// Says which peers carry other groups or ports in their tunnel of this name.

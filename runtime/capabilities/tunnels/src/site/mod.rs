@@ -66,7 +66,7 @@ fn command() -> Command {
     let decided = |flag: Arg| flag.hide(true).env(None);
     let common = move |flag: Arg| match flag.get_id().as_str() {
         "group" | "port" => flag.required_unless_present(Resettable::Reset),
-        "space" | "peer" | "carry" => decided(flag),
+        "space" | "peer" | "key" | "open" | "carry" => decided(flag),
         "lan" => flag
             .help("Serve all devices on this interface's LAN; may be repeated")
             .long_help(None)
@@ -103,9 +103,9 @@ impl Site {
 
 fn options(add: Add) -> Result<TunnelRequest, Failure> {
     let request = add.request();
-    if request.space.is_some() || !request.peers.is_empty() {
+    if request.names_access() {
         return Err(Failure::error(
-            "the tickets decide which machines take part: leave out --space and --peer, or use `synod tunnel add`",
+            "the tickets decide which machines take part: leave out --space, --peer, --key and --open, or use `synod tunnel add`",
         ));
     }
     Ok(request)

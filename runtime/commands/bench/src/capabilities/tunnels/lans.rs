@@ -41,7 +41,8 @@ pub(super) async fn run(
         nodes.push(node);
     }
     let (lans, aliases) = (vec!["lan".to_owned()], vec!["192.168.1.224/28".to_owned()]);
-    let request = TunnelRequest { lans, aliases, peers: ids, ..carried("lans", TO, "auto") };
+    let request =
+        TunnelRequest { lans, aliases, peers: ids, open: false, ..carried("lans", TO, "auto") };
     for node in &nodes {
         let _: TunnelInfo = node.client.post("/v1/tunnels", &request).await?;
     }

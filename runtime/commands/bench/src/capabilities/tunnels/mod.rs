@@ -212,6 +212,8 @@ fn carried(name: &str, to: SocketAddrV4, carry: &str) -> TunnelRequest {
         groups: vec![(*to.ip()).into()],
         ports: vec![to.port().to_string()],
         carry: Some(carry.to_owned()),
+        // Only an open tunnel uses gossip.
+        open: true,
         ..TunnelRequest::default()
     }
 }
