@@ -65,6 +65,8 @@ export type Message = {
     topic: string;
     from: string;
     node: string;
+    /** The id of the peer that has signed it, unless that is the node or a member of the space. Its names prove nothing. */
+    stranger?: string;
     term: string;
 };
 export type Missed = {
@@ -363,13 +365,16 @@ export declare class Synod {
         from?: string;
     }): Promise<void>;
     /**
-     * Follows the messages under a topic. Those that are published during a break are lost.
+     * Follows the messages under a topic. Those that are published during a break are lost. Any peer can publish:
+     * a message from outside `space`, by default the default space, has `stranger`.
      *
      * @param {string} topic
-     * @param {Stoppable} [options]
+     * @param {Stoppable & { space?: string }} [options]
      * @returns {AsyncGenerator<Message | Missed, void, void>}
      */
-    subscribe(topic: string, { signal }?: Stoppable): AsyncGenerator<Message | Missed, void, void>;
+    subscribe(topic: string, { signal, space }?: Stoppable & {
+        space?: string;
+    }): AsyncGenerator<Message | Missed, void, void>;
     /**
      * Any other request of the API with one answer.
      *

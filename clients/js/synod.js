@@ -129,8 +129,8 @@ export class Synod {
   }
 
   /** @type {Declared['subscribe']} */
-  subscribe(topic, { signal } = {}) {
-    const ask = () => get('/v1/subscribe', { topic });
+  subscribe(topic, { signal, space } = {}) {
+    const ask = () => get('/v1/subscribe', { topic, space });
     return returnable(signal, (signal) => this.#patientStreams().follow(ask, signal, this.#warn, { isPatient: true }));
   }
 

@@ -260,7 +260,8 @@ handler_goal(Trigger, Module:on(Trigger)) :-
 %
 % Enumerates the side effects of the test and its handlers: `after(Seconds, Term)`, `every(Seconds, Term)`,
 % `cancel(Term)`, `broadcast(Term)`, `publish(Topic, Term)`, `send(Agent, Term)`, `udp_send(Scope, Term)`,
-% `datagram_send(To, bytes(String))`, `reply(Term)`, `refuse(Why)`, `subscribe(Topic)`, `unsubscribe(Topic)`,
+% `datagram_send(To, bytes(String))`, `reply(Term)`, `refuse(Why)`, `subscribe(Topic)`,
+% `subscribe(Topic, [from(anyone)])`, `unsubscribe(Topic)`,
 % `watch(PI)`, `unwatch(PI)`, and schedule and activity calls. Whole seconds are integers.
 effect(Effect) :-
     run_workflows,

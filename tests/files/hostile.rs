@@ -55,6 +55,7 @@ fn names_of_others_leave_no_folder_and_control_no_terminal() {
             hash: Some(Hash::of(b"")),
             size: 0,
             executable: false,
+            private: false,
         };
         let bytes = manifest::encode(paths.iter().map(member).collect());
         let folder = Offer { kind: Kind::Folder, ..offer("tree", &bytes) };
@@ -76,6 +77,7 @@ fn knowing_the_hash_of_a_secret_does_not_get_it_served() {
         hash: Some(hash),
         size: 6,
         executable: false,
+        private: false,
     }]);
     let bait = Offer { kind: Kind::Folder, ..offer("bait", &bytes) };
     let mock = Mock::new(vec![bait], &bytes, Manner::Honest).meet(&node);

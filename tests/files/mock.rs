@@ -31,7 +31,15 @@ pub(crate) struct Mock {
 /// Returns the true offer of a file.
 pub(crate) fn offer(name: &str, bytes: &[u8]) -> Offer {
     let (hash, name, size) = (Hash::of(bytes), name.to_owned(), bytes.len() as u64);
-    Offer { hash, audience: Audience::Open, kind: Kind::File, name, size, total: size }
+    Offer {
+        hash,
+        audience: Audience::Open,
+        kind: Kind::File,
+        name,
+        size,
+        total: size,
+        private: false,
+    }
 }
 
 async fn serve(

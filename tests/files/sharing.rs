@@ -89,6 +89,46 @@ fn a_search_finds_composed_and_decomposed_accents() {
 }
 
 #[test]
+fn what_was_private_is_fetched_as_private() {
+    let (a, b, c) = (Peer::new("a"), Peer::new("b"), Peer::new("c"));
+    let files = ["key", "tree/plain", "tree/key", "tree/run", "tree/sub/closed/plain"];
+    files.iter().for_each(|name| a.write(name, name.as_bytes()));
+    fs::create_dir(a.path("tree/empty")).unwrap();
+    let private = [
+        ("key", 0o600),
+        ("tree", 0o700),
+        ("tree/key", 0o600),
+        ("tree/run", 0o700),
+        ("tree/empty", 0o700),
+        ("tree/sub/closed", 0o700),
+    ];
+    for (name, mode) in private {
+        fs::set_permissions(a.path(name), fs::Permissions::from_mode(mode)).unwrap();
+    }
+    let mode =
+        |at: &Peer, name: &str| fs::metadata(at.path(name)).unwrap().permissions().mode() & 0o777;
+    a.ok("share key --open");
+    a.ok("share tree --open");
+    b.connect(&a.address());
+    b.ok("get key");
+    b.ok("get tree");
+    assert_eq!(private.map(|(name, _)| (name, mode(&b, name))), private);
+    for name in ["tree/plain", "tree/sub", "tree/sub/closed/plain"] {
+        assert_eq!(mode(&b, name), mode(&a, name), "{name}");
+    }
+
+    b.write("old/mine", b"mine");
+    let before = mode(&b, "old");
+    b.ok("get tree --out old --force");
+    assert_eq!(["old", "old/plain", "old/sub"].map(|it| mode(&b, it)), [before, 0o600, 0o700]);
+
+    a.ok("rm key");
+    c.connect(&b.address());
+    c.ok("get key");
+    assert_eq!(mode(&c, "key"), 0o600, "it is passed on as private");
+}
+
+#[test]
 fn a_folder_comes_whole_and_no_link_is_followed() {
     let (a, b) = (Peer::new("a"), Peer::new("b"));
     let mut files =

@@ -42,7 +42,8 @@ test('a peer and an agent on another node hear each other by TCP, ws and wss', a
       const peer = await startPeer(t, { peers: { peers: [await addressOf(near, kind)] }, name, transports: [packages.tcp()] });
       // A text of its own, since answers to the peer before it may still be under way.
       const text = `hello by ${name}`;
-      assert.deepEqual(await echoed(peer, text), { topic: 'pong', peer: author, from: 'echo', node: 'far', term: compound('heard', name, text) });
+      const sender = compound('stranger', peer.id, name);
+      assert.deepEqual(await echoed(peer, text), { topic: 'pong', peer: author, from: 'echo', node: 'far', term: compound('heard', sender, text) });
       const { program, topics, problem } = guestOf(near, peer.id);
       assert.match(program, /js-libp2p/);
       assert.ok(topics.includes('ping'));
@@ -81,7 +82,7 @@ test('guests of two nodes hear each other, on more topics than they have at a ti
 test('a node and the module give each term the same bytes', async (t) => {
   const node = await startNode(t, [WS], '--node', 'alpha');
   await node.agent('echo', ECHO);
-  const { pubsub, heard, join } = await startStock(t, await addressOf(node));
+  const { id, pubsub, heard, join } = await startStock(t, await addressOf(node));
   await Promise.all(['terms', 'ping', 'pong'].map((name) => join(topicOf(name))));
   const on = (/** @type {string} */ name) => heard.filter(({ topic }) => topic === topicOf(name)).map(({ data }) => data);
   const publish = (/** @type {string} */ term) => node.ask('/v1/publish', { topic: 'terms', term, from: 'bank' });
@@ -94,5 +95,5 @@ test('a node and the module give each term the same bytes', async (t) => {
   await publish(`[${TERMS.map(([text]) => text)}]`);
   assert.deepEqual(await until('the terms come', () => termsOn('terms').find(Array.isArray)), all);
   await pubsub.publish(topicOf('ping'), encodeFrame([{ from: 'me', node: '', term: all }]));
-  assert.deepEqual(await until('the agent answers', () => termsOn('pong')[0]), compound('heard', { atom: 'me' }, all));
+  assert.deepEqual(await until('the agent answers', () => termsOn('pong')[0]), compound('heard', compound('stranger', { atom: id }, { atom: 'me' }), all));
 });

@@ -111,7 +111,7 @@ export async function startStock(t, address, options) {
 /** Answers `ping` on `pong`. */
 export const ECHO = `
 :- use_module(library(synod)).
-on(start) :- subscribe(ping).
+on(start) :- subscribe(ping, [from(anyone)]).
 on(message(ping, From, Term)) :- publish(pong, heard(From, Term)).
 `;
 

@@ -66,12 +66,17 @@ fn members_are_seen_as_they_come_and_go_and_are_members_again_after_a_restart() 
 fn a_program_joins_and_hears_of_the_other_members() {
     let [here, there] = [(); 2].map(|()| World::on_loopback());
     let alpha = up(&here, "alpha", None);
-    let _beta = up(&there, "beta", Some(&alpha));
+    let beta_node = up(&there, "beta", Some(&alpha));
     there.run_ok(["group", "join", "chat", "--address", "early"]);
     wait_for("the first member", || search(&here, "chat") == ["beta early"]);
     alpha.run_agent(&here.program("a.pl", FOLLOWER), "a", json!({"max_time_ms": 60_000}));
-    assert_eq!(alpha.wait_query("a", "there(N, A)"), ["N = beta, A = early"]);
-    let members = ["G = chat, N = alpha, A = 'tcp://program:1'", "G = chat, N = beta, A = early"];
+    let beta = format!(
+        "N = stranger('{}',beta), A = early",
+        beta_node.get("/v1/peers/id")["peer"].as_str().unwrap()
+    );
+    assert_eq!(alpha.wait_query("a", "there(N, A)"), [beta.as_str()]);
+    let members =
+        ["G = chat, N = alpha, A = 'tcp://program:1'".to_owned(), format!("G = chat, {beta}")];
     assert_eq!(alpha.query("a", "group_member(G, member(N, A))"), members);
     assert!(alpha.query("a", "group_member(other, _)").is_empty());
     there.run_ok(["group", "part", "chat"]);

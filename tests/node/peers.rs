@@ -206,6 +206,41 @@ fn gossip_goes_to_every_node_once() {
 }
 
 #[test]
+fn a_stranger_is_heard_only_on_request_and_never_as_a_member() {
+    let nodes = members(&["alpha", "beta"]);
+    let [(a, alpha), (b, _)] = &nodes[..] else { panic!("two nodes") };
+    let (outside, stranger) = up("zeta");
+    outside.run_ok([
+        "peer",
+        "connect",
+        alpha.get("/v1/peers/id")["listening"][0].as_str().unwrap(),
+    ]);
+    let id = stranger.get("/v1/peers/id")["peer"].as_str().unwrap().to_owned();
+    let open = SHOP.replace("subscribe(news)", "subscribe(news, [from(anyone)])");
+    run(a, "shop", SHOP, alpha);
+    run(a, "open", &open.replace("heard", "told"), alpha);
+    let tell = |from: &World, term: &str, agent: &str, goal: &str| {
+        wait_for(goal, || {
+            from.run_ok(["publish", "news", term, "--as", "boss"]);
+            !alpha.query(agent, goal).is_empty()
+        });
+    };
+    tell(b, "first", "shop", "heard(boss, first)");
+    tell(&outside, "pay(99)", "open", &format!("told(stranger('{id}', boss), pay(99))"));
+    tell(b, "last", "open", "told(boss, last)");
+    // Its mailbox is in order, so it would have handled the stranger's message by then.
+    tell(b, "last", "shop", "heard(boss, last)");
+    assert!(alpha.query("shop", "heard(_, pay(_))").is_empty());
+
+    let mut client = Process::start(a.command(["subscribe", "sport", "--count", "1"]), false);
+    wait_for("gossip to reach a client", || {
+        outside.run_ok(["publish", "sport", "goal", "--as", "boss"]);
+        !is_running(client.pid())
+    });
+    assert_eq!(client.line(), format!("stranger {id} as boss@zeta: goal"));
+}
+
+#[test]
 fn agents_are_called_and_sent_to_by_name_from_other_nodes() {
     let nodes = members(&["alpha", "beta"]);
     let [(a, alpha), (b, beta)] = &nodes[..] else { panic!("two nodes") };

@@ -97,6 +97,8 @@ class Runner {
   #retry = 0;
   /** @type {Map<string, AbortController>} */
   #topics = new Map();
+  /** The topics on which strangers are heard. @type {Set<string>} */
+  #openTopics = new Set();
   /** @type {{ term: string, timer: number, isPeriodic: boolean }[]} */
   #timers = [];
   #isOver = false;
@@ -258,7 +260,7 @@ class Runner {
       case 'problem': return this.#report(this.#prolog.problem(args));
       // Messages may be lost, also when the node is away.
       case 'publish': return void this.#synod.publish(args[0], args[1]).catch((error) => this.#doubt(error));
-      case 'subscribe': return void this.#subscribe(args[0]).catch((error) => this.#doubt(error));
+      case 'subscribe': return void this.#subscribe(args[0], args[1] === 'anyone').catch((error) => this.#doubt(error));
       case 'unsubscribe': return this.#topics.get(args[0])?.abort();
       case 'after': return this.#time(args[0], args[1], false);
       case 'every': return this.#time(args[0], args[1], true);
@@ -266,14 +268,19 @@ class Runner {
     }
   }
 
-  /** @param {string} topic */
-  async #subscribe(topic) {
+  /** @param {string} topic @param {boolean} isOpen */
+  async #subscribe(topic, isOpen) {
+    if (isOpen) this.#openTopics.add(topic);
+    else this.#openTopics.delete(topic);
     if (this.#topics.has(topic)) return;
     const task = new AbortController();
     this.#topics.set(topic, task);
     try {
-      for await (const message of this.#synod.subscribe(topic, { signal: task.signal })) {
-        if (message.event === 'message') this.#put(['message', message.topic, message.from, message.term]);
+      for await (const message of this.#synod.subscribe(topic, { signal: task.signal, space: this.#space })) {
+        if (message.event !== 'message') continue;
+        const { from, stranger, term } = message;
+        if (stranger === undefined) this.#put(['message', topic, from, term]);
+        else if (this.#openTopics.has(topic)) this.#put(['message', topic, from, term, stranger]);
       }
     } catch (error) {
       if (!task.signal.aborted) throw error;

@@ -4,6 +4,7 @@
             broadcast/1,        % +Term
             publish/2,          % +Topic, +Term
             subscribe/1,        % +Topic
+            subscribe/2,        % +Topic, +Options
             unsubscribe/1,      % +Topic
             after/2,            % +Seconds, +Term
             every/2,            % +Seconds, +Term
@@ -171,6 +172,8 @@ step(Trigger, Effects) :-
 trigger(["event", Index, N, By, Text], event(Index-N, From, Term)) :- atom_string(From, By), received(Text, Term).
 trigger(["message", Name, By, Text], message(Topic, From, Term)) :-
     atom_string(Topic, Name), atom_string(From, By), received(Text, Term).
+trigger(["message", Name, By, Text, Id], message(Topic, stranger(Peer, Label), Term)) :-
+    trigger(["message", Name, By, Text], message(Topic, Label, Term)), atom_string(Peer, Id).
 trigger(["timer", Text], timer(Term)) :- read_text(Text, Term).
 trigger(["gap", From, To], gap(From, To)).
 trigger(["start"], start).
@@ -361,7 +364,12 @@ read_fact(Pattern) :-
 broadcast(Term) :- ground_text(Term, Text), add_effect([broadcast, Text]), check_text(Term).
 publish(Topic, Term) :-
     must_be(atom, Topic), ground_text(Term, Text), add_effect([publish, Topic, Text]), check_text(Term).
-subscribe(Topic) :- must_be(atom, Topic), add_effect([subscribe, Topic]).
+subscribe(Topic) :- subscribe(Topic, []).
+subscribe(Topic, Options) :-
+    must_be(atom, Topic), must_be(list, Options), must_be(ground, Options),
+    forall(( member(Option, Options), Option \== from(anyone) ), domain_error(subscribe_option, Option)),
+    ( Options == [] -> From = members ; From = anyone ),
+    add_effect([subscribe, Topic, From]).
 unsubscribe(Topic) :- must_be(atom, Topic), add_effect([unsubscribe, Topic]).
 after(Seconds, Term) :- must_be(nonneg_number, Seconds), ground_text(Term, Text), add_effect([after, Seconds, Text]).
 every(Seconds, Term) :- must_be(positive_number, Seconds), ground_text(Term, Text), add_effect([every, Seconds, Text]).

@@ -181,10 +181,15 @@ class Entry:
 
 @dataclass(frozen=True)
 class Message:
-    """A message to a topic. `missed` others were dropped before it: the client read too slowly."""
+    """A message to a topic. `missed` others were dropped before it: the client read too slowly.
+
+    Any peer can publish, under any `sender` and `node`. `stranger` is the id of the peer that has
+    signed the message, unless that is the node itself or a member of its default space.
+    """
 
     topic: str
     sender: str
     node: str
     term: str
     missed: int = 0
+    stranger: str | None = None

@@ -19,6 +19,9 @@ broadcast(Term) :-
 %
 % Sends Term to all subscribers of the atom Topic, on any node, after the commit. Delivery is best effort and unordered.
 %
+% **This is a public broadcast:** any peer that can connect may subscribe and read Term. To keep a term within the space,
+% use `broadcast/1` or `send/2`.
+%
 % ```
 % ?- publish(prices, price(eur, 108)).
 %    true.
@@ -32,7 +35,8 @@ publish(Topic, Term) :-
 
 %% subscribe(+Topic) is det.
 %
-% Subscribes to the atom Topic. Each message triggers `on(message(Topic, From, Term))`. Subscriptions end at a restart,
+% Subscribes to the atom Topic. Each message from this node or a member of the agent's space triggers
+% `on(message(Topic, From, Term))`, where From is the atom that the publisher has chosen. Subscriptions end at a restart,
 % so subscribe in `on(start)`.
 %
 % ```
@@ -45,8 +49,28 @@ publish(Topic, Term) :-
 %    error(type_error(atom,"prices"),must_be/2).
 % ```
 subscribe(Topic) :-
+    subscribe(Topic, []).
+
+%% subscribe(+Topic, +Options) is det.
+%
+% As `subscribe/1`. With the option `from(anyone)`, messages of all other peers arrive as well: of other nodes, observers
+% and [libp2p peers](../guides/libp2p.md). Their From is `stranger(Peer, Label)`. The atom Peer is the id that has signed
+% the message, and Label is any atom that the sender has chosen. A later call for the same topic replaces the options.
+%
+% ```
+% on(start) :- subscribe(prices, [from(anyone)]).
+% on(message(prices, stranger(Peer, _), Term)) :- write(Peer-Term), nl.
+% ```
+%
+% ```
+% ?- subscribe(prices, [anyone]).
+%    error(domain_error(subscribe_option,anyone),subscribe/2).
+% ```
+subscribe(Topic, Options) :-
     must_be(atom, Topic),
-    host_do(subscribe(Topic)).
+    must_be(list, Options),
+    has_option(Options, from(anyone), subscribe_option, subscribe/2, FromAnyone),
+    host_do(subscribe(Topic, FromAnyone)).
 
 %% unsubscribe(+Topic) is det.
 %

@@ -8,6 +8,9 @@
 % `on(group(Name, Change))` then receives `joined(Node, Address)` for every other existing or new member, and
 % `left(Node, Address)` when one leaves. Notifications end at a restart, so join in `on(start)`.
 %
+% Any node can join a group, under any name. So Node is an atom only for this node and the members of the agent's space.
+% Otherwise it is `stranger(Peer, Name)`, where Peer is the node's proven id.
+%
 % ```
 % on(start) :- group_join(chat, 'tcp://10.1.2.3:4000').
 % on(group(chat, joined(Node, Address))) :- write(Node-Address), nl.
@@ -37,8 +40,8 @@ group_part(Name) :-
 
 %% group_member(?Name, ?Member) is nondet.
 %
-% Enumerates a group's members as `member(Node, Address)`, nearest first, including this node if it has joined. Name,
-% Node and Address are atoms. This is the local view: other nodes may see changes earlier or later.
+% Enumerates a group's members as `member(Node, Address)`, nearest first, including this node if it has joined. Name and
+% Address are atoms, and Node is as for `group_join/2`. This is the local view: other nodes may see changes earlier or later.
 %
 % ```
 % on(start) :- every(10, tick).

@@ -51,7 +51,7 @@ regardless of module. Declare them in each module that uses them.
 | `changed(What)` | a watched predicate changes; see `watch/1` | in order, exactly once |
 | `live(Goal, Change)` | a watched goal gains or loses an answer | at most once |
 | `timer(Term)` | a timer of `after/2` or `every/2` is due | at most once |
-| `message(Topic, From, Term)` | Term was published on a subscribed topic | at most once |
+| `message(Topic, From, Term)` | Term was published on a subscribed topic, by a member unless `subscribe/2` asks for more | at most once |
 | `sent(From, Term)` | Term was sent with `send/2` | at most once |
 | `group(Name, Change)` | another node joins or leaves a group; see `group_join/2` | at most once |
 | `datagram(Message, Details)` | a program sent a UDP datagram to a group; see [below](#datagrams) | with `--order`: in order, exactly once; with `--multicast`: at most once |
@@ -235,6 +235,7 @@ or another file.
     refuse/1,               % +Why
     publish/2,              % +Topic, +Term
     subscribe/1,            % +Topic
+    subscribe/2,            % +Topic, +Options
     unsubscribe/1,          % +Topic
     send/2,                 % +Agent, +Term
     (::)/2,                 % +Agent, ?Goal

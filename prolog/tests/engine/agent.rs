@@ -266,7 +266,18 @@ on(T) :- writeq(T), nl.
     node.handle(vec![
         Trigger::Event { position: position.clone(), from: from(), term: term() },
         Trigger::Changed { position: position.clone(), what: What::Retract, fact: encoded("p(1)") },
-        Trigger::Message { topic: "news".into(), from: from(), term: encoded("\"text\"") },
+        Trigger::Message {
+            topic: "news".into(),
+            from: from(),
+            stranger: None,
+            term: encoded("\"text\""),
+        },
+        Trigger::Message {
+            topic: "news".into(),
+            from: from(),
+            stranger: Some("id".into()),
+            term: encoded("1"),
+        },
         Trigger::Sent { from: from(), term: encoded("[]") },
         Trigger::Timer { term: encoded("'hello world'") },
         Trigger::Datagram { heard: heard("10.0.0.1:4711", false, b"%-prolog-\n\0\xff".to_vec()) },
@@ -291,6 +302,7 @@ on(T) :- writeq(T), nl.
             "engine",
             "changed(retract(p(1)))",
             "message(news,bert,[t,e,x,t])",
+            "message(news,stranger(id,bert),1)",
             "sent(bert,[])",
             "timer('hello world')",
             "datagram(ip(239,0,0,2):20005,ip(10,0,0,1):4711,bytes(['%',-,p,r,o,l,o,g,-,'\\n','\\x0\\',ÿ]))",
@@ -307,7 +319,8 @@ fn effects_are_told_in_order_and_dropped_with_their_handler() {
 :- use_module(library(synod)).
 :- replicated(p/1).
 on(event(_, _, go)) :-
-    subscribe(news), publish(news, f(X, X)), send(carl, hello), after(0.05, tick), every(1, tock),
+    subscribe(news), subscribe(all, [from(anyone)]),
+    publish(news, f(X, X)), send(carl, hello), after(0.05, tick), every(1, tock),
     cancel(tick), watch(p/1, [others]), unwatch(p/1), unsubscribe(news),
     agent_log(warning, \"~w is ~q\", [x, 'Y']), broadcast(event(1)), write(done).
 on(event(_, _, try)) :-
@@ -325,7 +338,8 @@ on(event(_, _, bad(G))) :- catch(call(G), error(E, _), ( writeq(E), nl )).
     assert_eq!(
         *effects,
         [
-            Effect::Subscribe { topic: "news".into() },
+            Effect::Subscribe { topic: "news".into(), from_anyone: false },
+            Effect::Subscribe { topic: "all".into(), from_anyone: true },
             Effect::Publish { topic: "news".into(), term: encoded("f(X,X)") },
             Effect::Send { agent: "carl".into(), term: encoded("hello") },
             Effect::After { micros: 50_000, term: tick() },

@@ -128,6 +128,7 @@ fn renewal_with_many_new_atoms() -> Renewal {
         let message = |n: u32| Trigger::Message {
             topic: "news".into(),
             from: "bert".into(),
+            stranger: None,
             term: encoded(&format!("'a new atom {batch} {n}'")),
         };
         node.handle((0..1000).map(message).collect());

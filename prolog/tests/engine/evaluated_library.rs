@@ -54,7 +54,7 @@ const EVALUATED: &[(&str, &str, &[&str])] = &[
     ("broadcast/1 reply/1", "broadcast(hello), reply(done)", &[]),
     ("refuse/1", "refuse(no)", &[]),
     ("publish/2 send/2", "publish(news, hello), send(bert, hello)", &[]),
-    ("subscribe/1 unsubscribe/1", "subscribe(news), unsubscribe(news)", &[]),
+    ("subscribe/1 subscribe/2 unsubscribe/1", "subscribe(news), subscribe(news, [from(anyone)]), unsubscribe(news)", &[]),
     ("datagram_send/2", "datagram_send(ip(10,1,2,3):9, bytes([1,2]))", &[]),
     ("udp_send/2", "udp_send('239.0.0.2:9', hello(\"you\")), udp_send(ip(10,1,2,3):9, hello)", &[]),
     ("after/2 every/2 cancel/1", "after(1, once), every(0.5, often), cancel(once)", &[]),

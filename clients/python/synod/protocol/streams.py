@@ -286,4 +286,5 @@ class Messages:
             self._missed += event["messages"]
             return
         missed, self._missed = self._missed, 0
-        yield Message(event["topic"], event["from"], event["node"], event["term"], missed)
+        stranger = event.get("stranger")
+        yield Message(event["topic"], event["from"], event["node"], event["term"], missed, stranger)

@@ -162,17 +162,26 @@ synod_publish(Topic, Term, Options) :-
 %
 %   Calls OnMessage in a thread with `message(Topic, From, Term)` for each message, as a node calls
 %   `on/1` of its agents. Messages are lost while the node is away. Options: thread(-Id),
-%   node(+Alias).
+%   node(+Alias), and from(anyone), with which peers outside of the node's default space are heard,
+%   too. Their From is `stranger(Peer, Label)`.
 
 synod_subscribe(Topic, OnMessage) :- synod_subscribe(Topic, OnMessage, []).
 synod_subscribe(Topic, OnMessage, Options) :-
     connection(Options, Connection),
+    option(from(Publishers), Options, members),
+    must_be(oneof([members, anyone]), Publishers),
     path_query('/v1/subscribe', [topic=Topic], Path),
-    background(Connection, get, Path, null, message(OnMessage), Options).
+    background(Connection, get, Path, null, message(Publishers, OnMessage), Options).
 
-message(OnMessage, _, Event) :-
+message(Publishers, OnMessage, _, Event) :-
     Event.event == "message",
     atom_string(Topic, Event.topic),
-    atom_string(From, Event.from),
+    atom_string(Label, Event.from),
+    (   get_dict(stranger, Event, Id)
+    ->  Publishers == anyone,
+        atom_string(Peer, Id),
+        From = stranger(Peer, Label)
+    ;   From = Label
+    ),
     read_text(Event.term, Term),
     notify(OnMessage, message(Topic, From, Term)).

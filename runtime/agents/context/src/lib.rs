@@ -41,6 +41,7 @@ pub use folders::{DEPLOYED_FOLDER, detached_since};
 use goals::SharedGoals;
 pub use http::check_node_grants;
 use listeners::Listeners;
+pub use listeners::{IsMember, Publisher};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -131,6 +132,15 @@ impl std::ops::Deref for AgentHandle {
     }
 }
 
+/// Whose messages a subscription takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Publishers {
+    /// This node, and the members of the agent's space.
+    Members,
+    /// Every peer.
+    Anyone,
+}
+
 /// What a handle gives access to.
 #[derive(Clone)]
 pub struct AgentParts {
@@ -156,7 +166,7 @@ pub struct AgentParts {
     pub partition: Option<(u32, AgentHandle)>,
     /// When its start here began, unless it was told where in the log to begin.
     pub begun: Option<Begun>,
-    topics: Arc<Mutex<BTreeSet<String>>>,
+    topics: Arc<Mutex<BTreeMap<String, Publishers>>>,
     topics_changed: Arc<Notify>,
     /// What it has lately heard and sent by UDP.
     pub conversations: Arc<Mutex<Conversations>>,
@@ -440,11 +450,11 @@ impl AgentHandle {
         !self.definition.options.multicast.is_empty() || !self.conversations.lock().forms.is_empty()
     }
 
-    /// Subscribes to a topic. Beyond the limit, it logs an error.
-    pub fn subscribe(&self, topic: &str) {
+    /// Subscribes to a topic, or changes whom it hears there. Beyond the limit, it logs an error.
+    pub fn subscribe(&self, topic: &str, publishers: Publishers) {
         let mut topics = self.topics();
-        if topics.len() < MAX_TOPICS {
-            if topics.insert(topic.to_owned()) {
+        if topics.len() < MAX_TOPICS || topics.contains_key(topic) {
+            if topics.insert(topic.to_owned(), publishers).is_none() {
                 self.topics_changed.notify_one();
             }
         } else {
@@ -457,7 +467,7 @@ impl AgentHandle {
 
     /// Ends the subscription of a topic.
     pub fn unsubscribe(&self, topic: &str) {
-        if self.topics().remove(topic) {
+        if self.topics().remove(topic).is_some() {
             self.topics_changed.notify_one();
         }
     }
@@ -468,13 +478,13 @@ impl AgentHandle {
         self.topics_changed.notify_one();
     }
 
-    /// Whether it has subscribed to a topic.
-    pub fn subscribes(&self, topic: &str) -> bool {
-        self.topics().contains(topic)
+    /// Whom it hears on a topic, if it has subscribed to that.
+    pub fn subscription(&self, topic: &str) -> Option<Publishers> {
+        self.topics().get(topic).copied()
     }
 
     /// Locks the topics that it has subscribed to.
-    pub fn topics(&self) -> MutexGuard<'_, BTreeSet<String>> {
+    pub fn topics(&self) -> MutexGuard<'_, BTreeMap<String, Publishers>> {
         self.topics.lock()
     }
 

@@ -173,6 +173,10 @@ pub enum TopicMessage {
         from: String,
         /// The sender's node.
         node: String,
+        /// The id of the peer that has signed it, unless that is this node or a member of the space. The two names of a
+        /// stranger prove nothing.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        stranger: Option<String>,
         /// The term as text.
         term: String,
     },

@@ -23,7 +23,13 @@ pub struct Member {
     pub size: u64,
     /// Whether it may be run.
     pub executable: bool,
+    /// Whether only its owner had access to a file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub private: bool,
 }
+
+/// The paths of the folders to which only their owner had access. That of the shared folder itself is empty.
+pub(crate) type PrivateFolders = BTreeSet<String>;
 
 #[derive(Serialize, Deserialize)]
 struct Manifest {
@@ -32,18 +38,26 @@ struct Manifest {
     /// Absent for a whole folder, whose hash is so the same in all releases.
     #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
     left_out: LeftOut,
+    /// Apart from the members, among which older nodes refuse a folder that is not empty.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    private_folders: PrivateFolders,
 }
 
 /// Returns the manifest of these members, which is the same in whichever order they come. It is not checked.
 pub fn encode(members: Vec<Member>) -> Vec<u8> {
-    encode_part(members, LeftOut::default())
+    encode_part(members, LeftOut::default(), PrivateFolders::new())
 }
 
-/// As [`encode`], for a folder that has more than these members.
-pub(crate) fn encode_part(mut members: Vec<Member>, left_out: LeftOut) -> Vec<u8> {
+/// As [`encode`], for a folder that has more than these members, or private folders.
+pub(crate) fn encode_part(
+    mut members: Vec<Member>,
+    left_out: LeftOut,
+    private_folders: PrivateFolders,
+) -> Vec<u8> {
     members.sort_by(|a, b| a.path.cmp(&b.path));
     // Strings and numbers always have a JSON form.
-    serde_json::to_vec(&Manifest { version: VERSION, members, left_out }).unwrap_or_default()
+    serde_json::to_vec(&Manifest { version: VERSION, members, left_out, private_folders })
+        .unwrap_or_default()
 }
 
 /// Reads a manifest. All its paths stay below the folder, and none is in the way of another.
@@ -85,6 +99,11 @@ pub(crate) fn left_out(bytes: &[u8]) -> LeftOut {
     shown
 }
 
+/// Reads which folders of a manifest are private. The paths are not checked, so they are only for look-ups.
+pub(crate) fn private_folders(bytes: &[u8]) -> PrivateFolders {
+    serde_json::from_slice(bytes).map(|it: Manifest| it.private_folders).unwrap_or_default()
+}
+
 /// The hashes of the files, each once, with their sizes.
 pub(crate) fn contents(members: &[Member]) -> BTreeSet<(Hash, u64)> {
     members.iter().filter_map(|member| Some((member.hash?, member.size))).collect()
@@ -106,8 +125,16 @@ mod tests {
             hash: Some(Hash::of(b"x")),
             size: 1,
             executable: false,
+            private: false,
         };
         encode(paths.iter().map(member).collect())
+    }
+
+    #[test]
+    fn a_folder_with_nothing_private_keeps_its_hash() {
+        let text =
+            r#"{"version":1,"members":[{"path":"a","hash":null,"size":0,"executable":false}]}"#;
+        assert_eq!(encode(decode(text.as_bytes()).unwrap()), text.as_bytes());
     }
 
     #[test]

@@ -143,13 +143,15 @@ async fn search(
     let is_meant = move |offer: &Offer| words.iter().any(|word| word.matches(offer));
     let own = files.in_store(move |store| Ok(store.select(None, MAX_OWN, is_meant))).await?;
     let mut holders = BTreeMap::<Offer, BTreeMap<_, String>>::new();
+    // Nodes that differ only in the mode have the same file.
+    let listed = |offer| Offer { private: false, ..offer };
     for held in own.into_iter().filter(|it| it.is_whole) {
-        holders.entry(held.offer).or_default().insert(net.me(), net.node().to_owned());
+        holders.entry(listed(held.offer)).or_default().insert(net.me(), net.node().to_owned());
     }
     let mut unasked = Vec::new();
     for found in join_all(searches.iter().map(|search| files.find(&net, search))).await {
         for (at, offer) in found.offers {
-            holders.entry(offer).or_default().insert(at.peer, at.node);
+            holders.entry(listed(offer)).or_default().insert(at.peer, at.node);
         }
         let others: Vec<String> =
             found.unasked.into_iter().filter(|it| !unasked.contains(it)).collect();
@@ -191,6 +193,7 @@ async fn fetch(
     // A task of its own records its pieces when it is stopped.
     let task = tokio::spawn(async move {
         let (names, unasked) = (located.names(), located.unasked());
+        let was_private = located.is_private();
         let offer = files.fetch(&*host, located, &job).await?;
         let (store, stored) = (files.store.folder(&offer.audience), Some(offer.total));
         let name = |peer| names.get(peer).cloned().unwrap_or_else(|| ToString::to_string(peer));
@@ -198,8 +201,9 @@ async fn fetch(
         nodes.sort();
         let (fetched, peers) = (job.fetched.load(Relaxed), nodes.len());
         let file = FileInfo { nodes, ..describer(&*host)(offer.clone(), stored) };
+        let private = was_private || offer.private;
         let left_out = files.in_store(move |store| store.left_out(&offer)).await?;
-        Ok(Fetched { file, fetched, peers, store, left_out, unasked })
+        Ok(Fetched { file, fetched, peers, store, private, left_out, unasked })
     });
     let events = stream::unfold(Some((task, watched)), |state| async {
         let (mut task, watched) = state?;

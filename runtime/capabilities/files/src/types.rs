@@ -93,6 +93,9 @@ pub struct Offer {
     pub size: u64,
     /// The same, and for a folder those of all its files, too.
     pub total: u64,
+    /// Whether only its owner had access to a file. A folder has that in its manifest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub private: bool,
 }
 
 /// What is looked for.
@@ -238,9 +241,12 @@ pub(crate) struct ShareQuery {
     pub(crate) folder: bool,
     /// The size of a file, by which a body that ends too early is found.
     pub(crate) size: Option<u64>,
+    /// Whether it is fetched without access for the group and others.
+    #[serde(default)]
+    pub(crate) private: bool,
 }
 
-/// A file of a folder that is being shared, or an empty folder in it.
+/// A file of a folder that is being shared, or an empty or private folder in it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Item {
@@ -249,6 +255,8 @@ pub(crate) struct Item {
     pub(crate) size: Option<u64>,
     #[serde(default)]
     pub(crate) executable: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) private: bool,
     /// Why it is not shared. Then only its path counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) left_out: Option<String>,
@@ -318,6 +326,9 @@ pub(crate) struct Fetched {
     pub(crate) peers: usize,
     /// The folder of the node's host that has each file under its hash.
     pub(crate) store: PathBuf,
+    /// Whether a file is to be written without access for the group and others. A folder has that in its manifest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) private: bool,
     #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
     pub(crate) left_out: LeftOut,
     /// The members of the node's spaces that could not be asked for the name.

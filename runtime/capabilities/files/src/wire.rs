@@ -95,7 +95,7 @@ mod tests {
         #[test]
         fn an_offer_that_passes_is_harmless(name in "[./a\\x1b]{0,4}", size in any::<u64>(), shift in 0..64) {
             let (hash, size) = (Hash::of(b""), size >> shift);
-            let offer = Offer { hash, audience: Audience::Open, kind: Kind::File, name, size, total: size };
+            let offer = Offer { hash, audience: Audience::Open, kind: Kind::File, name, size, total: size, private: false };
             let read: Offer = serde_json::from_slice(&serde_json::to_vec(&offer).unwrap()).unwrap();
             prop_assert_eq!(&read, &offer);
             if is_valid(&read) {

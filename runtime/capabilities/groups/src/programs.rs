@@ -3,6 +3,7 @@
 use crate::groups::Groups;
 use crate::table::Member;
 use crate::watcher::{Change, Watcher};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::{Call, Host, text_of};
@@ -26,7 +27,13 @@ pub(crate) async fn solve(
             groups.join(group, address).await.map_err(in_goal)?;
             if let Some(run) = host.run_of(&call.agent) {
                 let watcher = Watcher::new(Arc::clone(&groups), group.to_owned());
-                let task = tell(watcher, Arc::clone(&groups), host, (call.agent.clone(), run));
+                let task = tell(
+                    watcher,
+                    Arc::clone(&groups),
+                    host,
+                    call.space.name().to_owned(),
+                    (call.agent.clone(), run),
+                );
                 groups.followers.add(group.to_owned(), call.agent.clone(), run, task);
             }
         }
@@ -36,7 +43,12 @@ pub(crate) async fn solve(
         },
         (_, group) => {
             let pair = |(member, _): (Member, _)| {
-                Term::structure("-", [Term::atom(&*member.group), term_of("member", &member)])
+                let is_known = groups.me() == Some(member.peer)
+                    || call.space.has_member(&member.peer.to_bytes());
+                Term::structure(
+                    "-",
+                    [Term::atom(&*member.group), term_of("member", &member, is_known)],
+                )
             };
             return Ok(Term::list(
                 groups.members(group.first().copied()).into_iter().map(pair).collect(),
@@ -51,16 +63,29 @@ async fn tell(
     mut watcher: Watcher,
     groups: Arc<Groups>,
     host: Arc<dyn Host>,
+    space: String,
     (agent, run): (String, u64),
 ) {
+    let is_of_space =
+        |member: &Member| host.space(&space).is_ok_and(|it| it.has_member(&member.peer.to_bytes()));
+    // A node leaves under the term that it has joined with, even if the space's members have changed.
+    let mut were_of_space = BTreeMap::new();
     while let Some(changes) = watcher.next().await {
         for change in changes {
-            let (name, member) = match change {
-                Change::Joined(member, _) => ("joined", member),
-                Change::Left(member) => ("left", member),
+            let (name, is_known, member) = match change {
+                Change::Joined(member, _) => {
+                    let is_known = is_of_space(&member);
+                    were_of_space.insert(member.peer, is_known);
+                    ("joined", is_known, member)
+                }
+                Change::Left(member) => {
+                    ("left", were_of_space.remove(&member.peer) == Some(true), member)
+                }
             };
-            let trigger =
-                Term::structure("group", [Term::atom(&*member.group), term_of(name, &member)]);
+            let trigger = Term::structure(
+                "group",
+                [Term::atom(&*member.group), term_of(name, &member, is_known)],
+            );
             if groups.me() != Some(member.peer) && !host.trigger(&agent, run, &trigger) {
                 return;
             }
@@ -68,6 +93,14 @@ async fn tell(
     }
 }
 
-fn term_of(name: &str, member: &Member) -> Term {
-    Term::structure(name, [Term::atom(&*member.node), Term::atom(&*member.address)])
+/// A stranger chooses its node's name freely, so that never stands alone.
+fn term_of(name: &str, member: &Member, is_known: bool) -> Term {
+    let node = match is_known {
+        true => Term::atom(&*member.node),
+        false => Term::structure(
+            "stranger",
+            [Term::atom(&*member.peer.to_string()), Term::atom(&*member.node)],
+        ),
+    };
+    Term::structure(name, [node, Term::atom(&*member.address)])
 }

@@ -13,6 +13,7 @@ use synod_capability::site::Expiry;
 /// Has a request answered. Once its token has ended, no more of its body is read, and no more of a stream is sent.
 pub(crate) async fn answer<F: Future<Output = Response>>(
     expiry: &Expiry,
+    why_ended: impl Future<Output = ErrorBody>,
     request: Request,
     run: impl FnOnce(Request) -> F,
 ) -> Response {
@@ -25,7 +26,7 @@ pub(crate) async fn answer<F: Future<Output = Response>>(
         // It may collect what is yet to happen.
         true => tokio::select! {
             biased;
-            () = expiry.wait() => return ApiError(invalid_token()).into_response(),
+            () = expiry.wait() => return ApiError(why_ended.await).into_response(),
             response = answered => response,
         },
         // A write that is under way may commit, so its client is told how it has ended.

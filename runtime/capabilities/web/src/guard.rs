@@ -83,7 +83,9 @@ async fn pass(gate: &Gate, request: Request, next: Next) -> Response {
     };
     let is_pengine = request.uri().path().starts_with("/pengine/");
     let mut response = match admit(gate, request, role).await {
-        Ok((request, expiry)) => ending::answer(&expiry, request, |it| next.run(it)).await,
+        Ok((request, holder, expiry)) => {
+            ending::answer(&expiry, holder.why_ended(), request, |it| next.run(it)).await
+        }
         Err(why) => why.into_response(),
     };
     if response.status() == 401 {
@@ -93,8 +95,12 @@ async fn pass(gate: &Gate, request: Request, next: Next) -> Response {
     with_headers(response, page.as_deref())
 }
 
-/// Returns a request that may pass, with the end of its token.
-async fn admit(gate: &Gate, request: Request, role: Role) -> Result<(Request, Expiry), ApiError> {
+/// Returns a request that may pass, with its sender and the end of its token.
+async fn admit(
+    gate: &Gate,
+    request: Request,
+    role: Role,
+) -> Result<(Request, Holder, Expiry), ApiError> {
     // The gateway's clients can carry a token in no other way.
     let (headers, takes_cookie) = (request.headers(), request.uri().path() == GATEWAY);
     let cookie = takes_cookie.then(|| secret_of_cookie(headers)).flatten();
@@ -106,9 +112,10 @@ async fn admit(gate: &Gate, request: Request, role: Role) -> Result<(Request, Ex
     let holder = Holder { shown, tokens: Arc::clone(&gate.tokens), table: Arc::clone(&gate.table) };
     let mut request = permit(request, &holder)?;
     request.extensions_mut().insert(holder.clone());
-    let expiry = Expiry::new(move || Box::pin(holder.clone().wait_for_end()));
+    let watched = holder.clone();
+    let expiry = Expiry::new(move || Box::pin(watched.clone().wait_for_end()));
     request.extensions_mut().insert(expiry.clone());
-    Ok((request, expiry))
+    Ok((request, holder, expiry))
 }
 
 fn with_headers(mut response: Response, page: Option<&str>) -> Response {

@@ -6,7 +6,7 @@ use super::shared_tokens::mark_of;
 use super::token::{PREFIX, Token};
 use super::tokens::Tokens;
 use std::sync::Arc;
-use synod_api::ErrorBody;
+use synod_api::{Code, ErrorBody, error};
 use synod_capability::AccessTable;
 use synod_space::Space;
 
@@ -44,6 +44,14 @@ impl Shown {
 }
 
 impl Holder {
+    /// Why it has ended. A client must not give up a token that only this node cannot confirm.
+    pub(crate) async fn why_ended(self) -> ErrorBody {
+        let Shown::Token(token, Some(space)) = &self.shown else { return invalid_token() };
+        let again =
+            || error(Code::Busy, "this node could not confirm the token for a while: try again");
+        Box::pin(self.tokens.shared.check(space, token)).await.err().unwrap_or_else(again)
+    }
+
     pub(crate) async fn wait_for_end(self) {
         match self.shown {
             Shown::Token(token, None) => self.tokens.wait_for_end(token).await,

@@ -7,6 +7,7 @@
 
 mod certificate;
 mod console;
+mod contact;
 mod crowd;
 mod ending;
 mod files;

@@ -62,9 +62,13 @@ impl Part for Web {
             let stopping = self.is_stopping.subscribe();
             let issuer = opened.issuer.clone();
             let keys = issuer.map(|it| tokio::spawn(async move { it.keys.fetch_first().await }));
+            let contact = self.tokens.host().map(|host| {
+                let tokens = Arc::clone(&self.tokens);
+                tokio::spawn(async move { tokens.shared.keep_contact(&*host).await })
+            });
             let (tokens, crowd) = (Arc::clone(&self.tokens), Arc::clone(&self.crowd));
             listener::serve(opened, tokens, crowd, api, tabs, stopping).await;
-            keys.inspect(|task| task.abort());
+            keys.into_iter().chain(contact).for_each(|task| task.abort());
             self.is_stopping.closed().await;
         })
     }

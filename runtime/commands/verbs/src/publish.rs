@@ -42,6 +42,9 @@ pub static SUBSCRIBE: Verb = Verb {
 /// Print the messages of a topic as they arrive
 ///
 /// Runs until you press Ctrl-C, or until --count messages have arrived.
+///
+/// Any peer can publish, under any name. A message from outside the node's default space begins with `stranger` and the
+/// id of the peer that has signed it.
 #[derive(Debug, Args)]
 pub(crate) struct Subscribe {
     /// Topic to subscribe to
@@ -92,9 +95,13 @@ async fn print(
             out.json(&event)?;
         }
         match &event {
-            TopicMessage::Message { from, node, term, .. } => {
+            TopicMessage::Message { from, node, stranger, term, .. } => {
                 if !out.is_json() {
-                    out.line(format_args!("{from}@{node}: {term}"))?;
+                    let label = format!("{from}@{node}");
+                    // A line feed in a label would begin a line that looks like a member's.
+                    let mark = |peer| format!("stranger {peer} as {}", label.escape_debug());
+                    let sender = stranger.as_ref().map(mark);
+                    out.line(format_args!("{}: {term}", sender.as_ref().unwrap_or(&label)))?;
                 }
                 printed += 1;
             }

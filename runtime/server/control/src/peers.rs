@@ -143,14 +143,27 @@ async fn remove(
 #[serde(deny_unknown_fields)]
 struct TopicQuery {
     topic: String,
+    /// The space whose members are no strangers; by default the node's default space.
+    space: Option<String>,
 }
 
 async fn subscribe(
     State(node): State<Node>,
     topic: InQuery<TopicQuery>,
 ) -> Result<Response, ApiError> {
-    let Query(TopicQuery { topic }) = topic?;
-    Ok(events_response(node.agents.topics.listen(&topic)?, stopping(&node)))
+    let Query(TopicQuery { topic, space }) = topic?;
+    if let Some(name) = &space {
+        node.spaces.get(Some(name))?;
+    }
+    // The space is looked up for each message, since the node may join or leave it meanwhile.
+    let own = node.clone();
+    let messages = node.agents.topics.listen(
+        &topic,
+        Box::new(move |peer| {
+            own.spaces.get(space.as_deref()).is_ok_and(|it| it.has_member(&peer.to_bytes()))
+        }),
+    )?;
+    Ok(events_response(messages, stopping(&node)))
 }
 
 async fn call(

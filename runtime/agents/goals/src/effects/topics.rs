@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::{Code, ErrorBody, TopicMessage, error};
-use synod_context::Context;
+use synod_context::{Context, IsMember, Publisher, Publishers};
 use synod_net::{MAX_NAME_BYTES, Net};
 use synod_prolog::frame::Trigger;
 use synod_remote::messages;
@@ -21,7 +21,7 @@ pub(crate) fn publish(
     term: &[u8],
 ) -> Result<(), String> {
     messages::check(topic, term)?;
-    deliver(context, topic, from, &context.node, term);
+    deliver(context, topic, Publisher { from, node: &context.node, peer: None }, term);
     let net = context.net();
     let Some(bridge) = net.as_deref().and_then(Net::bridge) else { return Ok(()) };
     let (agent, node) = (from.to_owned(), context.node.clone());
@@ -29,13 +29,19 @@ pub(crate) fn publish(
     bridge.publish(&messages::to_network(topic), &bytes).map_err(|e| e.to_string())
 }
 
-/// Delivers a term to all on this node who listen to the topic.
-pub fn deliver(context: &Context, topic: &str, from: &str, node: &str, term: &[u8]) {
-    for agent in context.lock().values().filter(|agent| agent.subscribes(topic)) {
-        let (topic, from) = (topic.to_owned(), from.to_owned());
-        agent.mailbox.put(Trigger::Message { topic, from, term: term.to_vec() });
+/// Delivers a term to all on this node who listen to the topic. An agent gets a stranger's only if it has asked for that.
+pub fn deliver(context: &Context, topic: &str, publisher: Publisher<'_>, term: &[u8]) {
+    for agent in context.lock().values() {
+        let Some(wanted) = agent.subscription(topic) else { continue };
+        let stranger = publisher.peer.filter(|peer| !agent.space.has_member(&peer.to_bytes()));
+        if stranger.is_some() && wanted == Publishers::Members {
+            continue;
+        }
+        let (topic, from) = (topic.to_owned(), publisher.from.to_owned());
+        let stranger = stranger.map(|peer| peer.to_string());
+        agent.mailbox.put(Trigger::Message { topic, from, stranger, term: term.to_vec() });
     }
-    context.listeners.deliver(topic, from, node, term);
+    context.listeners.deliver(topic, publisher, term);
 }
 
 /// Topics, as clients use them.
@@ -58,10 +64,14 @@ impl Topics {
     }
 
     /// Returns the messages of a topic as they arrive. Dropping the receiver ends the subscription.
-    pub fn listen(&self, topic: &str) -> Result<mpsc::Receiver<TopicMessage>, ErrorBody> {
+    pub fn listen(
+        &self,
+        topic: &str,
+        is_member: IsMember,
+    ) -> Result<mpsc::Receiver<TopicMessage>, ErrorBody> {
         check_topic(topic)?;
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
-        let number = self.context.listeners.add(topic, sender.clone())?;
+        let number = self.context.listeners.add(topic, is_member, sender.clone())?;
         self.context.topics_changed.notify_one();
         let context = Arc::clone(&self.context);
         tokio::spawn(async move {
@@ -81,7 +91,8 @@ fn check_topic(topic: &str) -> Result<(), ErrorBody> {
 pub fn listened_to(context: &Context) -> BTreeSet<String> {
     let of_agents = context.agents();
     let alive = of_agents.iter().filter(|agent| agent.status.is_alive());
-    let mut all: BTreeSet<String> = alive.flat_map(|agent| agent.topics().clone()).collect();
+    let mut all = BTreeSet::new();
+    alive.for_each(|agent| all.extend(agent.topics().keys().cloned()));
     all.extend(context.listeners.topics());
     all
 }

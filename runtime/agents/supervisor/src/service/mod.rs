@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use synod_bridge::{PeerId, Stream};
 use synod_context::agent::echoes;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, Context, Publisher};
 use synod_goals::effects::topics;
 use synod_goals::peer_calls as calls;
 use synod_net::{Agent, Net, Record as NodeRecord, Service, Serving};
@@ -52,7 +52,12 @@ impl Service for Agents {
         })
     }
 
-    fn receive_gossip(&self, topic: &str, _: PeerId, bytes: &[u8]) -> Option<Result<(), String>> {
+    fn receive_gossip(
+        &self,
+        topic: &str,
+        peer: PeerId,
+        bytes: &[u8],
+    ) -> Option<Result<(), String>> {
         if topic == echoes::TOPIC {
             self.context.echoes.receive(bytes, None);
             return Some(Ok(()));
@@ -60,7 +65,8 @@ impl Service for Agents {
         let topic = messages::from_network(topic)?;
         Some(match Message::decode(bytes) {
             Ok(Message { agent, node, term }) => {
-                topics::deliver(&self.context, topic, &agent, &node, &term);
+                let publisher = Publisher { from: &agent, node: &node, peer: Some(peer) };
+                topics::deliver(&self.context, topic, publisher, &term);
                 Ok(())
             }
             Err(e) => Err(format!("it is not the CBOR [1, agent, node, bytes of a term]: {e}")),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
-use synod_context::{AgentHandle, Context};
+use synod_context::{AgentHandle, Context, Publishers};
 use synod_core::kb::Indicator;
 use synod_goals::effects;
 use synod_goals::live::WatchedGoals;
@@ -63,7 +63,11 @@ impl Watches {
                 }
             }
             Effect::UnwatchGoal { goal } => goals.unwatch(goal),
-            Effect::Subscribe { topic } => handle.subscribe(topic),
+            Effect::Subscribe { topic, from_anyone } => {
+                let publishers =
+                    if *from_anyone { Publishers::Anyone } else { Publishers::Members };
+                handle.subscribe(topic, publishers);
+            }
             Effect::Unsubscribe { topic } => handle.unsubscribe(topic),
             _ => {}
         }

@@ -2,7 +2,7 @@
 
 use super::output::Folder;
 use super::share::failed;
-use crate::manifest::{self, Member};
+use crate::manifest::{self, Member, PrivateFolders};
 use crate::names::check_name;
 use crate::types::{Fetched, Fetching, FileRequest, Hash, Kind, LeftOut, some_of, unasked_text};
 use clap::Args;
@@ -249,14 +249,15 @@ impl Get {
             let mut bytes = Vec::new();
             store.copy(fetched.file.hash, &mut bytes).await.map_err(io_error)?;
             let members = manifest::decode(&bytes).map_err(|why| failed(&path, why))?;
-            let root = folder.create(name, self.force).map_err(io_error)?;
+            let private = manifest::private_folders(&bytes);
+            let root = folder.create(name, self.force, private.contains("")).map_err(io_error)?;
             members.iter().try_for_each(|member| check_way(&path, member))?;
             for member in &members {
-                let written = self.write_member(&store, &root, member).await;
+                let written = self.write_member(&store, &root, &private, member).await;
                 written.map_err(|e| write_error(&path.join(&member.path), &e))?;
             }
         } else {
-            let mut draft = folder.draft(name, false).map_err(io_error)?;
+            let mut draft = folder.draft(name, false, fetched.private).map_err(io_error)?;
             store.copy(fetched.file.hash, &mut draft.file).await.map_err(io_error)?;
             draft.keep(self.force).map_err(io_error)?;
         }
@@ -267,12 +268,13 @@ impl Get {
         &self,
         store: &Reader<'_>,
         root: &Folder,
+        private: &PrivateFolders,
         member: &Member,
     ) -> io::Result<()> {
-        let Some(hash) = member.hash else { return root.descend(&member.path).map(drop) };
+        let Some(hash) = member.hash else { return root.descend(&member.path, private).map(drop) };
         let (parent, name) = member.path.rsplit_once('/').unwrap_or(("", &member.path));
-        let folder = root.descend(parent)?;
-        let mut draft = folder.draft(OsStr::new(name), member.executable)?;
+        let folder = root.descend(parent, private)?;
+        let mut draft = folder.draft(OsStr::new(name), member.executable, member.private)?;
         store.copy(hash, &mut draft.file).await?;
         draft.keep(self.force)
     }

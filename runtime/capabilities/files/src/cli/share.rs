@@ -22,6 +22,8 @@ const SECRET: &str = "it is the data folder of a node, with its secret keys and 
 /// is shared with the members of the node's shared space, if the node has exactly one.
 ///
 /// In a folder, symbolic links, names that other nodes would refuse, and the data folders of nodes are skipped.
+///
+/// Files and folders to which only their owner has access are fetched with such a mode, too.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Share {
     /// File or folder to share
@@ -72,6 +74,9 @@ impl Share {
         for (flag, value) in [("space", &self.space), ("group", &self.group)] {
             url.extend(value.iter().map(|value| format!("&{flag}={}", encode(value))));
         }
+        if is_private(&found) {
+            url.push_str("&private=true");
+        }
         let (source, total): (Box<dyn Read + Send>, u64) = if found.is_dir() {
             let items = walk(path)?;
             let total = items.iter().filter_map(|item| item.size).sum();
@@ -100,6 +105,10 @@ impl Share {
     }
 }
 
+fn is_private(found: &fs::Metadata) -> bool {
+    found.permissions().mode() & 0o077 == 0
+}
+
 fn check_outside_data(path: &Path) -> Result<(), Failure> {
     // What `/dev/stdin` leads to may be in no folder.
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -121,11 +130,11 @@ fn shared_name<'a>(at: &'a Path, found: &fs::Metadata) -> Result<&'a str, &'stat
     check_name(name).map(|()| name)
 }
 
-/// Lists the files and the empty folders below a folder, and then what is left out.
+/// Lists the files and the empty folders below a folder, and then its private folders and what is left out.
 fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
-    let (mut items, mut folders) = (Vec::new(), vec![String::new()]);
-    let mut lacking = Vec::new();
-    while let Some(folder) = folders.pop() {
+    let (mut items, mut folders) = (Vec::new(), vec![(String::new(), false)]);
+    let mut notes = Vec::new();
+    while let Some((folder, is_private_folder)) = folders.pop() {
         let (before, at) = (items.len() + folders.len(), root.join(&folder));
         for entry in fs::read_dir(&at).map_err(|e| failed(&at, e))? {
             let entry = entry.map_err(|e| failed(&at, e))?;
@@ -137,18 +146,29 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
                     say(format_args!("synod: {at:?} is left out: {why}"));
                     let path = printable(&at.strip_prefix(root).unwrap_or(&at).to_string_lossy());
                     let left_out = Some(why.to_owned());
-                    lacking.push(Item { path, size: None, executable: false, left_out });
+                    notes.push(Item {
+                        path,
+                        size: None,
+                        executable: false,
+                        private: false,
+                        left_out,
+                    });
                     continue;
                 }
             };
             let path = if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") };
             check_path(&path).map_err(|why| failed(&at, format!("{why}; rename it")))?;
             let executable = found.permissions().mode() & 0o100 != 0;
+            let private = is_private(&found);
             match found.is_dir() {
-                true => folders.push(path),
-                false => {
-                    items.push(Item { path, size: Some(found.len()), executable, left_out: None })
-                }
+                true => folders.push((path, private)),
+                false => items.push(Item {
+                    path,
+                    size: Some(found.len()),
+                    executable,
+                    private,
+                    left_out: None,
+                }),
             }
             if items.len() + folders.len() > MAX_MEMBERS {
                 let why =
@@ -156,11 +176,21 @@ fn walk(root: &Path) -> Result<Vec<Item>, Failure> {
                 return Err(failed(root, why));
             }
         }
-        if items.len() + folders.len() == before && !folder.is_empty() {
-            items.push(Item { path: folder, size: None, executable: false, left_out: None });
+        let is_empty = items.len() + folders.len() == before && !folder.is_empty();
+        let item = Item {
+            path: folder,
+            size: None,
+            executable: false,
+            private: is_private_folder,
+            left_out: None,
+        };
+        if is_empty {
+            items.push(item);
+        } else if is_private_folder {
+            notes.push(item);
         }
     }
-    items.extend(lacking);
+    items.extend(notes);
     Ok(items)
 }
 

@@ -1,7 +1,7 @@
 //! Taking what a client shares into the store.
 
 use super::Files;
-use crate::manifest::{self, MAX_MANIFEST_BYTES, MAX_MEMBERS, Member};
+use crate::manifest::{self, MAX_MANIFEST_BYTES, MAX_MEMBERS, Member, PrivateFolders};
 use crate::names::{MAX_NAME_BYTES, check_name, check_path, printable};
 use crate::pieces::Content;
 use crate::store::{Intake, Store};
@@ -9,6 +9,7 @@ use crate::types::{Audience, Hash, Item, Kind, LeftOut, Offer, ShareQuery};
 use axum::body::Body;
 use bytes::{Buf, Bytes};
 use http_body_util::BodyExt;
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Read};
 use std::time::Duration;
 use synod_api::{Code, ErrorBody, error};
@@ -108,11 +109,12 @@ fn take(
 ) -> Result<Offer, ErrorBody> {
     let mut intake = Intake::new(store, &audience)?;
     let (kind, Content { hash, size }) = match query.folder {
-        true => (Kind::Folder, take_folder(&mut intake, &mut body)?),
+        true => (Kind::Folder, take_folder(&mut intake, &mut body, query.private)?),
         false => (Kind::File, intake.take(body, query.size)?),
     };
     store.sync(&audience)?;
-    let offer = Offer { hash, audience, kind, name: query.name, size, total: size };
+    let private = query.private && kind == Kind::File;
+    let offer = Offer { hash, audience, kind, name: query.name, size, total: size, private };
     match kind {
         Kind::Folder => store.add_members(&offer).map(|(offer, _)| offer),
         _ => store.add(&offer).map(|_| offer),
@@ -120,7 +122,12 @@ fn take(
 }
 
 /// Takes the files of a folder, and then their manifest, which it returns.
-fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content, ErrorBody> {
+fn take_folder(
+    intake: &mut Intake<'_>,
+    body: &mut impl Read,
+    is_private: bool,
+) -> Result<Content, ErrorBody> {
+    let mut private_folders = PrivateFolders::from_iter(is_private.then(String::new));
     let (mut members, mut path_bytes, mut lacking) = (Vec::new(), 0, LeftOut::default());
     let malformed = |e| {
         error(
@@ -128,7 +135,7 @@ fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content,
             format!("the upload is not a valid folder, or was interrupted: {e}"),
         )
     };
-    while let Some(Item { path, size, executable, left_out }) =
+    while let Some(Item { path, size, executable, private, left_out }) =
         next_item(body).map_err(malformed)?
     {
         if let Some(why) = left_out {
@@ -138,20 +145,36 @@ fn take_folder(intake: &mut Intake<'_>, body: &mut impl Read) -> Result<Content,
         check_path(&path)
             .map_err(|why| error(Code::Name, format!("{path:?}: {why}; rename it")))?;
         path_bytes += path.len() as u64;
-        if members.len() >= MAX_MEMBERS || path_bytes > MAX_MANIFEST_BYTES {
+        let is_private_folder = private && size.is_none();
+        if members.len() >= MAX_MEMBERS && !is_private_folder || path_bytes > MAX_MANIFEST_BYTES {
             let why = format!(
                 "a folder can have at most {MAX_MEMBERS} files: share its parts, or an archive"
             );
             return Err(error(Code::TooLarge, why));
         }
+        if is_private_folder {
+            private_folders.insert(path);
+            continue;
+        }
         let content = size.map(|size| intake.take(body.by_ref().take(size), Some(size)));
         let hash = content.transpose()?.map(|content| content.hash);
-        members.push(Member { path, hash, size: size.unwrap_or(0), executable });
+        members.push(Member { path, hash, size: size.unwrap_or(0), executable, private });
     }
-    let bytes = manifest::encode_part(members, lacking);
+    members.extend(empty_folders(&private_folders, &members));
+    let bytes = manifest::encode_part(members, lacking, private_folders);
     manifest::decode(&bytes)
         .map_err(|why| error(Code::BadRequest, format!("the folder: {why}")))?;
     intake.take(&bytes[..], None)
+}
+
+/// Returns those of the private folders that have nothing below them, as members.
+fn empty_folders(folders: &PrivateFolders, members: &[Member]) -> Vec<Member> {
+    let paths = members.iter().map(|member| &member.path).chain(folders);
+    let parents: BTreeSet<&str> =
+        paths.flat_map(|path| path.match_indices('/').map(|(end, _)| &path[..end])).collect();
+    let empty = folders.iter().filter(|path| !path.is_empty() && !parents.contains(path.as_str()));
+    let member = |path| Member { path, hash: None, size: 0, executable: false, private: false };
+    empty.cloned().map(member).collect()
 }
 
 fn next_item(body: &mut impl Read) -> io::Result<Option<Item>> {
@@ -180,7 +203,7 @@ mod tests {
             let data = tempfile::tempdir().unwrap();
             let store = Store::new(data.path());
             let (name, space, group) = ("f".to_owned(), None, None);
-            let query = ShareQuery { name, space, group, open: true, folder: true, size: None };
+            let query = ShareQuery { name, space, group, open: true, folder: true, size: None, private: false };
             prop_assert!(take(&store, Audience::Open, query.clone(), &body[..body.len() - cut]).is_err());
             prop_assert_eq!(store.room.used(), 0);
             prop_assert_eq!(std::fs::read_dir(store.folder(&Audience::Open)).unwrap().count(), 0);

@@ -31,7 +31,8 @@ export function create(panel, api) {
       event: (message) => {
         const isMissed = message.event === 'missed';
         const text = isMissed ? `${counted(message.messages, 'message')} missed: they came too quickly` : message.term;
-        const from = isMissed ? name : `${name} · ${message.from}@${message.node}`;
+        const mark = message.stranger ? `stranger ${message.stranger} as ` : '';
+        const from = isMissed ? name : `${name} · ${mark}${message.from}@${message.node}`;
         log.add({ time: Date.now() * 1000, level: isMissed ? 'error' : 'output', text, from });
       },
       end: (why) => {

@@ -66,6 +66,8 @@ wire_enum! {
         7 => Subscribe {
             /// The topic.
             topic: String,
+            /// Whether peers outside of the agent's space are heard, too.
+            from_anyone: bool,
         },
         /// End a subscription.
         8 => Unsubscribe {
@@ -146,7 +148,11 @@ impl Effect {
             Self::Unwatch { name, arity } => ("unwatch", vec![indicator((&**name, *arity))]),
             Self::WatchGoal { goal } => ("watch", vec![Term::structure("live", [term(goal)?])]),
             Self::UnwatchGoal { goal } => ("unwatch", vec![Term::structure("live", [term(goal)?])]),
-            Self::Subscribe { topic } => ("subscribe", vec![atom(topic)]),
+            Self::Subscribe { topic, from_anyone: false } => ("subscribe", vec![atom(topic)]),
+            Self::Subscribe { topic, from_anyone: true } => {
+                let option = Term::structure("from", [Term::atom("anyone")]);
+                ("subscribe", vec![atom(topic), Term::list(vec![option])])
+            }
             Self::Unsubscribe { topic } => ("unsubscribe", vec![atom(topic)]),
             Self::Capability { goal } => return term(goal),
             Self::Log { .. } | Self::Unrecorded { .. } | Self::Output { .. } => return None,

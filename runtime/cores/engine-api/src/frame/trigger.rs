@@ -155,11 +155,13 @@ triggers! {
     4 => Message {
         /// The topic.
         topic: String,
-        /// The agent or node that published it.
+        /// The name that its publisher has chosen.
         from: String,
+        /// The id of the peer that has signed it, unless that is this node or a member of the agent's space.
+        stranger: Option<String>,
         /// The encoded term.
         term: Vec<u8>,
-    } is message(atom(topic), atom(from), Encoded(term))
+    } is message(atom(topic), sender(from, stranger.as_deref()), Encoded(term))
       from Everyone, about: Some(term);
     /// `sent(From, Term)`.
     5 => Sent {
@@ -357,6 +359,14 @@ fn tagged<'a>(name: &'static str, term: &'a [u8]) -> Value<'a> {
 
 fn atom(name: &str) -> Term {
     Term::atom(name)
+}
+
+/// No label makes a stranger look like a member, whose name is an atom.
+fn sender(label: &str, stranger: Option<&str>) -> Term {
+    match stranger {
+        Some(peer) => Term::structure("stranger", [atom(peer), atom(label)]),
+        None => atom(label),
+    }
 }
 
 fn place(position: &Position) -> Term {

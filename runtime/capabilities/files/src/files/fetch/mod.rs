@@ -78,6 +78,13 @@ impl Located {
         self.found.offers.iter().map(|(place, _)| (place.peer, place.node.clone())).collect()
     }
 
+    /// Whether any node has it as a private file. Older nodes pass a file on without saying so.
+    pub(crate) fn is_private(&self) -> bool {
+        let offered = self.found.offers.iter().map(|(_, offer)| offer);
+        let mut offers = offered.chain(self.held.iter().map(|held| &held.offer));
+        offers.any(|offer| offer.private && offer.hash == self.hash)
+    }
+
     /// The members that are away, and may have another file of the name. A hash means the same to all.
     pub(crate) fn unasked(&self) -> Vec<String> {
         match self.search.wanted {
@@ -180,10 +187,12 @@ impl Files {
 
     async fn try_claims(&self, net: &Net, located: Located, job: &Job) -> Result<Offer, ErrorBody> {
         let mut why = "no node offers it any more".to_owned();
+        let is_private = located.is_private();
         for Claim { mut offer, places } in claims(located.found.offers, &located.held) {
             if located.search.space.is_some() {
                 (offer.kind, offer.name, offer.total) = (Kind::Blob, String::new(), offer.size);
             }
+            offer.private = is_private && offer.kind == Kind::File;
             let (audience, sources) = (offer.audience.clone(), Mutex::new(Sources::new(places)));
             match (Attempt { files: self, net, job, audience, sources }).run(offer).await {
                 Err(e) if matches!(e.code, Code::Unreachable | Code::Refused) => why = e.message,
@@ -277,7 +286,7 @@ mod tests {
     fn peers_that_claim_different_things_are_not_mixed() {
         let offer = |audience, size| {
             let (hash, name) = (Hash::of(b""), "a".to_owned());
-            Offer { hash, audience, kind: Kind::File, name, size, total: size }
+            Offer { hash, audience, kind: Kind::File, name, size, total: size, private: false }
         };
         let [a, b, c] = [(); 3].map(|()| Place { peer: PeerId::random(), node: String::new() });
         let (open, lie) = (offer(Audience::Open, 9), offer(Audience::Open, 1));
