@@ -180,6 +180,9 @@ fn who_knows_the_key_but_is_no_member_is_not_listened_to() {
         for (n, target) in attacker.targets.iter().enumerate() {
             let token = token(&key, 0, &me, &target.to_bytes());
             let to = n as u64 + 1;
+            // It poses as a leader that has joined later.
+            let later = Frame::Raft(message(id, 0, 99, to, &[2, 1_000, 0]).into());
+            let _ = attacker.bridge.send(*target, Lane::Normal, later.encode(&token).to_vec());
             for from in 0..4 {
                 let forged = message(id, 0, from, to, &[2, 1, 0]);
                 let frames = [
@@ -208,6 +211,7 @@ fn who_knows_the_key_but_is_no_member_is_not_listened_to() {
             send_all();
             refused(place, "refused") >= 12
         });
+        assert!(place.members()["term"].as_u64() < Some(1_000));
     }
     check_goes_on(&group, &members["members"]);
 }

@@ -197,7 +197,7 @@ fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     let old = ticket(&group.places[leader], json!({}));
     group.places[gone].kill();
     let remarks = ok(change(&group.places[leader], "remove", name))["remarks"].to_string();
-    assert!(remarks.contains("still open") && remarks.contains("shared --revoke"), "{remarks}");
+    assert!(remarks.contains("all tickets were revoked"), "{remarks}");
     wait_for("the removal", || group.places[leader].part(name).is_none());
     ok(group.places[leader].try_broadcast("hello"));
 
@@ -224,7 +224,7 @@ fn who_was_removed_while_it_was_away_is_told_so_and_joins_anew() {
     for observe in [false, true] {
         let request = json!({"ticket": old, "observe": observe});
         let text = error_text(place.node().ask("POST", "/v1/spaces/join", &request).unwrap());
-        assert!(text.contains("removed from the space after its ticket was issued"), "{text}");
+        assert!(text.contains("removing a node revokes all tickets"), "{text}");
     }
     let with_ticket = ticket(group.running().next().unwrap(), json!({}));
     ok(place.join(&with_ticket));

@@ -231,11 +231,40 @@ fn an_observer_is_told_apart_from_a_member_that_is_in_need() {
             assert!(asked.stderr.contains(expected), "{args:?}: {expected}: {asked:?}");
         }
     }
-    wait_for("the directory", || group.places[0].members()["observers"][0]["node"] == "watcher");
-    let removed = group.places[0].world.run(["space", "remove", "watcher", "--space", SPACE]);
-    assert_eq!(removed.code, 2, "{removed:?}");
-    assert!(removed.stderr.contains("on that node, `synod space leave shared`"), "{removed:?}");
-    assert!(!removed.stderr.contains("join"), "{removed:?}");
+}
+
+#[test]
+fn an_observer_uses_up_a_ticket_and_once_removed_needs_a_new_one() {
+    let [mut owner, mut auditor] = ["alpha", "auditor"].map(Place::new);
+    owner.start().post("/v1/spaces", &json!({ "name": SPACE }));
+    auditor.start();
+    let is_refused = |place: &Place, ticket: &str| observe(place, ticket).1["code"] == "join";
+    let listed = || owner.members()["observers"].as_array().unwrap().len();
+    let once = ticket(&owner, json!({ "uses": 1 }));
+    for _ in 0..2 {
+        assert_eq!(observe(&auditor, &once).0, 200, "the command can be repeated");
+    }
+    auditor.world.run_ok(["space", "leave", SPACE]);
+    assert_eq!(listed(), 0);
+    assert!(is_refused(&auditor, &once));
+    assert_eq!(auditor.join(&once).1["code"], "join");
+
+    let old = ticket(&owner, json!({}));
+    assert_eq!(observe(&auditor, &old).0, 200);
+    auditor.down();
+    assert_eq!(listed(), 1, "it is listed while it is away");
+    let removed = owner.world.run(["space", "remove", "auditor", "--space", SPACE]);
+    assert!(removed.code == 0 && removed.stderr.contains("tickets were revoked"), "{removed:?}");
+    let after = owner.node().broadcast("after");
+    auditor.start();
+    let trouble = || auditor.members()["observers"][0]["trouble"].to_string();
+    wait_for("it to be told", || trouble().contains("was removed"));
+    assert!(index(&auditor) < after && listed() == 0);
+    assert!(is_refused(&auditor, &old));
+
+    assert_eq!(observe(&auditor, &ticket(&owner, json!({}))).0, 200);
+    wait_same(&owner, &auditor);
+    assert_eq!(trouble(), "null");
 }
 
 #[test]

@@ -64,6 +64,8 @@ impl Nodes {
         join(&removed, &shop, false);
         let remove = json!({"member": "epsilon"});
         alpha.node().post("/v1/spaces/members/remove?space=shop", &remove);
+        // The removal has revoked the first one.
+        let shop = alpha.node().ticket("shop");
         let [member, other, observer, stranger] = ["beta", "gamma", "delta", "zeta"].map(started);
         // It is in both spaces, so that only the agent determines which one is meant.
         join(&member, &shop, false);

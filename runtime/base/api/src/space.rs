@@ -102,7 +102,7 @@ pub struct ObserverInfo {
     pub is_here: bool,
     /// Whether the node that answers is connected to it.
     pub is_connected: bool,
-    /// Its last known index.
+    /// Its last known index; 0 if the node that answers does not hear of it.
     pub index: u64,
     /// The number of commands that it lacked then.
     pub lag: u64,

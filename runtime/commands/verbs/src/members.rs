@@ -72,10 +72,12 @@ pub(super) fn show(members: &Members, global: &Global) -> Result<Verdict, Failur
         let state = match observer {
             ObserverInfo { is_here: true, .. } => "here",
             ObserverInfo { is_connected: true, .. } => "connected",
+            ObserverInfo { index: 0, .. } => "away",
             ObserverInfo { .. } => "heard of",
         };
-        let ObserverInfo { node, lag, peer, .. } = observer;
-        let row = ["-", node, "observer", state, &lag.to_string(), peer].map(str::to_owned);
+        let ObserverInfo { node, index, lag, peer, .. } = observer;
+        let lag = if *index == 0 { "-".to_owned() } else { lag.to_string() };
+        let row = ["-", node, "observer", state, &lag, peer].map(str::to_owned);
         table.row(row);
     }
     table.print(&mut out)?;

@@ -89,7 +89,7 @@ pub(crate) enum Space {
     Members(MembersOf),
     /// Promote a learner to a voter
     Promote(Member),
-    /// Remove a member permanently
+    /// Remove a member or an observer permanently, and revoke all tickets
     Remove(Member),
     /// Transfer the leadership to a voter
     Transfer(Member),
@@ -125,7 +125,7 @@ pub(crate) enum Space {
 pub(crate) struct Ticket {
     /// Name of the space [default: see `synod space default`]
     name: Option<String>,
-    /// Number of nodes that may join with the ticket [default: 100]
+    /// Number of members and observers that may join with the ticket [default: 100]
     #[arg(long, env = "SYNOD_USES", value_name = "N", hide_env = true)]
     uses: Option<u32>,
     /// Lifetime of the ticket, with a unit, such as 30m, 12h or 7d [default: 24h]

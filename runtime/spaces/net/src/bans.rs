@@ -1,25 +1,12 @@
-//! A node that a person has removed is not admitted by the tickets that were issued before. Pure.
+//! The tickets that a removal has left open do not admit the removed node. Pure.
 //!
-//! The state of a space does not say whether a member has left or was removed, and has to stay as all releases compute
-//! it. So a removal is preceded by a *ban*: a ticket without uses, whose hash follows from the member's id. The state
-//! remembers it as spent until it expires, together with the last ticket that it is about.
+//! A removal revokes all tickets, but releases up to 0.5 wrote a *ban* instead: a ticket without uses, whose hash follows
+//! from the member's id. The state remembers it as spent until it expires, together with the last ticket that it is about.
 
 use synod_core::apply::{Membership, Ticket};
-use synod_core::command::{Command, IssueTicket};
 
 fn hash_of(member: u64) -> [u8; 32] {
     blake3::derive_key("synod ban of a member 1", &member.to_be_bytes())
-}
-
-/// The command that precedes the removal of a member. `None` if there is no ticket to bar it from.
-pub fn ban(membership: &Membership, member: u64) -> Option<Command> {
-    let until = membership.tickets().values().map(|ticket| ticket.until).max()?;
-    Some(Command::IssueTicket(IssueTicket {
-        hash: hash_of(member),
-        until,
-        uses: 0,
-        is_restricted: false,
-    }))
 }
 
 /// Whether a node was removed by a person, or dropped by a recovery, after a ticket was issued.
@@ -38,7 +25,7 @@ pub(crate) fn is_barred(membership: &Membership, peer: &[u8], ticket: &Ticket) -
 mod tests {
     use super::*;
     use synod_core::apply::State;
-    use synod_core::command::{Admit, Configure, Recover};
+    use synod_core::command::{Admit, Command, Configure, IssueTicket, Recover};
 
     fn apply(state: &mut State, command: &Command) {
         drop(state.apply(0, &command.encode()));
@@ -59,7 +46,6 @@ mod tests {
     #[test]
     fn old_tickets_admit_who_has_left_and_not_who_was_removed_or_dropped() {
         let mut state = State::new([1; 32]);
-        assert!(ban(state.membership(), 1).is_none());
         issue(&mut state, 1);
         for n in 1..=4u8 {
             let (peer, node, ticket) = (vec![n].into(), n.to_string(), (n > 1).then_some([1; 32]));
@@ -71,8 +57,8 @@ mod tests {
             let ticket = &membership.tickets()[&[ticket; 32]];
             (1..=5).filter(|n| is_barred(membership, &[*n], ticket)).collect()
         };
-        let banned = ban(state.membership(), 2).unwrap();
-        apply(&mut state, &banned);
+        let ban = IssueTicket { hash: hash_of(2), until: 9, uses: 0, is_restricted: false };
+        apply(&mut state, &Command::IssueTicket(ban));
         assert_eq!(state.membership().tickets().len(), 1, "a ban admits nobody");
         let removed = Configure { removed: [2, 3].into(), ..Configure::default() };
         apply(&mut state, &Command::Configure(removed));

@@ -2,8 +2,7 @@
 
 use super::directory::{self, Record, SpaceRecord};
 use super::nodes::SILENCE;
-use super::{AGENT_TOPICS, Net};
-use bytes::Bytes;
+use super::{AGENT_TOPICS, Net, gossip_keys};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_api::clock::unix_micros;
@@ -16,7 +15,7 @@ const LISTENING_TIMEOUT: Duration = Duration::from_millis(100);
 
 impl Net {
     /// Handles a gossiped message, unless this node has published it.
-    pub(super) fn receive_gossip(&self, topic: &str, from: PeerId, bytes: &[u8]) {
+    pub(super) fn receive_gossip(self: &Arc<Self>, topic: &str, from: PeerId, bytes: &[u8]) {
         if from == self.me {
             return;
         }
@@ -27,7 +26,7 @@ impl Net {
             };
         }
         if let Some(space) = self.observed.of_topic(topic) {
-            return space.receive_gossip(from.to_bytes().into(), Bytes::copy_from_slice(bytes));
+            return gossip_keys::receive(self, space, from, bytes);
         }
         let received =
             self.services.iter().find_map(|service| service.receive_gossip(topic, from, bytes));

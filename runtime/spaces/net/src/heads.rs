@@ -1,4 +1,4 @@
-//! Publishes signed log positions ("heads") of spaces to their observers. A space without observers has none published.
+//! Publishes signed log positions ("heads") of spaces to their observers, encrypted. A space without observers has none published.
 
 use super::Net;
 use super::observing::topic;
@@ -98,8 +98,11 @@ impl HeadPublisher {
         }
         let before = place.at.index - entries.len() as u64;
         let piece = Piece { head: net.signer.head(&self.space, place), before, entries };
+        // After the entries were read, so that a removal among them has replaced the key.
+        let key = net.gossip_keys.own(&self.space);
         if let Some(bridge) = net.bridge()
-            && let Err(e) = bridge.publish(&self.topic, &piece.announcement())
+            && let Some(sealed) = key.and_then(|key| key.seal(&piece.announcement()))
+            && let Err(e) = bridge.publish(&self.topic, &sealed)
         {
             tracing::debug!("a head of {} was not published: {e}", self.space.name());
         }
@@ -130,7 +133,8 @@ fn uptime(net: &Net) -> Time {
 
 /// This node's part in publishing the heads of a space; none if the space has no observers.
 fn duty_in(net: &Net, space: &Space) -> Duty {
-    if !net.nodes.is_observed(&space.id()) || !space.log_server().can_sign() {
+    let roll = space.roll();
+    if !net.nodes.is_observed(&space.id(), |it| roll.admits(it)) || !space.log_server().can_sign() {
         return Duty::None;
     }
     let (membership, me) = (space.membership(), net.me.to_bytes());

@@ -1,7 +1,7 @@
 //! Streams that peers have opened, and JSON messages on streams.
 
 use super::service::Service;
-use super::{Net, join, keys, observing, snapshot, standing};
+use super::{Net, gossip_keys, join, keys, observing, roll, snapshot, standing};
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
@@ -29,6 +29,8 @@ pub(super) async fn serve(
         join::STREAM => join::serve(&net, peer, stream).await,
         join::OBSERVER_STREAM => join::serve_observer(&net, peer, stream).await,
         observing::STREAM => observing::serve(&net, peer, stream).await,
+        gossip_keys::STREAM => gossip_keys::serve(&net, peer, stream).await,
+        roll::LEAVE_STREAM => roll::serve_leave(&net, peer, stream).await,
         keys::STREAM => keys::serve(&net, peer, stream).await,
         standing::STREAM => standing::serve(&net, peer, stream).await,
         snapshot::STREAM => snapshot::receive(&net.routes, peer, stream).await,

@@ -2,11 +2,11 @@
 //!
 //! The stream carries one request and one reply, both as JSON. The node is a member once the log admits it, which takes
 //! an open ticket with the hash of the request's secret. A node that only wants to observe the space sends the same
-//! request on a stream of another protocol, and the log says nothing about it.
+//! request on a stream of another protocol, and is put on the space's roll.
 
 use super::bans::is_barred;
 use super::ticket::Ticket;
-use super::{Net, peer_address};
+use super::{Net, peer_address, roll};
 use crate::framing::{receive_json, send_json};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -16,11 +16,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
 use synod_api::hex::{fixed, hex, unhex};
+use synod_api::{Code, error};
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::apply::{MemberRole, Membership, Outcome, Refusal};
 use synod_core::command::{Admit, Command, MAX_NAME_BYTES};
 use synod_core::group::Place;
-use synod_core::group::observer::{Anchor, observers_key};
+use synod_core::group::observer::{Anchor, Roll, observers_key};
 use synod_core::level::Level;
 use synod_space::{Ended, Space};
 use synod_store::folder::PlaceText;
@@ -309,13 +310,33 @@ async fn admit_observer(
     let secret: [u8; 16] = fixed(&request.secret).ok_or_else(malformed)?;
     let ticket = *blake3::hash(&secret).as_bytes();
     let Some((space, key)) = net.routes.find(&id) else { return Err(NO_TICKET.to_owned()) };
-    let (place, membership) = newest_membership(&space).await?;
-    let ticket = membership.tickets().get(&ticket);
-    let ticket = ticket.filter(|ticket| ticket.until >= space.time());
-    if is_barred(&membership, &peer.to_bytes(), ticket.ok_or(NO_TICKET)?) {
-        return Err(BARRED.to_owned());
+    check_name(&request.node)?;
+    let (peer, (_, membership)) = (Bytes::from(peer.to_bytes()), newest_membership(&space).await?);
+    // One that is on the roll repeats its request. Its ticket may have been valid once only.
+    let is_new = |roll: &Roll| !roll.observers().contains_key(&peer);
+    if is_new(&space.roll()) {
+        check_ticket(&space, &membership, &space.roll(), &peer, &ticket)?;
+        check_level(&space, request.level)?;
+        if membership.of_peer(&peer).is_some() {
+            return Err(STILL_MEMBER.to_owned());
+        }
+        let admit = |roll: &Roll| {
+            let membership = space.membership();
+            if !is_new(roll) {
+                return Ok(Vec::new());
+            }
+            check_ticket(&space, &membership, roll, &peer, &ticket)
+                .map_err(|why| error(Code::Join, why))?;
+            Ok(roll.admit((&peer, &request.node), &ticket, &membership))
+        };
+        roll::change(&space, admit).await.map_err(|e| e.message)?;
+        // Unlike a member's admission, the change does not fail if the ticket was revoked on its way.
+        if !space.membership().tickets().contains_key(&ticket) {
+            let dropped = roll::drop_observers(&space, std::slice::from_ref(&peer)).await;
+            return Err(dropped.map_or_else(|e| e.message, |()| NO_TICKET.to_owned()));
+        }
     }
-    check_level(&space, request.level)?;
+    let (place, membership) = space.place_and_members().await.ok_or(CLOSING)?;
     let voters = membership.members().values().filter(|member| member.part == MemberRole::Voter);
     Ok(ObserverWelcome {
         generation: membership.generation(),
@@ -323,6 +344,26 @@ async fn admit_observer(
         at: PlaceText::of(&place),
         voters: voters.map(|member| hex(&member.peer)).collect(),
     })
+}
+
+fn check_name(node: &str) -> Result<(), String> {
+    if node.is_empty() || node.len() > MAX_NAME_BYTES {
+        return Err(format!("a node's name has 1 to {MAX_NAME_BYTES} bytes"));
+    }
+    Ok(())
+}
+
+/// Checks that a ticket admits a peer. The membership counts only the uses of members, and the roll those of observers.
+fn check_ticket(
+    space: &Space,
+    membership: &Membership,
+    roll: &Roll,
+    peer: &[u8],
+    hash: &[u8; 32],
+) -> Result<(), &'static str> {
+    let ticket = membership.tickets().get(hash);
+    let ticket = ticket.filter(|it| it.until >= space.time() && it.uses > roll.uses_of(hash));
+    if is_barred(membership, peer, ticket.ok_or(NO_TICKET)?) { Err(BARRED) } else { Ok(()) }
 }
 
 /// Returns the members and tickets with all that has happened on other members, such as a revocation or a removal.
@@ -334,24 +375,25 @@ async fn newest_membership(space: &Space) -> Result<(Place, Membership), &'stati
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    space.place_and_members().await.ok_or("the space is being closed here: try again")
+    space.place_and_members().await.ok_or(CLOSING)
 }
 
 /// A node that was removed while it was away does not know that, and has no quorum for good.
 const NO_QUORUM: &str = "no quorum of the space can be reached from here: try again, or, if the node that printed the ticket \
                          was removed since, ask a member for another (synod space ticket)";
+const CLOSING: &str = "the space is being closed here: try again";
+const STILL_MEMBER: &str =
+    "it is still a member of the space: remove it first (synod space remove)";
 const BARRED: &str = "it was removed from the space after its ticket was issued: ask for a new one (synod space ticket)";
 /// The reply to an invalid ticket. It is the same for an unknown space, so that it does not reveal which spaces exist.
-const NO_TICKET: &str = "its ticket is not valid (unknown, expired, revoked or used): ask for \
-     another (synod space ticket)";
+const NO_TICKET: &str = "its ticket is not valid (unknown, expired, revoked or used; removing a node revokes \
+     all tickets): ask for another (synod space ticket)";
 
 async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome, String> {
     let malformed = || "the join request is malformed".to_owned();
     let id: [u8; 32] = fixed(&request.space).ok_or_else(malformed)?;
     let nonce: [u8; 16] = fixed(&request.nonce).ok_or_else(malformed)?;
-    if request.node.is_empty() || request.node.len() > MAX_NAME_BYTES {
-        return Err(format!("a node's name has 1 to {MAX_NAME_BYTES} bytes"));
-    }
+    check_name(&request.node)?;
     if let Some(proof) = &request.proof {
         let token = fixed(&proof.token).ok_or_else(malformed)?;
         return readmit(net, peer, (id, token), (&request.node, nonce), request.level).await;
@@ -365,9 +407,11 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
         return welcome(&space, key, &peer, &nonce);
     }
     let open = membership.tickets().get(&ticket).filter(|it| it.until >= space.time());
-    let open = open.ok_or(NO_TICKET)?;
-    if is_barred(&newest_membership(&space).await?.1, &peer, open) {
-        return Err(BARRED.to_owned());
+    open.ok_or(NO_TICKET)?;
+    let (_, membership) = newest_membership(&space).await?;
+    // A copy of this request may have used the ticket up meanwhile.
+    if membership.joined(&peer, &nonce).is_none() {
+        check_ticket(&space, &membership, &space.roll(), &peer, &ticket)?;
     }
     let (node, after) = (request.node.clone(), space.feed().applied());
     let admit = Admit { peer: peer.clone(), node, nonce, ticket: Some(ticket), after };

@@ -4,7 +4,7 @@
 //! A stream carries a [`Request`] as JSON, with the keys if they are given, and then the answer: the keys, or nothing.
 
 use super::Net;
-use super::observing::space_of_observer;
+use super::roll::{Access, access, proof_for, space_of_observer};
 use crate::framing::{read_large, receive_json, send_json, write_large};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -12,7 +12,7 @@ use std::sync::Weak;
 use std::time::Duration;
 use synod_api::hex::{fixed, hex};
 use synod_bridge::{PeerId, Stream};
-use synod_core::group::{observer, token};
+use synod_core::group::token;
 use synod_core::subject::KeyRing;
 use synod_space::Space;
 
@@ -42,11 +42,7 @@ pub(super) async fn exchange_keys(
     let (from, to) = (net.me.to_bytes(), peer.to_bytes());
     let token = match net.routes.find(&space.id()) {
         Some((_, key)) => token(&key, space.generation(), &from, &to),
-        None => {
-            let observed = net.observed.all().into_iter().find(|(known, _)| known.is(space));
-            let (_, key) = observed.ok_or_else(|| io::Error::other("it is not open"))?;
-            observer::proof(&key, &from, &to)
-        }
+        None => proof_for(net, space, peer)?,
     };
     let bridge = net.bridge().ok_or_else(|| io::Error::other("there is no network"))?;
     let mut stream = bridge.open(peer, STREAM).await.map_err(io::Error::other)?;
@@ -108,8 +104,8 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
         }
         (Some(space), false) => keys_of(&space),
         (None, false) => match space_of_observer(net, peer, &token) {
-            Some(space) => keys_of(&space),
-            None => return Err(io::Error::other("it is neither a member nor an observer")),
+            Some(space) if access(net, &space, peer).await == Access::Granted => keys_of(&space),
+            _ => return Err(io::Error::other("it is neither a member nor an observer")),
         },
         (None, true) => return Err(io::Error::other("it is no member of a space here")),
     };

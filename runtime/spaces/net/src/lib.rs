@@ -9,6 +9,7 @@ mod directory;
 mod duplicates;
 pub mod framing;
 mod gossip;
+mod gossip_keys;
 mod heads;
 mod incoming;
 mod join;
@@ -24,6 +25,7 @@ mod reconnect;
 mod rejoin;
 pub mod repair;
 mod rights;
+mod roll;
 mod routes;
 mod service;
 pub mod signature;
@@ -34,13 +36,13 @@ pub mod ticket;
 pub mod verify;
 
 use crate::signature::is_signed_by;
-pub use bans::ban;
 use bytes::Bytes;
 pub use directory::{Agent, MAX_NAME_BYTES, Record, name};
 pub use duplicates::Duplicates;
 pub use framing::{receive_json, send_json};
 use futures_util::future::BoxFuture;
-pub use join::{Joined, follow, join};
+use gossip_keys::GossipKeys;
+pub use join::{JoinError, Joined, follow, join};
 pub use listen::{listening, remembered_listen};
 use listen::{save_addresses, save_flags, saved_addresses};
 use listeners::Listeners;
@@ -51,6 +53,7 @@ use parking_lot::Mutex;
 pub use peer_log::send_log;
 pub use rejoin::{Lost, rejoin};
 pub use rights::Rights;
+pub use roll::{Observer, drop_observers, observers_of};
 use routes::Routes;
 pub use service::{Service, Serving};
 use signer::HeadSigner;
@@ -150,6 +153,7 @@ pub struct Net {
     moved: Option<String>,
     /// The spaces that this node observes.
     observed: ObservedSpaces,
+    gossip_keys: GossipKeys,
     runtime: tokio::runtime::Handle,
     duplicates: Duplicates,
     /// This node's name.
@@ -240,6 +244,7 @@ impl Net {
                 listeners: Listeners::new(folder.root(), flags),
                 moved,
                 observed: ObservedSpaces::default(),
+                gossip_keys: GossipKeys::default(),
                 node: folder.name.clone(),
                 services,
                 started: Instant::now(),
@@ -323,6 +328,7 @@ impl Net {
     /// Removes a space that this node was a member of.
     pub fn remove_space(&self, id: [u8; 32]) {
         self.routes.remove(id);
+        self.gossip_keys.forget(&id);
         self.announce();
     }
 
@@ -331,9 +337,11 @@ impl Net {
         self.observed.add(self.bridge(), space, key).await;
     }
 
-    /// Removes a space that this node observed.
-    pub async fn remove_observed(&self, id: [u8; 32]) {
-        self.observed.remove(self.bridge(), id).await;
+    /// Stops observing a space, and tells its voters.
+    pub async fn leave_observed(&self, space: &Space) {
+        roll::leave(self, space).await;
+        self.observed.remove(self.bridge(), space.id()).await;
+        self.gossip_keys.forget(&space.id());
     }
 
     /// The spaces that this node observes.
@@ -466,8 +474,9 @@ impl Links for Net {
     }
 
     fn observers(&self, space: [u8; 32]) -> Vec<Bytes> {
-        let all = self.nodes.observers_of(&space).into_iter().map(|(_, peer, _)| peer);
-        all.filter(|peer| self.is_connected(peer)).map(Bytes::from).collect()
+        let Some((space, _)) = self.observed.find(&space) else { return Vec::new() };
+        let heard = observers_of(self, &space).into_iter().filter(|it| it.index.is_some());
+        heard.map(|it| it.peer).filter(|peer| self.is_connected(peer)).collect()
     }
 
     fn is_connected(&self, peer: &[u8]) -> bool {

@@ -162,17 +162,17 @@ impl Nodes {
         directory.live(at).map(record).collect()
     }
 
-    /// The observers of a space: name, id in the network, and last applied index.
+    /// The nodes that claim to observe a space: name, id in the network, and last applied index.
     pub fn observers_of(&self, space: &[u8; 32]) -> Vec<(String, Vec<u8>, u64)> {
         let (at, directory) = (self.started.elapsed(), self.directory());
         let all = directory.observers(space, at);
         all.map(|(peer, known, index)| (known.record.node.clone(), peer.to_vec(), index)).collect()
     }
 
-    /// Whether a space has observers.
-    pub(super) fn is_observed(&self, space: &[u8; 32]) -> bool {
+    /// Whether one of the selected peers observes a space at present.
+    pub(super) fn is_observed(&self, space: &[u8; 32], selects: impl Fn(&[u8]) -> bool) -> bool {
         let (at, directory) = (self.started.elapsed(), self.directory());
-        directory.observers(space, at).next().is_some()
+        directory.observers(space, at).any(|(peer, ..)| selects(peer))
     }
 }
 

@@ -1,9 +1,10 @@
 //! Observers of spaces: their requests, and the answers of members and other observers.
 //!
-//! Each request has a stream of its own and carries a proof that the observer was admitted. The number of requests that
-//! are served at once is limited, in total and for each peer. The others are answered with [`Answer::Busy`].
+//! Each request has a stream of its own and carries a proof, and only those on the roll are served. The number of requests
+//! that are served at once is limited, in total and for each peer. The others are answered with [`Answer::Busy`].
 
 use super::framing::{read_message, write_message};
+use super::roll::{Access, access, may_read, space_of_observer};
 use super::{Net, snapshot};
 use crate::framing::{read_large, with_timeout, write_large};
 use bytes::Bytes;
@@ -14,8 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use synod_api::hex::hex;
 use synod_bridge::{Bridge, PeerId, Stream};
 use synod_core::group::observer::{
-    Answer, Fetched, Found, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Piece, Request, observers_key,
-    proof,
+    Answer, Fetched, Found, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Piece, Request, proof,
 };
 use synod_space::{Answered, Done, ReceivedSnapshot, ServedEntries, Space};
 use tokio::io::AsyncWriteExt;
@@ -23,7 +23,7 @@ use tokio::io::AsyncWriteExt;
 /// The stream's protocol.
 pub(super) const STREAM: &str = "synod/observe/1";
 /// The prefix of the topics that heads are gossiped under.
-const TOPIC_PREFIX: &str = "synod/heads/1/";
+const TOPIC_PREFIX: &str = "synod/heads/2/";
 /// The maximum number of requests that are served at once.
 const MAX_REQUESTS: u32 = 32;
 const MAX_REQUESTS_PER_PEER: u32 = 2;
@@ -78,7 +78,8 @@ impl ObservedSpaces {
         spaces.iter().map(|(space, key, _)| (space.clone(), *key)).collect()
     }
 
-    fn find(&self, id: &[u8; 32]) -> Option<(Space, [u8; 32])> {
+    /// A space and its observers' key, by the space's id.
+    pub(super) fn find(&self, id: &[u8; 32]) -> Option<(Space, [u8; 32])> {
         self.all().into_iter().find(|(space, _)| space.id() == *id)
     }
 
@@ -136,15 +137,6 @@ impl Drop for Permit<'_> {
 pub(super) fn topic(key: &[u8; 32]) -> String {
     let hash = blake3::keyed_hash(key, TOPIC_PREFIX.as_bytes());
     format!("{TOPIC_PREFIX}{}", hex(&hash.as_bytes()[..16]))
-}
-
-/// The space for which a peer has proven that it is an observer.
-pub(super) fn space_of_observer(net: &Net, peer: PeerId, given: &[u8; 16]) -> Option<Space> {
-    let (from, to) = (peer.to_bytes(), net.me.to_bytes());
-    let of_members = net.routes.all().into_iter();
-    let of_members = of_members.map(|(space, key)| (space, observers_key(&key)));
-    let mut all = of_members.chain(net.observed.all());
-    all.find(|(_, key)| proof(key, &from, &to) == *given).map(|(space, _)| space)
 }
 
 /// Sends an observer's request to a peer, and passes the result to `done`.
@@ -206,14 +198,25 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
     let Some(_permit) = net.observed.permit(peer) else {
         return with_timeout(write_message(&mut stream, &Answer::Busy.encode())).await;
     };
+    let refusal = match access(net, &space, peer).await {
+        Access::Granted => None,
+        Access::Denied => Some(Answer::Removed),
+        Access::Unknown => Some(Answer::Busy),
+    };
+    if let Some(refusal) = refusal {
+        return with_timeout(write_message(&mut stream, &refusal.encode())).await;
+    }
     let answer = match request {
         Request::Entries { before, chain } => behind(net, &space, before, chain).await,
         Request::Index if space.log_server().can_sign() => {
             space.read_index().await.map_or(Answer::Gone, Answer::Index)
         }
         Request::Index => Answer::Busy,
-        Request::Snapshot => return send_snapshot(net, &space, &mut stream).await,
+        Request::Snapshot => return send_snapshot(net, &space, peer, &mut stream).await,
     };
+    // The peer may have been removed meanwhile.
+    let index = if let Answer::Piece(piece) = &answer { piece.head.place.chain.index } else { 0 };
+    let answer = if may_read(&space, peer, index).await { answer } else { Answer::Busy };
     write_large(&mut stream, &answer.encode()).await
 }
 
@@ -230,7 +233,12 @@ async fn behind(net: &Net, space: &Space, before: u64, chain: [u8; 32]) -> Answe
     }
 }
 
-async fn send_snapshot(net: &Net, space: &Space, stream: &mut Stream) -> io::Result<()> {
+async fn send_snapshot(
+    net: &Net,
+    space: &Space,
+    peer: PeerId,
+    stream: &mut Stream,
+) -> io::Result<()> {
     let found = if space.log_server().can_sign() {
         space.log_server().newest_snapshot().await
     } else {
@@ -239,6 +247,9 @@ async fn send_snapshot(net: &Net, space: &Space, stream: &mut Stream) -> io::Res
     let Some((place, path)) = found else {
         return with_timeout(write_message(stream, &Answer::Gone.encode())).await;
     };
+    if !may_read(space, peer, place.chain.index).await {
+        return with_timeout(write_message(stream, &Answer::Busy.encode())).await;
+    }
     let mut file = tokio::fs::File::open(path).await?;
     let bytes = file.metadata().await?.len();
     let head = net.signer.head(space, place);

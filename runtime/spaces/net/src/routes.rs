@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_bridge::PeerId;
 use synod_core::group::{self, Frame};
+use synod_core::order;
 use synod_space::Space;
 
 /// The minimum time between two notices to a peer that a space was recovered.
@@ -16,6 +17,21 @@ const NOTICE_INTERVAL: Duration = Duration::from_secs(1);
 /// A number for the space of a frame, so that the entries of one space do not hold up those of another.
 pub(super) fn flow_of(frame: &Bytes) -> u64 {
     Frame::token(frame).map_or(0, |token| u128::from_le_bytes(token) as u64)
+}
+
+/// Whether this node follows a leader that it knows, and a peer is no member. The leader's log would bring a new member
+/// soon, whereas a removed one still has the key with which to pose as one.
+pub(super) fn is_outsider(space: &Space, peer: &[u8]) -> bool {
+    let membership = space.membership();
+    membership.of_peer(peer).is_none()
+        && space.leaderless_for().is_none()
+        && space.leader().leader.is_some_and(|id| membership.members().contains_key(&id))
+}
+
+/// Whether a frame is a message of Raft from a member whose admission this node has not applied.
+fn is_of_later_member(space: &Space, frame: &Bytes) -> bool {
+    let Ok(Frame::Raft(message)) = Frame::decode(frame) else { return false };
+    order::peek(&message).is_ok_and(|(from, _)| from > space.membership().last_id())
 }
 
 /// The spaces that this node is a member of, each with its members' key.
@@ -115,7 +131,12 @@ impl Routes {
         };
         match self.space_of(peer, &token) {
             Some(space) => {
-                space.receive(peer.to_bytes().into(), frame);
+                let id = peer.to_bytes();
+                if is_outsider(&space, &id) && is_of_later_member(&space, &frame) {
+                    self.refuse();
+                } else {
+                    space.receive(id.into(), frame);
+                }
                 None
             }
             None => {

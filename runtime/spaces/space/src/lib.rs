@@ -45,6 +45,7 @@ mod replace_file;
 mod reserving;
 mod retention;
 mod retention_policy;
+mod roll;
 mod scrub;
 mod session;
 mod setting;
@@ -102,6 +103,7 @@ use std::time::{Duration, Instant};
 pub use subjects::SpaceSubjects;
 use synod_core::apply::Membership;
 use synod_core::group::LeaderRequest;
+use synod_core::group::observer::Roll;
 use synod_core::level::Level;
 use synod_core::member::Input;
 pub use synod_core::member::MarkSchedule;
@@ -251,7 +253,12 @@ impl Space {
         self.inner.observer.is_some()
     }
 
-    /// Receives gossip about the space, as an observer.
+    /// Who may observe the space, according to what this node has applied.
+    pub fn roll(&self) -> Arc<Roll> {
+        self.inner.shared.roll.get()
+    }
+
+    /// Receives a decrypted announcement, as an observer.
     pub fn receive_gossip(&self, from: Bytes, bytes: Bytes) {
         if self.inner.shared.enter_inbox(bytes.len()) {
             drop(self.inner.order.enter(OrderInput::Gossip { from, bytes }));
@@ -320,6 +327,11 @@ impl Space {
     pub fn admits(&self, peer: &[u8]) -> bool {
         let is_member = |(id, _)| !self.inner.hearsay.has_removed(id);
         !self.is_left_behind() && self.membership().of_peer(peer).is_some_and(is_member)
+    }
+
+    /// As [`Space::admits`], for a peer without a membership proof. The log of a local space may name former members.
+    pub fn has_member(&self, peer: &[u8]) -> bool {
+        !self.is_alone() && self.admits(peer)
     }
 
     /// How often the space was recovered by hand.

@@ -340,6 +340,7 @@ impl OpenSpace {
         shared.queue.follow(&state);
         shared.agenda.replace(&state);
         shared.spellings.follow(&state);
+        shared.roll.replace(&state);
         let (own, space, flag) = (opened.retention, of_space(&state), self.default_retention);
         shared.retention.change(|it| *it = Settings { own, space, flag });
         shared.set_target_voters(opened.target_voters);

@@ -56,6 +56,7 @@ pub(super) struct Shared {
     pub(super) queue: super::queue::Queue,
     pub(super) agenda: super::agenda::Published,
     pub(super) spellings: super::spellings::Wanted,
+    pub(super) roll: super::roll::PublishedRoll,
     /// Why nothing can be written, if so, and when that was checked.
     full: Mutex<(Option<String>, Instant)>,
     /// The leader, and when it was heard last, or since when it is unknown.
@@ -129,6 +130,7 @@ impl Shared {
             queue: Default::default(),
             agenda: Default::default(),
             spellings: Default::default(),
+            roll: Default::default(),
             full: Mutex::new((None, Instant::now())),
             leader: Mutex::new((leader, Instant::now())),
             log_bytes: AtomicU64::new(0),

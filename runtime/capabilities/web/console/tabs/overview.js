@@ -90,7 +90,7 @@ async function membersOf(api, space, here) {
   if (space.name === 'local') return alone;
   try {
     const { members, observers = [] } = await api.ask(`/v1/spaces/members?space=${encodeURIComponent(space.name)}`);
-    return [...members, ...observers.map((/** @type {any} */ it) => ({ ...it, part: 'observer', is_connected: true }))]
+    return [...members, ...observers.map((/** @type {any} */ it) => ({ ...it, part: 'observer', is_connected: it.is_connected || it.index > 0 }))]
       .map((it) => ({
         name: it.node || String(it.id ?? it.peer), part: it.part, lag: it.lag,
         isLeader: !!it.is_leader, isHere: !!it.is_here, isConnected: !!(it.is_connected || it.is_here),

@@ -54,6 +54,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         Just(Answer::Busy),
         Just(Answer::Gone),
         Just(Answer::Diverged),
+        Just(Answer::Removed),
         (heads(), any::<u64>()).prop_map(|(head, bytes)| Answer::Snapshot { head, bytes }),
         any::<u64>().prop_map(Answer::Index),
     ]
@@ -119,7 +120,7 @@ fn what_is_no_such_item_is_refused_by_both() {
         ("a short proof", "request", "83014f".to_owned() + &"07".repeat(15) + "01"),
         ("no such request", "request", format!("8301{proof}03")),
         ("no chain", "request", format!("8401{proof}0005")),
-        ("no such answer", "answer", "820106".to_owned()),
+        ("no such answer", "answer", "820107".to_owned()),
         ("an index too many", "answer", "8401050808".to_owned()),
         ("another version", "answer", "820201".to_owned()),
         ("nothing behind it", "announcement", "8101".to_owned()),

@@ -192,6 +192,7 @@ impl Memberships {
                     );
                     return Err(error(Code::Exists, text));
                 }
+                observing::observe_again(known, &*self.network.join().await?, &ticket).await?;
                 return self.members_of(known.name()).await;
             }
             self.spaces.closed.check_lacks(ticket.space)?;
@@ -283,7 +284,7 @@ impl Memberships {
             let roster = self.roster(Some(name)).await?;
             let Roster { space, net, .. } = &roster;
             if space.is_observed() {
-                net.remove_observed(space.id()).await;
+                net.leave_observed(space).await;
                 return put_aside(&self.spaces, name, roster.space).await;
             }
             // If this node is no longer a member, it cannot ask the leader to be removed.

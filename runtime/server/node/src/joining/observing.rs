@@ -2,20 +2,24 @@
 
 use crate::network::Network;
 use crate::spaces::Spaces;
+use crate::spaces::opening::POLL_INTERVAL;
 use crate::start::StartError;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, error};
 use synod_core::apply::MemberRole;
-use synod_net::Net;
+use synod_net::ticket::Ticket;
+use synod_net::{JoinError, Net};
 use synod_space::Space;
 use synod_store::folder::{ObserverFile, PlaceText};
 use tokio::task::spawn_blocking;
 
 /// The interval at which the place in the log is saved.
 const SAVE_INTERVAL: Duration = Duration::from_secs(300);
+/// How long an observer that was admitted again may take to notice.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Opens the observed spaces. If a log is damaged, it is replaced and followed from the saved place. After other
 /// errors the space is closed, and the node goes on.
@@ -128,6 +132,26 @@ async fn save_places(spaces: Weak<Spaces>, space: Space, mut observer: ObserverF
             );
         }
     }
+}
+
+/// Asks to be admitted to a space that this node observes already, since it may have been removed.
+pub(super) async fn observe_again(
+    space: &Space,
+    net: &Net,
+    ticket: &Ticket,
+) -> Result<(), ErrorBody> {
+    let has_trouble = || space.observer_status().is_some_and(|it| it.trouble.is_some());
+    match synod_net::follow(net, ticket, net.node()).await {
+        Ok(_) => {}
+        // The command can be repeated while the ticket's member is away.
+        Err(JoinError::Unreachable { .. }) if !has_trouble() => {}
+        Err(e) => return Err(error(Code::Join, e.to_string())),
+    }
+    let until = Instant::now() + RESUME_TIMEOUT;
+    while has_trouble() && Instant::now() < until {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Returns the error for joining a space that this node observes.

@@ -1,14 +1,15 @@
-//! Promoting and removing members, and handing the lead to one.
+//! Promoting and removing members, removing observers, and handing the lead to a voter.
 
-use super::Roster;
 use super::silence::absent_members;
-use super::tickets::{ban, open_tickets};
+use super::{Roster, peer_text, tickets};
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use synod_api::quorum::{needed, successors};
 use synod_api::{Code, ErrorBody, MemberInfo, Members, error};
 use synod_core::apply::MemberRole;
 use synod_core::group::LeaderRequest;
+use synod_core::level::Level;
 use synod_net::Net;
 use synod_space::Space;
 
@@ -16,7 +17,7 @@ use synod_space::Space;
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks the leader to promote or remove a member, or to transfer the leadership to it. `member` is an id or the
-/// name of a node.
+/// name of a node. An observer is removed by its name or its peer id.
 pub fn change_member<'a>(
     roster: &'a Roster<'a>,
 
@@ -29,10 +30,14 @@ pub fn change_member<'a>(
         let by_name = membership.members().iter().rev().find(|(_, m)| m.node == member);
         let id = member.parse().ok().or(by_name.map(|(&id, _)| id));
         let Some(id) = id else {
-            let observers = roster.net.nodes().observers_of(&found.id());
-            if observers.iter().any(|(node, ..)| node == member) {
-                let text = not_a_member(action, member, found.name());
-                return Err(error(Code::Observer, text));
+            // It may have been admitted by another member a moment ago.
+            found.quorum_index().await;
+            let observers = observers_named(roster, member);
+            if !observers.is_empty() {
+                return match action {
+                    "remove" => remove_observers(roster, &observers).await,
+                    _ => Err(error(Code::Observer, not_a_member(member, found.name()))),
+                };
             }
             let text = format!(
                 "no member has the node name or id {member}: `synod space members` lists them"
@@ -49,14 +54,39 @@ pub fn change_member<'a>(
     })
 }
 
-/// Returns the error message for a change of an observer as if it were a member.
-fn not_a_member(action: &str, node: &str, space: &str) -> String {
-    if action == "remove" {
-        return format!(
-            "{node} only observes {space}, and is not a member that could be removed: on that \
-             node, `synod space leave {space}` ends it"
-        );
+/// The peer ids of the observers with this name or peer id.
+fn observers_named(Roster { space, net, .. }: &Roster<'_>, name: &str) -> Vec<Bytes> {
+    let mut all: Vec<(String, Bytes)> =
+        synod_net::observers_of(net, space).into_iter().map(|it| (it.node, it.peer)).collect();
+    if space.roll().is_open() {
+        let heard = net.nodes().observers_of(&space.id()).into_iter();
+        all.extend(heard.map(|(node, peer, _)| (node, peer.into())));
     }
+    let named = all.into_iter().filter(|(node, peer)| node == name || peer_text(peer) == name);
+    let mut peers: Vec<Bytes> = named.map(|(_, peer)| peer).collect();
+    peers.sort();
+    peers.dedup();
+    peers
+}
+
+async fn remove_observers(roster: &Roster<'_>, peers: &[Bytes]) -> Result<Members, ErrorBody> {
+    let space = &roster.space;
+    let (before, refused) =
+        (space.feed().applied(), |e: ErrorBody| error(Code::Refused, e.message));
+    // First, so that they cannot join again in between.
+    let has_revoked = tickets::revoke_up_to(space, before).await.map_err(refused)?;
+    synod_net::drop_observers(space, peers).await.map_err(refused)?;
+    let mut members = roster.list().await?;
+    members.remarks.extend(tickets::remark(space, before, has_revoked));
+    if space.level() < Level::FIFTH {
+        let text = "members that run an earlier Synod still serve removed observers: upgrade them";
+        members.remarks.push(text.to_owned());
+    }
+    Ok(members)
+}
+
+/// Returns the error message for a change of an observer as if it were a member.
+fn not_a_member(node: &str, space: &str) -> String {
     format!(
         "{node} only observes {space}, and is not a member: on that node, `synod space leave \
          {space}`, then `synod space join TICKET`"
@@ -88,12 +118,16 @@ pub(crate) async fn transfer_leadership(
 
 async fn remove_member(roster: &Roster<'_>, id: u64) -> Result<Members, ErrorBody> {
     let space = &roster.space;
+    let is_member = || space.membership().members().contains_key(&id);
+    // The first try fails if the member was the leader, and is gone.
+    let has_quorum = space.quorum_index().await.is_some() || space.quorum_index().await.is_some();
     // First, since the space may have no quorum afterwards. A member is removed even if this fails.
-    let is_banned = ban(space, id).await;
+    let mut has_revoked = has_quorum
+        && is_member()
+        && tickets::revoke_up_to(space, space.feed().applied()).await.unwrap_or(false);
     keep_quorum_without(roster, id).await?;
     // Only a leader knows them, and this node may be none afterwards.
     let absent = absent_members(space);
-    let is_member = || space.membership().members().contains_key(&id);
     let was_member = is_member();
     // A leader that removes itself may end before it has answered.
     if let Err(why) = space.ask(LeaderRequest::Remove(id)).await
@@ -109,8 +143,14 @@ async fn remove_member(roster: &Roster<'_>, id: u64) -> Result<Members, ErrorBod
     for member in &mut members.members {
         member.is_connected &= !absent.contains(&member.id);
     }
-    members.remarks.extend(lost_quorum(&members.members));
-    members.remarks.extend(open_tickets(space, is_banned));
+    let lost = lost_quorum(&members.members);
+    let removal = space.membership().removed_at(id).unwrap_or_else(|| space.feed().applied());
+    if lost.is_none() {
+        // The member could issue tickets until its removal.
+        has_revoked |= tickets::revoke_up_to(space, removal).await.unwrap_or(false);
+    }
+    members.remarks.extend(lost);
+    members.remarks.extend(tickets::remark(space, removal, has_revoked));
     Ok(members)
 }
 

@@ -15,7 +15,7 @@ use synod_api::hex::hex;
 use synod_api::{Code, ErrorBody, MemberInfo, Members, ObserverInfo, Recovered, error, rfc3339};
 use synod_bridge::PeerId;
 use synod_core::apply::{Member, MemberRole};
-use synod_net::Net;
+use synod_net::{Net, Observer};
 use synod_space::{Leader, OBSERVER_ERROR, Space};
 
 const NO_LOG_YET: &str = "this node is admitted, but has no connection with the space's leader yet, and keeps trying. If \
@@ -114,19 +114,19 @@ impl Roster<'_> {
     }
 }
 
-/// Returns the known observers of a space.
+/// Returns the observers of a space.
 fn observers(node: &str, space: &Space, net: &Net, index: u64) -> Vec<ObserverInfo> {
-    let info = |(node, peer, theirs): (String, Vec<u8>, u64)| ObserverInfo {
+    let info = |Observer { node, peer, index: theirs }| ObserverInfo {
         node,
         is_connected: net.is_connected(&peer),
         peer: peer_text(&peer),
         is_here: false,
-        index: theirs,
-        lag: index.saturating_sub(theirs),
+        index: theirs.unwrap_or(0),
+        lag: index.saturating_sub(theirs.unwrap_or(0)),
         age_ms: None,
         trouble: None,
     };
-    let mut all: Vec<_> = net.nodes().observers_of(&space.id()).into_iter().map(info).collect();
+    let mut all: Vec<_> = synod_net::observers_of(net, space).into_iter().map(info).collect();
     if let Some(follows) = space.observer_status() {
         all.push(ObserverInfo {
             node: node.to_owned(),

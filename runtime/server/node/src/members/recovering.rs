@@ -1,7 +1,7 @@
 //! Recovery of a space by a user after most of its voters are lost.
 
 use super::Roster;
-use super::tickets::open_tickets;
+use super::tickets;
 use crate::spaces::Spaces;
 use crate::spaces::member_file::save_members_at_once;
 use crate::spaces::opening::{JOIN_TIMEOUT, POLL_INTERVAL, wait_for_leader};
@@ -103,8 +103,10 @@ pub fn recover<'a>(
         }
         // This node elects itself in a moment.
         wait_for_leader(space, JOIN_TIMEOUT).await;
+        let recovery = space.membership().recovery().map_or(0, |it| it.index);
+        let has_revoked = tickets::revoke_up_to(space, recovery).await.unwrap_or(false);
         let mut members = roster.list().await?;
-        members.remarks.extend(open_tickets(space, true));
+        members.remarks.extend(tickets::remark(space, recovery, has_revoked));
         let dropped = members.recovered.as_ref().map(|it| &it.dropped[..]).unwrap_or_default();
         if dropped.len() > 1 {
             members.remarks.push(format!(

@@ -4,9 +4,9 @@ use super::Roster;
 use crate::outcome::committed;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
-use synod_api::clock::unix_micros;
 use synod_api::{ErrorBody, TicketInfo, TicketRequest, rfc3339};
 use synod_core::command::{Command, IssueTicket};
+use synod_core::level::Level;
 use synod_core::time::Time;
 use synod_net::ticket::{MAX_ADDRESSES, Ticket};
 use synod_space::Space;
@@ -53,40 +53,42 @@ pub fn issue<'a>(
     })
 }
 
-/// Revokes all valid tickets of a space.
+/// Revokes all valid tickets of a space, and those that observers of earlier releases have used without a record.
 pub async fn revoke(space: &Space) -> Result<(), ErrorBody> {
     // Includes those that were issued on other nodes before this call.
     let after = space.quorum_index().await.unwrap_or_else(|| space.feed().applied());
     let revoke = Command::RevokeTickets { hashes: Vec::new(), after };
-    committed(space.commit(&revoke).await).map(drop)
+    committed(space.commit(&revoke).await)?;
+    if space.roll().is_open() && space.level() >= Level::THIRD {
+        synod_net::drop_observers(space, &[]).await?;
+    }
+    Ok(())
 }
 
-/// Bars a member from the tickets that are open. Returns whether it is.
-pub(super) async fn ban(space: &Space, id: u64) -> bool {
-    // The first try fails if the member was the leader, and is gone.
-    if space.quorum_index().await.is_none() && space.quorum_index().await.is_none() {
-        return false;
+/// Revokes the tickets that were issued up to an index, for a removal: the removed node could use one under a new
+/// identity. Returns whether there was a valid one.
+pub(super) async fn revoke_up_to(space: &Space, after: u64) -> Result<bool, ErrorBody> {
+    if !has_valid(space, after) {
+        return Ok(false);
     }
-    let membership = space.membership();
-    match synod_net::ban(&membership, id).filter(|_| membership.members().contains_key(&id)) {
-        Some(ban) => committed(space.commit(&ban).await).is_ok(),
-        None => true,
-    }
+    committed(space.commit(&Command::RevokeTickets { hashes: Vec::new(), after }).await)?;
+    Ok(true)
 }
 
-/// Says how many tickets are open after a removal, if any are.
-pub(super) fn open_tickets(space: &Space, is_banned: bool) -> Option<String> {
-    let now = unix_micros();
-    let membership = space.membership();
-    let open = membership.tickets().values().filter(|ticket| ticket.until >= now);
-    let (count, them) = match open.count() {
-        0 => return None,
-        1 => ("1 ticket is".to_owned(), "it"),
-        count => (format!("{count} tickets are"), "them"),
-    };
-    let how = if is_banned { " under a new identity" } else { "" };
-    Some(format!(
-        "{count} still open, by which a removed node can join again{how}: `synod space ticket {} --revoke` revokes {them}",
-        space.name()
-    ))
+fn has_valid(space: &Space, issued_by: u64) -> bool {
+    let (membership, now) = (space.membership(), space.time());
+    membership.tickets().values().any(|it| it.since <= issued_by && it.until >= now)
+}
+
+/// Says what has become of the tickets that were issued before a removal at this index.
+pub(super) fn remark(space: &Space, removal: u64, has_revoked: bool) -> Option<String> {
+    let name = space.name();
+    if has_valid(space, removal) {
+        return Some(format!(
+            "tickets are still open, by which a removed node can join again: `synod space ticket {name} --revoke` \
+             revokes them"
+        ));
+    }
+    has_revoked
+        .then(|| format!("all tickets were revoked: `synod space ticket {name}` prints a new one"))
 }

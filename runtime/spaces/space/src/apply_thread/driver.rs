@@ -156,6 +156,7 @@ impl ApplierDriver for ApplyDriver {
         // The batch is applied and must be published once. After damage, `replaced` makes up for what is skipped here.
         let _ = catch_damage(|| self.shared.spellings.follow(state));
         let _ = catch_damage(|| self.shared.retention.follow(state));
+        self.shared.roll.follow(state);
         self.feed.push_applied(state.index(), applied, |change| self.subjects.publish(change));
         self.shared.queue.follow(state);
         let _ = catch_damage(|| self.shared.agenda.follow(state));
@@ -200,6 +201,7 @@ impl ApplierDriver for ApplyDriver {
         self.shared.clock.set_log_time(state.time());
         self.shared.spellings.follow(state);
         self.shared.retention.follow(state);
+        self.shared.roll.replace(state);
         self.subjects.restart(state.kb());
         self.feed.restart(state.index());
         self.shared.queue.follow(state);

@@ -21,6 +21,9 @@ use synod_core::time::Time;
 pub(super) use thread::ObserverThread;
 use tokio::sync::oneshot;
 
+const REMOVED: &str = "this node was removed from the space's observers, or an earlier release admitted it without a \
+    record: `synod space join TICKET --observe` with a new ticket goes on from here";
+
 /// What an observer's thread shares with the space's handle.
 #[derive(Debug)]
 pub(crate) struct ObserverShared {
@@ -55,6 +58,7 @@ impl ObserverShared {
         let info = self.info();
         let trouble = info.status.trouble.map(|trouble| {
             let why = match trouble {
+                Trouble::Removed => return REMOVED.to_owned(),
                 Trouble::UnknownVoters => {
                     "none of the voters that this node knows sends messages any more, and others do"
                 }

@@ -6,6 +6,8 @@
 //! help are not asked again for a short time, those that send something invalid for a long time.
 
 mod anchor_check;
+mod gossip_key;
+mod roll;
 mod serve;
 mod sources;
 #[cfg(test)]
@@ -13,6 +15,8 @@ mod tests;
 mod types;
 mod wire;
 
+pub use gossip_key::GossipKey;
+pub use roll::Roll;
 pub use serve::{Found, Heads, Places};
 pub use types::{
     Action, Anchor, Context, Counts, Fetched, Input, IsSigned, Memory, Status, Trouble,
@@ -80,6 +84,8 @@ pub struct Observer<F> {
     /// Since when only unknown voters have published heads.
     strangers_since: Option<Time>,
     has_diverged: bool,
+    /// Whether a voter has refused this node since the last head.
+    is_removed: bool,
     /// When entries are to be fetched.
     fetch_at: Option<Time>,
     /// The request that is under way.
@@ -116,6 +122,7 @@ impl<F> Observer<F> {
             last_head: now,
             strangers_since: None,
             has_diverged: false,
+            is_removed: false,
             fetch_at: Some(now),
             request: None,
             last_number: 0,
@@ -179,6 +186,7 @@ impl<F> Observer<F> {
             self.strangers_since.is_some_and(|since| now.since(since) >= STRANGERS_TIMEOUT);
         let is_unproven = self.anchor.is_before(&self.place) && self.anchor.has_failed(now);
         let trouble = match (self.has_diverged, hears_strangers) {
+            _ if self.is_removed => Some(Trouble::Removed),
             (true, _) => Some(Trouble::Diverged),
             (false, true) => Some(Trouble::UnknownVoters),
             (false, false) => is_unproven.then_some(Trouble::Unproven),
@@ -285,6 +293,7 @@ impl<F> Observer<F> {
     /// Accepts a head that a trusted voter has just signed.
     fn accept_head(&mut self, cx: &Context<'_>, head: &Head) {
         self.note_head(cx, head);
+        self.is_removed = false;
         if self.memory.generation < head.generation {
             (self.memory.generation, self.stored.generation) = (head.generation, head.generation);
             self.actions.push_back(Action::Store(self.stored.clone()));
@@ -391,6 +400,7 @@ impl<F> Observer<F> {
         let request = self.request.take_if(|(asked, ..)| *asked == number);
         let Some((_, peer, request)) = request else { return };
         let (now, is_voter) = (cx.now, self.is_voter(cx, &peer));
+        self.is_removed |= is_voter && matches!(answer, Fetched::Answer(Answer::Removed));
         if self.anchor.is_before(&self.place) && request == self.anchor.request() {
             return self.receive_proof(cx, &peer, answer);
         }
@@ -405,7 +415,9 @@ impl<F> Observer<F> {
                 self.has_diverged = true;
                 self.sources.delay(&peer, now);
             }
-            Fetched::Answer(Answer::Gone | Answer::Diverged) => self.sources.delay(&peer, now),
+            Fetched::Answer(Answer::Gone | Answer::Diverged | Answer::Removed) => {
+                self.sources.delay(&peer, now);
+            }
             Fetched::Answer(Answer::Snapshot { .. } | Answer::Index(_)) => {
                 self.ban(now, &peer, "it answered what was not asked".to_owned());
             }

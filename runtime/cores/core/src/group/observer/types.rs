@@ -50,7 +50,7 @@ pub enum Input<F> {
     Gossip {
         /// The author, as authenticated by the transport.
         from: Bytes,
-        /// The encoded announcement.
+        /// The encoded announcement, decrypted.
         bytes: Bytes,
     },
     /// The connected peers have changed.
@@ -130,6 +130,8 @@ pub enum Trouble {
     Diverged,
     /// No voter can prove that its log passes through the observer's anchor.
     Unproven,
+    /// The observer is not on the space's roll.
+    Removed,
 }
 
 /// How far an observer has come.

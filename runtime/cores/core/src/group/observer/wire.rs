@@ -1,7 +1,7 @@
 //! Messages between observers and the nodes that they follow. `observers.cddl` is their grammar.
 //!
 //! ```text
-//! announcement = [1, head, before, [* entry]]      gossiped: the entries after `before` lead to the head
+//! announcement = [1, head, before, [* entry]]      gossiped, encrypted: these entries lead to the head
 //! entry        = [term, kind, data: bstr]
 //! request      = [1, proof: bstr .size 16, 0, before, chain: bstr .size 32]    the entries after `before`
 //!              / [1, proof: bstr .size 16, 1]                                  the newest snapshot
@@ -12,9 +12,10 @@
 //!              / [1, 3]                            the entry `before` has another chain here
 //!              / [1, 4, head, bytes]               a snapshot; its file of this length follows
 //!              / [1, 5, index]                     everything that was acknowledged lies at or before this index
+//!              / [1, 6]                            the sender is not on the roll of observers
 //! ```
 //! Entries follow one another from `before`, an index of Raft's log, and do not contain their own. The proof shows that
-//! the sender was admitted as an observer. It is a BLAKE3 hash of both peer ids, keyed with a key that is derived from
+//! the sender was once admitted as an observer. It is a BLAKE3 hash of both peer ids, keyed with a key that is derived from
 //! the members' key and does not reveal it.
 
 use super::super::head::Head;
@@ -102,6 +103,8 @@ pub enum Answer {
     },
     /// An index of the space.
     Index(u64),
+    /// The observer is not on the roll, says a voter that is up to date.
+    Removed,
 }
 
 impl Piece {
@@ -220,6 +223,7 @@ impl Answer {
             Self::Busy => begin(2, 1),
             Self::Gone => begin(2, 2),
             Self::Diverged => begin(2, 3),
+            Self::Removed => begin(2, 6),
             Self::Snapshot { head, bytes } => {
                 begin(4, 4);
                 head.write(&mut w);
@@ -248,6 +252,7 @@ impl Answer {
             (3, 2) => Self::Diverged,
             (4, 4) => Self::Snapshot { head: Head::read(&mut r)?, bytes: r.uint()? },
             (5, 3) => Self::Index(r.uint()?),
+            (6, 2) => Self::Removed,
             _ => return Err(r.invalid("an unknown answer")),
         };
         r.end()?;
@@ -320,6 +325,7 @@ mod tests {
             (Answer::Diverged, "820103".to_owned()),
             (Answer::Snapshot { head: head(6), bytes: 9 }, format!("840104{}09", signed("06"))),
             (Answer::Index(8), "83010508".to_owned()),
+            (Answer::Removed, "820106".to_owned()),
         ];
         for (answer, golden) in answers {
             let bytes = answer.encode();
