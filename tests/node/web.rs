@@ -1,6 +1,7 @@
 //! Tests of the control API over the network: who gets in, and what each token lets its holder do.
 
 mod acting;
+mod apart;
 mod broken;
 mod callers;
 mod cluster;
@@ -40,9 +41,12 @@ use std::process::{Command, Stdio};
 const PROGRAM: &str = "
 :- use_module(library(synod)).
 :- replicated(account/2).
-:- exported([account/2, rich/1, grab/1, grab_whole/1]).
+:- exported([account(+name:atom, -balance:integer), accounts(-name:atom, -balance:integer), rich(-name:atom)]).
+:- exported([is_rich(+name:atom), grab(+name:atom), grab_whole(+name:atom)]).
 on(event(_, _, set(Name, Balance))) :- retractall(account(Name, _)), assertz(account(Name, Balance)).
-rich(Name) :- account(Name, B), B > 100.
+accounts(Name, B) :- account(Name, B).
+rich(Name) :- is_rich(Name).
+is_rich(Name) :- account(Name, B), B > 100.
 grab(Name) :- assertz(account(Name, 1)).
 grab_whole(Name) :- transaction(grab(Name)).
 secret(42).
@@ -514,10 +518,10 @@ fn clients_of_pengines_call_what_is_exported() {
     };
     let [ask_token, admin] = ["ask", "admin"].map(|role| door.token(&["--role", role]));
     let goal = |goal: &str| json!({"ask": goal, "format": "json"});
-    let found = ask(&ask_token, goal("account(Name, B), B < 10"));
+    let found = ask(&ask_token, goal("accounts(Name, B), B < 10"));
     assert_eq!(found["data"], json!([{"Name": "ada", "B": 5}]), "{found}");
     for (refused, why) in [
-        (goal("account(_, B), secret(X)"), "call, remote, secret/1"),
+        (goal("accounts(_, B), secret(X)"), "call, remote, secret/1"),
         (goal("grab_whole(bob)"), "modify, read_only, goal"),
         (json!({"ask": "true", "src_text": "a.", "format": "json"}), "load, source, src_text"),
     ] {
@@ -535,7 +539,7 @@ fn a_page_asks_and_follows_all_it_wants_by_one_socket() {
     let door = Door::open();
     let token = door.token(&["--role", "ask"]);
     let mut socket = Socket::open(&door, &token);
-    let live = json!({"goal": "account(N, B)"});
+    let live = json!({"goal": "accounts(N, B)"});
     socket.send(&json!({"id": 1, "method": "POST", "path": "/v1/live", "body": live}));
     assert_eq!(socket.next()["data"]["added"][0]["text"], "N = ada, B = 5");
     socket.send(&json!({"id": 2, "path": "/v1/agents"}));

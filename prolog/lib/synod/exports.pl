@@ -7,12 +7,16 @@
 % With an input such as `+password:secret(string)`, the log [records no input](../concepts/recording.md#secrets) of that
 % export. `synod agent exports` lists the exports with their comments.
 %
+% A signature binds every caller from elsewhere: each input must be given in the call, and have its type. Only members of
+% the space may bind an output. Tokens reach only exports that have a signature or no arguments.
+%
 % **Without this declaration, every member of the space can call every predicate.** `exported([])` exports only
 % `true/0`. The node's own clients can always call everything.
 %
 % A remote goal must call at least one export. It may also use `,`, `;`, `->`, `\+`, type tests and comparisons.
 %
-% Errors: `permission_error(call, remote, PI)` for anything else, including module qualification and meta-calls.
+% Errors: `permission_error(call, remote, PI)` for anything else, including module qualification and meta-calls;
+% `instantiation_error` or `type_error(Type, Value)` for an input; `uninstantiation_error(Value)` for an output.
 
 %% :- exported(+PIs, +Options).
 %
@@ -25,8 +29,8 @@
 % | `to(agent(Name))` | allows that agent and its instances |
 % | `to(role(Role))` | allows each `voter`, `learner` or `observer` |
 % | `to(users)` | allows holders of a [JWT](../guides/rpc.md#users), who can call nothing else |
-% | `to(webhook(Scheme, Secret))` | allows [webhooks](../guides/webhooks.md) signed with that secret; Scheme is `github`, `stripe` or `standard` |
-% | `to(anyone)` | allows every node on the network |
+% | `to(webhook(Scheme, Secret))` | allows [webhooks](../guides/webhooks.md) signed with that secret; Scheme is `github`, `stripe` or `standard`; each export needs its own secret |
+% | `to(anyone)` | allows every node on the network; without a signature, it may leave any argument unbound |
 % | `time(Seconds)`, `inferences(N)`, `memory(Bytes)` | throws if the goal exceeds this time per answer, this number of inferences, or this memory of its engine |
 % | `answers(N)` | stops after N answers |
 % | `writes` | requires a transaction (`synod transact`), and answers only after a commit |

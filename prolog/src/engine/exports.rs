@@ -137,13 +137,14 @@ impl Exports {
             return self.own.permit(goal).map(|()| (CallLimits::default(), false));
         }
         let limits = self.permit_predicates(caller, called_by(goal))?;
-        if caller.is_visitor() && !self.signatures.is_empty() {
+        if !self.signatures.is_empty() {
             self.check_signatures(caller, goal)?;
         }
         Ok((limits, self.has(goal)))
     }
 
-    /// Checks the arguments of each typed export in a goal. A variable of an earlier call may be bound by then, so it is no output.
+    /// Checks the arguments of each typed export in a goal. A variable of an earlier call may be bound by then or not, so it
+    /// is neither an input nor an output.
     fn check_signatures(&self, caller: &Caller, goal: &Term) -> Result<(), Ball> {
         enum Next<'a> {
             Goal(&'a Term),
@@ -168,8 +169,11 @@ impl Exports {
                     if let Some(signature) =
                         self.signature_for(caller, predicate(call).unwrap_or_default())
                     {
-                        signature.check_inputs(call)?;
-                        signature.check_outputs(call, |it| used.contains(&it))?;
+                        // A member may run SWI-Prolog, which has JSON as dicts and lists.
+                        signature.check_inputs(call, is_member(caller))?;
+                        if !is_member(caller) {
+                            signature.check_outputs(call, |it| used.contains(&it))?;
+                        }
                     }
                     open.push(Next::Use(variables_in(call)));
                 }
@@ -188,13 +192,13 @@ impl Exports {
         Ok(())
     }
 
-    /// Returns the signature to which a caller is held. A program relies on it, on whichever route a visitor comes.
+    /// Returns the signature to which a caller is held. A program relies on it, whoever calls on whichever route.
     pub(super) fn signature_for(
         &self,
         caller: &Caller,
         (name, arity): (&str, usize),
     ) -> Option<&Signature> {
-        let mut signatures = self.signatures.iter().filter(|_| caller.is_visitor());
+        let mut signatures = self.signatures.iter().filter(|_| caller.role != Caller::ADMIN);
         let found = signatures.find(|it| it.name == name && it.fields.len() == arity)?;
         (arity > 0).then_some(&**found)
     }
@@ -216,7 +220,7 @@ impl Exports {
         caller: &Caller,
         called: impl IntoIterator<Item = (&'a str, usize)>,
     ) -> Result<CallLimits, Ball> {
-        if self.rules.is_empty() && caller.role != "stranger" && !caller.is_visitor() {
+        if self.rules.is_empty() && is_member(caller) {
             return Ok(CallLimits::default());
         }
         let refused = |(name, arity)| errors::permission("call", "remote", indicator(name, arity));
@@ -227,12 +231,18 @@ impl Exports {
                     && rule.to.iter().any(|to| is_one_of(to, caller))
             };
             match self.rules.iter().find(is_for) {
+                Some(_) if self.lacks_signature_for(caller, called) => return Err(untyped(called)),
                 Some(rule) => limits = Some(rule.limits.and(limits.unwrap_or_default())),
                 None if TESTS.contains(&called) => test = called,
                 None => return Err(refused(called)),
             }
         }
         limits.ok_or_else(|| refused(test))
+    }
+
+    /// Whether a visitor could leave any argument of an export unbound, and so be told the keys that it is meant to know.
+    fn lacks_signature_for(&self, caller: &Caller, called: (&str, usize)) -> bool {
+        caller.is_visitor() && called.1 > 0 && self.signature_for(caller, called).is_none()
     }
 
     /// Whether callers from elsewhere are kept from some of the program's predicates.
@@ -283,6 +293,19 @@ impl Exports {
             self.rules.iter().any(|rule| rule.arity == arity && rule.name == name)
         })
     }
+}
+
+/// Whether a caller is a node of the space or one of its agents, which can read all facts anyway.
+fn is_member(caller: &Caller) -> bool {
+    caller.role != "stranger" && !caller.is_visitor()
+}
+
+/// The error for a visitor's call of an export without a signature.
+fn untyped((name, arity): (&str, usize)) -> Ball {
+    let formal = [Term::atom("call"), Term::atom("remote"), indicator(name, arity)];
+    let hint = "a token reaches only exports that say which arguments are inputs: export it with a signature, \
+                such as note(+key:string, -text:string)";
+    Term::structure("error", [Term::structure("permission_error", formal), Term::atom(hint)])
 }
 
 /// Returns the predicates that a goal calls. What is no goal yet is called as by call/1.
@@ -340,15 +363,15 @@ fn is_one_of(to: &Term, caller: &Caller) -> bool {
     if is_for_users || caller.is_outsider() {
         return is_for_users && caller.role == Caller::USER;
     }
-    let is_member = caller.role != "stranger";
+    let is_of_space = caller.role != "stranger";
     match to {
-        Term::Atom(who) => &**who == "anyone" || is_member,
+        Term::Atom(who) => &**who == "anyone" || is_of_space,
         Term::Compound(what, args) => {
             let wanted = args.first().map(chars).unwrap_or_default();
             match &**what {
                 "agent" => {
                     let instance_of = caller.agent.split('@').next();
-                    is_member && (caller.agent == wanted || instance_of == Some(&wanted))
+                    is_of_space && (caller.agent == wanted || instance_of == Some(&wanted))
                 }
                 _ => caller.role == wanted,
             }
@@ -412,6 +435,35 @@ mod tests {
         assert_eq!(answers("", "stranger", "(q, X is 9 ** 9)"), Some(0));
         assert_eq!(answers("", "stranger", "X is 9 ** 9"), None, "it would have no limits");
         assert_eq!(exports.indicators(), term("[p/1, q/0]"));
+    }
+
+    #[test]
+    fn a_signature_binds_all_but_the_administrator_and_a_token_needs_one() {
+        let term = |text: &str| read(text, Dialect::Scryer).unwrap();
+        let mut exports = Exports::default();
+        for (name, arity) in [("typed", 2), ("untyped", 1), ("bare", 0)] {
+            exports.add(name.into(), arity, &term("[anyone]"), &term("[]"));
+        }
+        let signature = Signature::of(&term("typed(+(key):integer, -(text):atom)")).unwrap();
+        exports.signatures.push(Arc::new(signature));
+        // For the administrator, a member, a stranger and a token.
+        for (goal, wanted) in [
+            ("typed(1, T)", [true; 4]),
+            ("bare", [true; 4]),
+            ("typed(K, T)", [true, false, false, false]),
+            ("(bare ; K = K, typed(K, T))", [true, false, false, false]),
+            ("typed(one, T)", [true, false, false, false]),
+            ("typed(1, a)", [true, true, false, false]),
+            ("untyped(K)", [true, true, true, false]),
+            ("(bare, untyped(1))", [true, true, true, false]),
+        ] {
+            let found = [Caller::ADMIN, "voter", "stranger", Caller::VISITOR].map(|role| {
+                let [agent, node, claims] = [const { String::new() }; 3];
+                let caller = Caller { is_acted: false, agent, node, claims, role: role.to_owned() };
+                exports.permit(&caller, &term(goal)).is_ok()
+            });
+            assert_eq!(found, wanted, "{goal}");
+        }
     }
 
     #[test]

@@ -26,6 +26,7 @@ crate::tests! {
     the_engine_knows_who_and_where_it_is
     others_call_what_is_exported_and_nothing_else
     an_empty_list_of_exports_lets_others_call_nothing
+    no_way_in_leaves_an_input_unbound
     a_visitor_calls_what_is_the_programs_own
     an_exported_predicate_answers_as_any_other
 }
@@ -433,6 +434,34 @@ secret(1).
     open.is_restricted = true;
     assert_eq!(open.query("secret(X), true").0, ["X = 1"], "a program without exports is open");
     assert_eq!(open.query("G = secret(X), G, !").0, ["G = secret(1), X = 1"]);
+}
+
+fn no_way_in_leaves_an_input_unbound() {
+    let program = "
+:- use_module(library(synod)).
+:- exported([typed(+key:integer, -text:atom), untyped/1], [to(anyone)]).
+typed(583920, private).
+untyped(583920).
+";
+    let mut node = Node::start(program, Options::side());
+    assert_eq!(node.query("typed(K, _)").0, ["K = 583920"]);
+    node.is_restricted = true;
+    for role in ["voter", "stranger", Caller::VISITOR] {
+        node.role = role;
+        assert_eq!(node.query("typed(583920, T)").0, ["T = private"], "{role}");
+        for kind in
+            [GoalKind::Query, GoalKind::Transact, GoalKind::Terms, GoalKind::Why { max_steps: 9 }]
+        {
+            for goal in ["typed(K, T)", "typed(K, T), K > 0"] {
+                let (answers, end) = node.answers(goal, kind.clone());
+                let is_refused = error_of(&end).contains("the input key of typed");
+                assert!(answers.is_empty() && is_refused, "{role} {kind:?} {goal}: {end:?}");
+            }
+        }
+    }
+    assert!(error_of(&node.query("untyped(K)").1).contains("export it with a signature"));
+    node.role = "voter";
+    assert_eq!(node.query("untyped(K)").0, ["K = 583920"]);
 }
 
 fn a_visitor_calls_what_is_the_programs_own() {

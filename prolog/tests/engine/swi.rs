@@ -202,7 +202,7 @@ sum(S) :- findall(X, p(X), L), foldl([X, A, B]>>(B is A+X), L, 0, S), format(ato
 }
 
 fn visitors_call_nothing_from_within_arguments() {
-    for exports in ["", ":- exported p/1.\n"] {
+    for exports in ["", ":- exported(p(-value:term)).\n"] {
         let mut node = side(exports);
         (node.is_restricted, node.role) = (true, Caller::VISITOR);
         check(

@@ -41,8 +41,12 @@ fn a_node_is_asked_through_the_proxy_of_the_environment_or_else_directly() {
         (&other, "me:pw@", "*", false),
         (&door.at, "me:pw@", "b.test", false),
     ] {
-        let mut ask =
-            door.world.command(["--node", &format!("http://{at}"), "query", "account(ada, 5)"]);
+        let mut ask = door.world.command([
+            "--node",
+            &format!("http://{at}"),
+            "query",
+            "account(ada, B), B = 5",
+        ]);
         ask.env("http_proxy", format!("{user}{proxy}")).env("no_proxy", exempt);
         let ran = ask.env("SYNOD_TOKEN", &token).output().unwrap();
         assert!(ran.status.success(), "{ran:?}");

@@ -11,7 +11,7 @@ fn a_token_for_a_space_goes_on_with_its_own_goals_only() {
     door.node.broadcast("set(bob, 1)");
     door.node.wait_query("bank", "account(bob, 1)");
     let [own, other] = [(); 2].map(|()| door.token(&["--role", "ask", "--space", "local"]));
-    let goal = json!({"goal": "account(Name, _)", "limit": 2, "step": "mine"}).to_string();
+    let goal = json!({"goal": "accounts(Name, _)", "limit": 2, "step": "mine"}).to_string();
     let lines = format!("Content-Type: application/json\r\nContent-Length: {}", goal.len());
     let mut answers = begin(&door, &own, "POST /v1/query", &lines);
     answers.get_mut().write_all(goal.as_bytes()).unwrap();

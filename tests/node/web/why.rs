@@ -14,15 +14,15 @@ fn a_proof_has_rules_only_for_administrators() {
         door.ask(token, "POST /v1/why", &json!({"agent": agent, "goal": goal})).1
     };
     for agent in ["bank", "open"] {
-        assert!(why(&admin, agent, "rich(ada)").to_string().contains("5>100"));
-        let told = why(&ask, agent, "rich(ada)");
+        assert!(why(&admin, agent, "is_rich(ada)").to_string().contains("5>100"));
+        let told = why(&ask, agent, "is_rich(ada)");
         let text = told.to_string();
         assert!(
             told["result"] == "failed" && !text.contains(">100") && !text.contains(".pl"),
             "{text}"
         );
     }
-    assert_eq!(why(&ask, "open", "rich(ada)")["steps"][1]["written"]["by"], "bank");
+    assert_eq!(why(&ask, "open", "is_rich(ada)")["steps"][1]["written"]["by"], "bank");
     door.node.broadcast("set(any, _)");
     door.node.wait_query("open", "pin");
     assert!(!why(&ask, "open", "pin").to_string().contains("hidden"));

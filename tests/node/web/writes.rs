@@ -11,9 +11,9 @@ use std::sync::mpsc::channel;
 const LOCK: &str = "
 :- use_module(library(synod)).
 :- replicated(tried/1).
-:- exported([unlock/2, tried/1]).
-:- exported(unlock/2, [writes]).
-unlock(Pin, Result) :- integer(Pin), var(Result), ( Pin =:= 1234 -> Result = open ; assertz(tried(Pin)), Result = wrong, write(sorry) ).
+:- exported([unlock/2, tried(+pin:integer)]).
+:- exported(unlock(+pin:integer, -result:atom), [writes]).
+unlock(Pin, Result) :- ( Pin =:= 1234 -> Result = open ; assertz(tried(Pin)), Result = wrong, write(sorry) ).
 ";
 
 #[test]

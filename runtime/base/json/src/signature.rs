@@ -151,11 +151,11 @@ impl Signature {
         }
     }
 
-    /// Checks that a goal has inputs which a request could have given. The error is a term to be thrown.
-    pub fn check_inputs(&self, goal: &Term) -> Result<(), Term> {
-        let mut given = self.fields.iter().zip(goal.parts());
-        let wrong =
-            given.find(|(it, value)| it.is_input && it.column.kind.write(value, false).is_none());
+    /// Checks that a goal has inputs which a request could have given. With `has_spellings`, JSON may also be as SWI-Prolog
+    /// has it. The error is a term to be thrown.
+    pub fn check_inputs(&self, goal: &Term, has_spellings: bool) -> Result<(), Term> {
+        let mut inputs = self.fields.iter().zip(goal.parts()).filter(|it| it.0.is_input);
+        let wrong = inputs.find(|(it, value)| it.column.kind.write(value, has_spellings).is_none());
         let Some((Field { column: Column { name, kind, .. }, .. }, value)) = wrong else {
             return Ok(());
         };

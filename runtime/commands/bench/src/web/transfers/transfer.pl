@@ -5,7 +5,7 @@
 
 :- replicated(account/2).   % Number, Balance
 :- exported(transfer(+from:integer, +to:integer, +amount:integer), [writes]).
-:- exported(total/1).
+:- exported(total(-total:integer)).
 
 % Moves an amount from one account to another one. Fails if there is too little in the first.
 transfer(From, To, Amount) :-
