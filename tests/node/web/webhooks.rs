@@ -181,12 +181,29 @@ fn a_request_without_the_right_signature_reaches_no_engine_and_learns_nothing() 
         ("p(+a:atom), [to(webhook(stripe, key))]", "add the option writes"),
         ("p(+a:atom), [to(webhook(strip, key)), writes]", "github, stripe or standard"),
         ("p/1, [to(webhook(stripe, key)), writes]", "needs a signature"),
+        ("[p(+a:atom), q/0], [to(webhook(stripe, key)), writes]", "its own secret"),
     ] {
-        let text = format!(":- use_module(library(synod)).\n:- exported({declared}).\np(_).\n");
+        let text = format!(":- use_module(library(synod)).\n:- exported({declared}).\np(_).\nq.\n");
         let ran = door.world.run(["run", "--detach", &door.world.program("wrong.pl", &text)]);
         assert!(ran.code != 0 && ran.stderr.contains(why), "{ran:?}");
     }
     door.world.run_ok(["test", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/webhooks.pl")]);
+}
+
+#[test]
+fn a_delivery_that_two_agents_would_take_is_rejected() {
+    let (vault, flag) = secret();
+    let door = open("scryer", &flag);
+    let twin = door.world.program("twin.pl", &PROGRAM.replace("the-key", "alias"));
+    let granted = format!("--secret=alias=@{}", vault.program("alias", SECRET));
+    door.world.run_ok(["run", "--detach", &twin, &granted]);
+    let body = event("e1", "tea");
+    for path in ["app/take", "twin/take"] {
+        assert!(door.hook(path, &signed("stripe", "", &body, 0), &body).starts_with("401"));
+    }
+    assert!(door.node.get("/v1/calls").to_string().contains("also valid for twin/take"));
+    vault.program("alias", "another");
+    assert_eq!(door.deliver("stripe", "", &body), "200 committed");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use synod_api::stopping;
 use synod_api::{Code, DeployPlan, ErrorBody, Problem, REBUILD_SUFFIX, Version, error};
 use synod_bulk::invariants;
 use synod_context::DEPLOYED_FOLDER;
+use synod_context::agent::webhooks::shared_secret;
 use synod_context::folders::Folders;
 use synod_context::{AgentHandle, Context, deployed};
 use synod_core::apply::State;
@@ -118,6 +119,7 @@ async fn load_and_plan(
     let workflows =
         fit::problems(context, handle, engine, &loaded, due.as_deref().unwrap_or_default()).await?;
     let fits = async {
+        shared_secret(&loaded.exports).map_or(Ok(()), |why| Err(error(Code::Refused, why)))?;
         fit::check_declared(handle, &loaded).await?;
         let due = due.as_ref().map_err(ErrorBody::clone)?;
         // Where another member runs the agent, that one decides.

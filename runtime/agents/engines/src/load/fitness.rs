@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering;
 use synod_api::{Code, error};
+use synod_context::agent::webhooks::shared_secret;
 use synod_context::{AgentHandle, Context};
 use synod_programs::annotations::needs_of;
 use synod_programs::needs::{Need, absent_folder, granted_by, missing_flags};
@@ -61,6 +62,11 @@ pub fn check_declared(
     loaded: &Loaded,
 ) -> Result<(), LoadError> {
     lacks_declared(context, handle, loaded).map_or(Ok(()), |why| Err(refusal(why)))
+}
+
+/// Refuses a new program whose webhooks share a secret. One that runs already goes on, and only these deliveries are rejected.
+pub fn check_webhooks(loaded: &Loaded) -> Result<(), LoadError> {
+    shared_secret(&loaded.exports).map_or(Ok(()), |why| Err(refusal(why)))
 }
 
 /// Checks a start that the node's owner has asked for. That may take permissions away, but not from under activities, which

@@ -88,17 +88,45 @@ impl Calls {
     /// Returns who has signed a request. Otherwise the export's failures say why nobody has.
     async fn verify(&self, agent: &AgentHandle, hook: &Webhook) -> Option<(Sender, Delivery)> {
         let mut rejections = Vec::new();
-        for sender in senders_of(agent, hook) {
+        let reject = |outcome, why: &str| {
+            let call = metering::begin_route(agent, &hook.name, Via::Webhook, Instant::now());
+            metering::list(&call, outcome, why);
+        };
+        for (_, sender) in senders_of(agent).into_iter().filter(|it| it.0 == hook.name) {
             match self.verify_for(agent, hook, &sender).await {
-                Ok(delivery) => return Some((sender, delivery)),
+                Ok(delivery) => {
+                    let Some(other) = self.other_taker(agent, hook).await else {
+                        return Some((sender, delivery));
+                    };
+                    let why = format!(
+                        "the signature is also valid for {other}, so the delivery may be a replay: give each \
+                         export a secret with another value"
+                    );
+                    reject(Outcome::Rejected, &why);
+                    return None;
+                }
                 Err(why) => rejections.push((why, sender)),
             }
         }
         let (why, sender) = rejections.into_iter().max_by_key(|it| it.0)?;
         let outcome =
             if why == Rejection::NoSecret { Outcome::Unavailable } else { Outcome::Rejected };
-        let call = metering::begin_route(agent, &hook.name, Via::Webhook, Instant::now());
-        metering::list(&call, outcome, &for_operator(why, &sender));
+        reject(outcome, &for_operator(why, &sender));
+        None
+    }
+
+    /// Returns another export of this node that would take a request. No signature covers the URL, so nothing tells for
+    /// which of them it was meant. The signature decides, since two names may stand for one secret, and one name for two.
+    async fn other_taker(&self, agent: &AgentHandle, hook: &Webhook) -> Option<String> {
+        for other in self.context.agents().into_iter().filter(|it| it.status.is_alive()) {
+            let name = &other.definition.name;
+            for (export, sender) in senders_of(&other) {
+                let is_meant = *name == agent.definition.name && export == hook.name;
+                if !is_meant && self.verify_for(&other, hook, &sender).await.is_ok() {
+                    return Some(format!("{name}/{export}"));
+                }
+            }
+        }
         None
     }
 
@@ -139,12 +167,16 @@ fn log_undelivered(agent: &AgentHandle, name: &str, id: Option<&str>, why: &Erro
         .line("warning", &format!("the delivery{id} to {name} is not committed: {reason}"));
 }
 
-fn senders_of(agent: &AgentHandle, hook: &Webhook) -> Vec<Sender> {
-    // A rebuild has the agent's secrets and other receipts, so a delivery would be new to it.
-    if agent.definition.options.rebuild.is_some() {
+/// Returns the senders of an agent's webhooks, each with the name of its export.
+fn senders_of(agent: &AgentHandle) -> Vec<(String, Sender)> {
+    // A rebuild or a toplevel has the agent's secrets and other receipts, so a delivery would be new to it.
+    let options = &agent.definition.options;
+    if options.rebuild.is_some() || options.toplevel {
         return Vec::new();
     }
-    agent.status.routes().route(&hook.name).iter().flat_map(|it| senders(&it.1.to)).collect()
+    let exports = agent.status.routes();
+    let routes = exports.routes.iter();
+    routes.flat_map(|(it, info)| senders(&info.to).map(move |by| (it.name.clone(), by))).collect()
 }
 
 fn call_of(hook: Webhook, sender: &Sender, delivery: Delivery) -> Rpc {

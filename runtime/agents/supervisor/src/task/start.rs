@@ -138,6 +138,7 @@ impl Start<'_> {
                 beginning::check_own_facts(&self.handle.space, name, &loaded).await?;
             }
             if self.is_requested {
+                fitness::check_webhooks(&loaded)?;
                 fitness::check_declared(self.context, self.handle, &loaded)?;
                 check_shapes(self.handle, &loaded).await?;
             }
