@@ -223,7 +223,7 @@ fn a_subject_of_another_type_is_named_and_not_reported_as_forgotten() {
         assert!(refused.code == 2 && refused.stderr.contains(&named), "{refused:?}");
         assert!(world.run_ok(["forget", meant]).contains("1 facts of paid/3"));
     }
-    assert!(world.run_ok(["forget", "nobody"]).contains("0 facts"));
+    assert!(world.run_ok(["forget", "nobody", "--force"]).contains("0 facts"));
     let whole = world.run(["forget", "paid(ann, x, y)"]);
     assert!(whole.code == 2 && whole.stderr.contains("a whole fact"), "{whole:?}");
     node.down();
@@ -341,7 +341,7 @@ fn forget_warns_of_the_time_before_the_declaration_only_if_something_was_written
             node.broadcast("note(\"erika has called\")");
         }
         node.run_kept(&world.program("registry.pl", REGISTRY), "registry", json!({}));
-        let told = world.run(["forget", "erika"]);
+        let told = world.run(["forget", "erika", "--force"]);
         assert!(told.code == 0 && told.stderr.contains("before index") == is_written, "{told:?}");
         node.down();
     }
@@ -356,7 +356,8 @@ fn a_rebuild_seals_what_its_agent_does_though_its_program_does_not_say_so() {
     let silent =
         REGISTRY.replace("person/3+subject(1)", "person/3").replace(", write(Name), nl.", ".");
     let since = |subject: &str| {
-        node.post("/v1/forget", &json!({ "subject": subject }))["sealed_since"].clone()
+        node.post("/v1/forget", &json!({ "subject": subject, "force": true }))["sealed_since"]
+            .clone()
     };
     let before = since("nobody");
     world.run_ok(["rebuild", "registry", &world.program("silent.pl", &silent), "--swap"]);

@@ -32,7 +32,7 @@ fn a_read_that_waits_finds_a_subject_that_has_come_back_meanwhile() {
     let later = now()["index"].as_u64().unwrap() + 10;
     let read = json!({"pattern": "person(erika, _)", "min_index": later});
     let waiting = send(&world, "/v1/facts", &read);
-    node.post("/v1/forget", &json!({"subject": "erika"}));
+    node.post("/v1/forget", &json!({"subject": "erika", "force": true}));
     node.broadcast("registered(erika, again)");
     wait_for("the fact", || now()["facts"] != json!([]));
     while now()["index"].as_u64() < Some(later) {
@@ -85,7 +85,7 @@ fn a_member_that_is_behind_destroys_the_newest_key_of_a_subject() {
     let other = group.running().find(|place| place.name != behind.name).unwrap();
     let erika = json!({"subject": "erika", "space": SPACE});
     kill(behind.node().pid(), Signal::STOP);
-    other.node().post("/v1/forget", &erika);
+    other.node().post("/v1/forget", &json!({"subject": "erika", "space": SPACE, "force": true}));
     other.node().broadcast("registered(erika, 'Musterfrau')");
     let waiting = send(&behind.world, "/v1/forget", &erika);
     kill(behind.node().pid(), Signal::CONT);

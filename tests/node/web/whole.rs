@@ -153,6 +153,7 @@ fn a_restricted_member_writes_but_changes_no_membership() {
         &["deploy", &app][..],
         &["module", "publish", "m", &module],
         &["space", "correct-time", "s"],
+        &["forget", "erika"],
     ] {
         let ran = guest.run(line);
         assert!(ran.code == 2 && ran.stderr.contains("restricted ticket"), "{line:?}: {ran:?}");

@@ -71,6 +71,9 @@ pub struct ForgetRequest {
     /// The space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub space: Option<String>,
+    /// Whether the key is destroyed although this node knows nothing of the subject.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// What became of a subject that was to be forgotten.
@@ -82,6 +85,9 @@ pub struct Forgotten {
     pub facts: std::collections::BTreeMap<String, u64>,
     /// How many letters to agents were about it. They were dropped.
     pub letters: u64,
+    /// How many hashes of blobs it has named that no other fact names. Each node removes these blobs within seconds.
+    #[serde(default)]
+    pub blobs: u64,
     /// How many calls of the user with that name this node's log has. Their caller and inputs are erased.
     #[serde(default)]
     pub calls: u64,

@@ -1,18 +1,21 @@
 //! Forgetting a subject: its facts are retracted, and the command that says so has each node destroy the key.
 
+use super::blobs::Blobs;
 use super::letters::Letters;
-use super::unsealed::{Plain, is_blank_before};
+use super::presence::{first_key, has_private, is_forgotten_in_log, is_present};
+use super::unsealed::{Plain, is_blank_before, is_of_erasure};
 use super::users;
+use bytes::Bytes;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error};
+use synod_api::{Code, ErrorBody, Forgotten, Unsealed, error, stopping};
 use synod_capability::{Host, read_text};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::invariant::exemption;
 use synod_core::kb::{End, Indicator};
-use synod_core::subject::{DECLARED, FORGOTTEN, KEYS, KeyId, Subjects, forgotten};
+use synod_core::subject::{DECLARED, KeyId, Subjects, forgotten};
 use synod_core::transaction::Draft;
 use synod_history::was_forgotten;
 use synod_programs::is_of_rebuild;
@@ -27,12 +30,18 @@ const MAX_RETRACTED: usize = 50_000;
 const MAX_ATTEMPTS: usize = 100;
 
 /// Forgets a subject in a space. Afterwards this node has destroyed the key, and the others do so as soon as they have come
-/// to this place of the log.
+/// to this place of the log. With `force`, that is done although this node knows nothing of the subject.
 pub(crate) async fn forget(
     host: &dyn Host,
     space: &Space,
     text: &str,
+    force: bool,
 ) -> Result<Forgotten, ErrorBody> {
+    if space.voters().check_unrestricted().is_err() {
+        let text = "nothing was forgotten, since this node has joined with a restricted ticket: run `synod forget` on \
+                    a voter";
+        return Err(error(Code::Refused, text));
+    }
     // A node that is behind may lack facts and declarations, or take a key that is destroyed already for the subject's.
     space.check_reads(Reading::Newest).map_err(|why| why.body())?;
     if space.read_index().await.is_none() {
@@ -57,11 +66,11 @@ pub(crate) async fn forget(
     }
     let subject = subject_of(subject, space, &subjects).await?;
     let name = users::name_in(&subject).unwrap_or_else(|| text.to_owned());
-    let user = users::find(space, &subjects.keys, &name).await?;
+    let user = users::find(space, &subjects.keys, &name, force).await?;
     let has_subjects = !subjects.declared.is_empty();
-    if has_subjects {
+    if has_subjects && !force {
         check_type(&subject, space, &subjects).await?;
-    } else if user.is_none() {
+    } else if !has_subjects && user.is_none() {
         let text = format!(
             "the space {} seals nothing about {subject}: no user of that name has written to it, and a program has to say \
              which arguments name subjects, as in `:- replicated(person/3+subject(1))`",
@@ -72,30 +81,51 @@ pub(crate) async fn forget(
     let (id, sealed) =
         subjects.subject(&subject).map_err(|e| error(Code::BadRequest, e.to_string()))?;
     let traces = Traces::new(&subject, &sealed, &subjects)?;
+    let plain = Plain { term: subject, bytes: traces.plain.clone() };
+    let sealed = Plain { term: sealed, bytes: traces.sealed.clone() };
+    let is_sealed =
+        has_subjects && (is_present(space, &sealed).await? || has_private(space, id).await?);
+    let is_known = is_sealed
+        || user.as_ref().is_some_and(|it| it.is_known)
+        || has_subjects
+            && (was_forgotten(&subjects.keys, &plain.bytes) || is_present(space, &plain).await?);
+    if !is_known && !force {
+        return Err(unknown(&plain.term, space));
+    }
+    let as_subject = has_subjects.then_some((&plain.bytes, is_sealed));
+    let as_user = user.as_ref().map(|it| (&it.subject, it.calls > 0));
+    let (mut ids, mut spent) = (Vec::new(), Vec::new());
+    for (subject, is_written) in as_subject.into_iter().chain(as_user) {
+        match !force && !is_written && is_forgotten_in_log(space, &subjects.keys, subject).await? {
+            true => spent.push(first_key(&subjects.keys, subject)),
+            false => ids.push(subjects.keys.id_of(subject)),
+        }
+    }
     let (mut facts, behind) = (BTreeMap::new(), agents_behind(space).await);
-    // Facts that are written meanwhile are sealed by the same key until it is destroyed.
-    traces.retract(space, &[], &mut facts).await?;
-    let ids = [has_subjects.then_some(id), user.as_ref().map(|user| user.key)];
-    let ids: Vec<KeyId> = ids.into_iter().flatten().collect();
-    let index = traces.retract(space, &ids, &mut facts).await?;
-    traces.retract(space, &[], &mut facts).await?;
+    let mut blobs = Blobs::new(Arc::clone(&subjects), sealed.clone());
+    blobs.erase_in_log(space).await?;
+    // What is written meanwhile is sealed by the same key until it is destroyed.
+    traces.retract(space, &[], &mut facts, &mut blobs).await?;
+    let index = traces.retract(space, &ids, &mut facts, &mut blobs).await?;
+    traces.retract(space, &[], &mut facts, &mut blobs).await?;
     let keys = Arc::clone(space.subjects());
     let flushed = spawn_blocking(move || keys.flush()).await.map_err(|_| stopping())?;
     flushed
         .map_err(|e| error(Code::Disk, format!("the subject's key is still on the disk: {e}")))?;
     host.destroy_left_keys(space.clone()).await?;
     // They have members and facts of their own, so forgetting there is a decision of its own.
-    let key = subjects.keys.only(ids.clone());
-    let with_key = host.spaces().into_iter().filter(|it| it.subjects().keys_of(ids.clone()) == key);
+    let with_key = host.spaces().into_iter().filter(|it| {
+        let keys = it.subjects().keys_of(ids.iter().chain(&spent).copied());
+        !keys.is_missing() && keys.fingerprint() == subjects.keys.fingerprint()
+    });
     let other_spaces = with_key.map(|it| it.name().to_owned()).collect();
-    let plain = Plain { term: subject, bytes: traces.plain.clone() };
+    blobs.erase_in_log(space).await?;
     let (left, subject) = (space.subjects().get(), plain.clone());
     let found = space.read_state(move |state| Letters::find(state, &left, &subject)).await;
     let found = found.ok_or_else(stopping)?;
     let letters = found.drop_from(space).await?;
     let unsealed = search_log(space, plain.clone()).await?;
-    let mut envelopes =
-        search_log(space, Plain { term: sealed, bytes: traces.sealed.clone() }).await?;
+    let mut envelopes = search_log(space, sealed).await?;
     let is_declared =
         |functor: &str| subjects.declared.all().any(|(of, _)| of.to_string() == functor);
     envelopes.retain(|found| found.kind == "event" && !is_declared(&found.functor));
@@ -107,6 +137,7 @@ pub(crate) async fn forget(
         index,
         facts,
         letters,
+        blobs: blobs.count_unnamed(space).await?,
         calls: user.map_or(0, |user| user.calls),
         sealed_since,
         others,
@@ -118,6 +149,15 @@ pub(crate) async fn forget(
     })
 }
 
+fn unknown(subject: &Term, space: &Space) -> ErrorBody {
+    let text = format!(
+        "nothing was forgotten: neither the facts of the space {} nor this node's log have {subject}. Write the subject as it \
+         stands in the argument that `+subject(N)` declares. If only backups or other members' logs still have it, add --force",
+        space.name()
+    );
+    error(Code::NotFound, text)
+}
+
 /// Reads a subject. The name of a user needs no quotes, though `Ann` or `auth0|7` is no atom to Prolog.
 async fn read_subject(text: &str, space: &Space, subjects: &Subjects) -> Result<Term, ErrorBody> {
     let read = read_text(text, true).map(Term::normalized).map_err(|why| why.0);
@@ -126,7 +166,7 @@ async fn read_subject(text: &str, space: &Space, subjects: &Subjects) -> Result<
     let is_quoted = text.contains(['\'', '"', '(']) && read.is_ok();
     if is_quoted
         || read.as_ref().is_ok_and(is_literal)
-        || !users::find(space, &subjects.keys, text).await?.is_some_and(|it| it.is_known)
+        || !users::find(space, &subjects.keys, text, false).await?.is_some_and(|it| it.is_known)
     {
         return read;
     }
@@ -251,6 +291,15 @@ async fn is_first_argument(
     found.await.map_err(|_| stopping())
 }
 
+/// A fact of a subject.
+struct Found {
+    predicate: Indicator,
+    order: i64,
+    /// The index at which it was written.
+    index: u64,
+    bytes: Bytes,
+}
+
 /// How a subject stands in facts.
 #[derive(Clone)]
 struct Traces {
@@ -275,8 +324,8 @@ impl Traces {
         space: &Space,
         destroy: &[KeyId],
         retracted: &mut BTreeMap<String, u64>,
+        blobs: &mut Blobs,
     ) -> Result<u64, ErrorBody> {
-        let mut last = 0;
         for _ in 0..MAX_ATTEMPTS {
             let traces = self.clone();
             let found = space
@@ -286,33 +335,30 @@ impl Traces {
                 .await;
             let (version, found, exemption) = found.ok_or_else(stopping)?;
             let is_last = found.len() < MAX_RETRACTED;
-            let mut ops: Vec<Op> = found
-                .iter()
-                .map(|(predicate, order)| Op::Retract {
-                    predicate: predicate.clone(),
-                    order: *order,
-                })
-                .collect();
+            let written = found.iter().map(|it| (it.index, it.bytes.clone())).collect();
+            blobs.erase_in_facts(space, written).await?;
+            let retract =
+                |it: &Found| Op::Retract { predicate: it.predicate.clone(), order: it.order };
+            let mut ops: Vec<Op> = found.iter().map(retract).collect();
             for id in destroy.iter().filter(|_| is_last) {
                 let fact = forgotten(*id).encode();
                 let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
                 ops.push(Op::Assert { end: End::Last, fact });
             }
             if ops.is_empty() {
-                return Ok(last);
+                return Ok(version);
             }
             ops.extend(exemption);
             let draft = Draft { version, reads: Vec::new(), ops };
             match commit_draft(space, &[], draft).await {
                 Committed::At(index) => {
-                    last = index;
-                    for (predicate, _) in found {
+                    for Found { predicate, .. } in found {
                         *retracted.entry(predicate.to_string()).or_default() += 1;
                     }
                     // The next look must see this.
                     space.wait_for_index(index).await;
                     if is_last {
-                        return Ok(last);
+                        return Ok(index);
                     }
                 }
                 // Somebody else has retracted one of them.
@@ -333,7 +379,7 @@ impl Traces {
         ))
     }
 
-    fn find(&self, state: &State) -> Vec<(Indicator, i64)> {
+    fn find(&self, state: &State) -> Vec<Found> {
         let mut found = Vec::new();
         for (predicate, arguments) in &self.predicates {
             let facts =
@@ -345,7 +391,12 @@ impl Traces {
                 })
             });
             let left = MAX_RETRACTED - found.len();
-            found.extend(of_subject.take(left).map(|(order, _)| (predicate.clone(), order)));
+            found.extend(of_subject.take(left).map(|(order, fact)| Found {
+                predicate: predicate.clone(),
+                order,
+                index: fact.id.index,
+                bytes: fact.bytes,
+            }));
         }
         found
     }
@@ -354,7 +405,7 @@ impl Traces {
     fn others(&self, state: &State, subject: &Plain) -> Vec<String> {
         let declared: BTreeSet<&Indicator> = self.predicates.iter().map(|(of, _)| of).collect();
         let others = state.kb().predicates().filter(|(of, _)| !declared.contains(of));
-        let others = others.filter(|(of, _)| !matches!(&*of.name, DECLARED | FORGOTTEN | KEYS));
+        let others = others.filter(|(of, _)| !is_of_erasure(&of.name));
         let with_subject = others.filter(|(_, facts)| {
             let mut facts = facts.facts_after(None);
             facts.any(|(_, fact)| subject.is_in(&fact.bytes))
@@ -373,10 +424,6 @@ fn sealed_since(state: &State) -> u64 {
         !matches!(name, Some(Ok(Term::Atom(name))) if is_of_rebuild(&name))
     });
     facts.map(|(_, fact)| fact.id.index).max().unwrap_or(0)
-}
-
-fn stopping() -> ErrorBody {
-    error(Code::Stopping, "the node is going down: ask again when it is up")
 }
 
 /// Returns an argument in normal form, with its variables numbered as if it stood alone.

@@ -17,5 +17,5 @@ async fn forget_subject(
     JsonInSpace(request): JsonInSpace<ForgetRequest>,
 ) -> Result<Json<Forgotten>, ApiError> {
     let space = request.space.map_or_else(|| host.default_space(), |name| host.space(&name))?;
-    Ok(Json(forget(&*host, &space, &request.subject).await?))
+    Ok(Json(forget(&*host, &space, &request.subject, request.force).await?))
 }

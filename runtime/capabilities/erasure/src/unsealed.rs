@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_api::Unsealed;
+use synod_core::blobs::ERASED;
 use synod_core::command::{Command, KeptAnswer, Op, Origin};
 use synod_core::kb::Indicator;
 use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS};
@@ -82,20 +83,43 @@ impl Plain {
             || !shape::is_ground(&self.bytes)
     }
 
-    /// Searches all of the log that is kept. Blocks.
-    pub(crate) fn search(&self, past: &Past) -> Result<Vec<Unsealed>, PastError> {
-        let mut after = 0;
+    /// Returns the parts of an encoded term that have it as an argument.
+    pub(crate) fn parents_in(&self, term: &[u8]) -> Vec<Bytes> {
+        let term = Term::decode(term).ok();
+        let (mut pending, mut parents) = (Vec::from_iter(&term), Vec::new());
+        while let Some(part) = pending.pop() {
+            match part.parts().any(|it| self.is(it)) {
+                true => parents.extend(part.encode().map(Bytes::from)),
+                false => pending.extend(part.parts()),
+            }
+        }
+        parents
+    }
+
+    /// Passes each term that has it to a function, with its index and kind: of the log that is kept after an index. Returns
+    /// the last index of the log. Blocks.
+    pub(crate) fn each_in_log(
+        &self,
+        past: &Past,
+        mut after: u64,
+        mut with: impl FnMut(u64, &'static str, &Bytes),
+    ) -> Result<u64, PastError> {
         loop {
-            match self.search_after(past, after) {
+            match self.each_after(past, after, &mut with) {
                 Err(PastError::Gone { first }) if first > after + 1 => after = first - 1,
-                found => return found,
+                end => return end,
             }
         }
     }
 
-    fn search_after(&self, past: &Past, after: u64) -> Result<Vec<Unsealed>, PastError> {
+    fn each_after(
+        &self,
+        past: &Past,
+        after: u64,
+        with: &mut impl FnMut(u64, &'static str, &Bytes),
+    ) -> Result<u64, PastError> {
         let (place, mut commands) = past.place_before(At::Index(after))?;
-        let (mut index, mut found) = (place.index, BTreeMap::new());
+        let mut index = place.index;
         while let Some((_, command)) = commands.next_command()? {
             index += 1;
             // The spellings of kept answers are hidden in byte strings.
@@ -104,15 +128,24 @@ impl Plain {
                 continue;
             }
             for (kind, term) in terms_of(&command).iter().filter(|(_, term)| self.is_in(term)) {
-                let functor = match shape::predicate(term) {
-                    Some((DECLARED | FORGOTTEN | KEYS, _)) => continue,
-                    Some((name, arity)) => Indicator::new(name, arity as u32).to_string(),
-                    None => "_".to_owned(),
-                };
-                let (count, _, last) = found.entry((*kind, functor)).or_insert((0, index, index));
-                (*count, *last) = (*count + 1, index);
+                with(index, kind, term);
             }
         }
+        Ok(index)
+    }
+
+    /// Searches all of the log that is kept. Blocks.
+    pub(crate) fn search(&self, past: &Past) -> Result<Vec<Unsealed>, PastError> {
+        let mut found = BTreeMap::new();
+        self.each_in_log(past, 0, |index, kind, term| {
+            let functor = match shape::predicate(term) {
+                Some((name, _)) if is_of_erasure(name) => return,
+                Some((name, arity)) => Indicator::new(name, arity as u32).to_string(),
+                None => "_".to_owned(),
+            };
+            let (count, _, last) = found.entry((kind, functor)).or_insert((0, index, index));
+            (*count, *last) = (*count + 1, index);
+        })?;
         let unsealed = |((kind, functor), (count, first, last)): ((&str, _), _)| Unsealed {
             kind: kind.to_owned(),
             functor,
@@ -124,11 +157,15 @@ impl Plain {
     }
 }
 
+/// Whether the facts of a name are those by which the space keeps and forgets its subjects.
+pub(crate) fn is_of_erasure(name: &str) -> bool {
+    matches!(name, DECLARED | ERASED | FORGOTTEN | KEYS)
+}
+
 /// Whether the log has no term of a program or client before an index. An error if it is not whole. Blocks.
 pub(crate) fn is_blank_before(past: &Past, index: u64) -> Result<bool, PastError> {
     let (_, mut commands) = past.place_before(At::Index(0))?;
-    let is_own =
-        |term: &Bytes| matches!(shape::predicate(term), Some((DECLARED | FORGOTTEN | KEYS, _)));
+    let is_own = |term: &Bytes| shape::predicate(term).is_some_and(|it| is_of_erasure(it.0));
     for _ in 1..index {
         let Some((_, command)) = commands.next_command()? else { return Ok(false) };
         if !terms_of(&command).iter().all(|(_, term)| is_own(term)) {

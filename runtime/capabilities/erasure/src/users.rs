@@ -3,7 +3,7 @@
 use super::unsealed::Plain;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::blocking;
-use synod_core::subject::{KeyId, KeyRing, user_subject};
+use synod_core::subject::{KeyRing, user_subject};
 use synod_history::was_forgotten;
 use synod_space::Space;
 use synod_store::past::At;
@@ -11,7 +11,8 @@ use synod_term::Term;
 
 /// A name that is a user's, or may have been in a part of the log that this node lacks.
 pub(crate) struct User {
-    pub(crate) key: KeyId,
+    /// The user as a subject.
+    pub(crate) subject: Vec<u8>,
     /// The user's calls in this node's log.
     pub(crate) calls: u64,
     /// Whether it is certain that there was such a user.
@@ -28,11 +29,12 @@ pub(crate) fn name_in(subject: &Term) -> Option<String> {
     }
 }
 
-/// Searches the log for a user.
+/// Searches the log for a user. With `force`, any name may be one.
 pub(crate) async fn find(
     space: &Space,
     keys: &KeyRing,
     name: &str,
+    force: bool,
 ) -> Result<Option<User>, ErrorBody> {
     let Some(term) = keys.sealed_user(name) else { return Ok(None) };
     let bytes = term.encode().map_err(|e| error(Code::BadRequest, e.to_string()))?;
@@ -45,5 +47,5 @@ pub(crate) async fn find(
     };
     let ((calls, is_whole), subject) = (blocking(search).await?, user_subject(name));
     let is_known = calls > 0 || was_forgotten(keys, &subject);
-    Ok((is_known || !is_whole).then(|| User { key: keys.id_of(&subject), calls, is_known }))
+    Ok((is_known || !is_whole || force).then_some(User { subject, calls, is_known }))
 }

@@ -14,7 +14,7 @@ pub(super) const FORGET: Verb = Verb {
 
 /// Erase the data of a subject, such as a person, for good
 ///
-/// Erases the subject's facts, and its encrypted data in the log, snapshots and exports. This cannot be undone.
+/// Erases the subject's facts and blobs, and its encrypted data in the log, snapshots and exports. This cannot be undone.
 ///
 /// Programs declare which arguments name subjects: `:- replicated(person/3+subject(1))`. The space encrypts the data of
 /// each subject with a separate key, and this command destroys that key on all nodes. It also reports where the subject
@@ -22,10 +22,15 @@ pub(super) const FORGET: Verb = Verb {
 ///
 /// If a user of that name has written to the space, it also erases the name and the recorded inputs from those calls.
 /// That needs no declaration.
+///
+/// A subject that this node knows nothing of is an error, since it may be misspelt.
 #[derive(Debug, Args)]
 struct Forget {
     /// Subject or user to erase, such as `erika` or `person(erika)`
     subject: String,
+    /// Destroy the key even if this node knows nothing of the subject, for data in backups or other members' logs
+    #[arg(long)]
+    force: bool,
     /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
     space: Option<String>,
@@ -34,11 +39,11 @@ struct Forget {
 impl Forget {
     async fn run(self, global: &Global) -> Result<Verdict, Failure> {
         let client = global.client()?;
-        let request = ForgetRequest { subject: self.subject, space: self.space };
+        let request = ForgetRequest { subject: self.subject, space: self.space, force: self.force };
         let forgotten = client.post("/v1/forget", &request).await;
         let forgotten: Forgotten = forgotten.map_err(|error| error.in_text(&request.subject))?;
         let facts: u64 = forgotten.facts.values().sum();
-        if facts == 0 && forgotten.letters == 0 && forgotten.calls == 0 {
+        if facts == 0 && forgotten.letters == 0 && forgotten.calls == 0 && forgotten.blobs == 0 {
             say(format_args!(
                 "synod: no fact named it: a subject is the argument that `+subject(N)` declares, written as it is there; \
                  the atom ann is not the text \"ann\""
@@ -55,13 +60,17 @@ impl Forget {
             0 => String::new(),
             letters => format!(", and {letters} letters"),
         };
+        let blobs = match forgotten.blobs {
+            0 => String::new(),
+            blobs => format!(", and {blobs} blobs"),
+        };
         let calls = match forgotten.calls {
             0 => String::new(),
             calls => format!(", and the user's name and inputs in {calls} calls"),
         };
         let index = forgotten.index;
         out.line(format_args!(
-            "{} is forgotten at index {index}: {facts} facts{of}{letters}{calls}",
+            "{} is forgotten at index {index}: {facts} facts{of}{letters}{blobs}{calls}",
             request.subject
         ))?;
         for AgentBehind { agent, lag } in &forgotten.behind {

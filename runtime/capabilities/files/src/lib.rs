@@ -10,6 +10,7 @@ mod choice;
 mod cli;
 pub mod client;
 mod describe;
+mod erased;
 mod files;
 mod locks;
 pub mod manifest;

@@ -2,7 +2,7 @@
 
 use crate::files::{Files, blobs, find};
 use crate::types::{Audience, Offer};
-use crate::{cli, routes, sweep, wire};
+use crate::{cli, erased, routes, sweep, wire};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -62,6 +62,7 @@ impl Part for Files {
             {
                 self.store.room.min_free.store(info.min_free_bytes, Relaxed);
             }
+            tokio::spawn(erased::run(Arc::downgrade(&self), Arc::clone(&host)));
             tokio::spawn(sweep::run(Arc::downgrade(&self), host));
         })
     }

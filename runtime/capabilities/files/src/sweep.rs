@@ -11,15 +11,12 @@ use synod_api::ErrorBody;
 use synod_api::clock::unix_time;
 use synod_capability::{Host, blocking};
 use synod_core::apply::State;
+use synod_core::blobs;
 use synod_core::retention::{MIN_AGE, Retention};
-use synod_core::subject::Opened;
 use synod_space::Space;
 use synod_store::folder::genesis_id;
 
 const INTERVAL: Duration = Duration::from_secs(60);
-/// How CBOR begins a text of 64 bytes, be it a string or the name of an atom.
-const TEXT_HEAD: [u8; 2] = [0x78, 64];
-const DIGITS: usize = 64;
 
 /// What a sweep has found of a space.
 #[derive(Clone, Copy, Debug)]
@@ -44,12 +41,6 @@ fn judge(noted: Option<Unnamed>, is_named: bool, space: Standing) -> Option<Opti
         Retention::Bytes(_) => space.first > unnamed.index,
     };
     (!is_past || age < MIN_AGE).then_some(noted)
-}
-
-/// The hashes in an encoded term.
-fn hashes_in(term: &[u8]) -> impl Iterator<Item = Hash> {
-    let texts = term.windows(TEXT_HEAD.len() + DIGITS).filter_map(|it| it.strip_prefix(&TEXT_HEAD));
-    texts.filter_map(Hash::parse)
 }
 
 /// Sweeps when the node starts, and then at intervals.
@@ -118,20 +109,12 @@ async fn survey(space: Space, blobs: &[Offer], since: u64) -> Option<(Standing, 
 }
 
 /// Returns the index of a space on this node, and which of these hashes its facts have there.
-pub(crate) async fn named(space: Space, blobs: BTreeSet<Hash>) -> Option<(u64, BTreeSet<Hash>)> {
+pub(crate) async fn named(space: Space, hashes: BTreeSet<Hash>) -> Option<(u64, BTreeSet<Hash>)> {
     // In one step, or a hash that moves between facts could be missed.
     let (index, kb) = space.read_state(|state: &State| (state.index(), state.kb().clone())).await?;
     let named = blocking(move || {
-        let (mut named, is_sealed) = (BTreeSet::new(), space.subjects().is_used());
-        let facts = kb.predicates().flat_map(|(_, predicate)| predicate.facts_after(None));
-        for fact in facts.map(|(_, fact)| fact.bytes).filter(|bytes| bytes.len() > DIGITS) {
-            let fact = match is_sealed.then(|| space.subjects().open_term(&fact)) {
-                Some(Opened::As(opened)) => opened,
-                _ => fact,
-            };
-            named.extend(hashes_in(&fact).filter(|hash| blobs.contains(hash)));
-        }
-        Ok(named)
+        let among = hashes.into_iter().map(|hash| hash.0).collect();
+        Ok(blobs::named(&kb, &space.subjects().get(), &among).into_iter().map(Hash).collect())
     });
     Some((index, named.await.ok()?))
 }
@@ -158,14 +141,5 @@ mod tests {
         assert!(stays(at(9999, size, 50)), "the log still has the command that retracted it");
         assert!(stays(at(1059, size, 51)), "its fact may be on its way");
         assert_eq!(judge(noted, false, at(1060, size, 51)), None);
-    }
-
-    #[test]
-    fn hashes_are_texts_of_64_digits() {
-        let hash = Hash::of(b"x");
-        let term =
-            [b"\x82\x78\x40", hash.to_string().as_bytes(), b"\x78\x40", &[b'z'; 64]].concat();
-        assert_eq!(hashes_in(&term).collect::<Vec<_>>(), [hash]);
-        assert_eq!(hashes_in(&term[..66]).count(), 0);
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod agenda;
 pub mod apply;
+pub mod blobs;
 pub mod causes;
 mod change;
 pub mod command;

@@ -21,8 +21,6 @@ const CHANGED: [&str; 8] =
     [NEXT_ID, KEYS, STORED, DIALECT, "$import", "$migrating", "$net", "$net_key"];
 /// The same, by the beginning of their names.
 const CHANGED_FOR_EACH: [&str; 3] = [MARKS, "$rebuilt:", "$rebuilder:"];
-/// Those whose facts it may only add. Without them, personal data would be written in the clear again.
-const ADDED: [&str; 2] = [DECLARED, FORGOTTEN];
 /// What the notes begin with that concern the whole space. The others concern the work of agents.
 const OF_THE_SPACE: &str = "$synod_";
 
@@ -57,7 +55,7 @@ pub fn may_propose(command: &Bytes) -> bool {
 
 /// Whether nodes keep their own records in the predicates of a name. No program may declare those.
 pub fn is_of_nodes(name: &str) -> bool {
-    name.starts_with(OF_THE_SPACE) || ADDED.contains(&name) || name == NEXT_ID
+    name.starts_with(OF_THE_SPACE) || [DECLARED, FORGOTTEN, NEXT_ID].contains(&name)
 }
 
 fn may_do(op: &Op) -> bool {
@@ -65,10 +63,11 @@ fn may_do(op: &Op) -> bool {
         Op::Emit { .. } => true,
         Op::Assert { end, fact } => Indicator::of(fact).is_some_and(|of| match &*of.name {
             TEXTS => *end == End::Last && is_placed_text(fact),
-            name => ADDED.contains(&name) || may_change(&of),
+            // It may only add these. Without them, personal data would be written in the clear again.
+            DECLARED => true,
+            _ => may_change(&of),
         }),
-        // `synod forget` removes the receipts of a subject.
-        Op::Retract { predicate, .. } => may_change(predicate) || is_receipt(&predicate.name),
+        Op::Retract { predicate, .. } => may_change(predicate),
         Op::Note { note } => shape::predicate(note)
             .is_some_and(|(name, _)| !name.starts_with(OF_THE_SPACE) || is_receipt(name)),
     }
@@ -97,7 +96,7 @@ mod tests {
     use synod_term::Term;
 
     /// Each predicate, and whether a restricted member may assert and retract its facts.
-    const PREDICATES: [(&str, bool, bool); 21] = [
+    const PREDICATES: [(&str, bool, bool); 22] = [
         ("$next_id", true, true),
         ("price", true, true),
         ("rebuild:till:price", true, true),
@@ -112,9 +111,10 @@ mod tests {
         ("$net", true, true),
         ("$net_key", true, true),
         ("$subject", true, false),
-        ("$forgotten", true, false),
-        ("$synod_receipt", false, true),
-        ("$synod_delivery", false, true),
+        ("$forgotten", false, false),
+        ("$synod_erased", false, false),
+        ("$synod_receipt", false, false),
+        ("$synod_delivery", false, false),
         ("$synod_module", false, false),
         ("$synod_token", false, false),
         ("$synod_deployed", false, false),

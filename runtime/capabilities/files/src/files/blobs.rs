@@ -2,7 +2,7 @@
 
 use super::Files;
 use super::find::Search;
-use crate::store::Intake;
+use crate::store::{Intake, Storing};
 use crate::types::{Audience, Hash, Wanted};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
@@ -12,6 +12,7 @@ use std::fs::File;
 use std::io::Seek;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 use synod_api::{Code, ErrorBody, error};
 use synod_capability::{Call, Host, text_of};
 use synod_space::Space;
@@ -48,7 +49,7 @@ impl Files {
 
     /// Copies a regular file into the store as a blob of a space, whose members may fetch it. Returns its hash.
     async fn add_blob(&self, space: &Space, mut file: File) -> Result<Hash, ErrorBody> {
-        let space = Hash(space.id());
+        let (space, index) = (Hash(space.id()), space.feed().applied());
         self.in_store(move |store| {
             let found =
                 file.metadata().ok().filter(|found| found.is_file() && file.rewind().is_ok());
@@ -59,7 +60,7 @@ impl Files {
             store.room.check(found.len())?;
             let hash = intake.take(file, None)?.hash;
             store.sync(&audience)?;
-            store.link(space, hash)?;
+            store.link_stored(space, hash, Some(Storing { index, at: Some(Instant::now()) }))?;
             Ok(hash)
         })
         .await

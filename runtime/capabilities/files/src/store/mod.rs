@@ -17,6 +17,7 @@ mod intake;
 mod load;
 mod partial;
 mod room;
+mod storing;
 mod unnamed;
 
 use crate::manifest::{self, Member};
@@ -37,6 +38,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::SystemTime;
+pub(crate) use storing::Storing;
 use synod_api::{Code, ErrorBody, error};
 use synod_store::folder::replace_file;
 pub(crate) use unnamed::Unnamed;
@@ -54,6 +56,9 @@ struct Entry {
     /// For a blob that no fact has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unnamed: Option<Unnamed>,
+    /// For a blob that a program of this node has stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    stored: Option<Storing>,
     /// The files of a folder, once its manifest is there.
     #[serde(skip)]
     members: Option<Vec<(Hash, u64)>>,
@@ -203,12 +208,17 @@ impl Store {
 
     /// Adds an entry, whose bytes need not be there yet, or renews it. Returns whether it is new.
     pub(crate) fn add(&self, offer: &Offer) -> Result<bool, ErrorBody> {
+        self.add_stored(offer, None)
+    }
+
+    fn add_stored(&self, offer: &Offer, stored: Option<Storing>) -> Result<bool, ErrorBody> {
         let (id, mut index) = (id_of(offer), self.index.lock());
-        let entry = Entry { offer: offer.clone(), unnamed: None, members: None };
+        let mut entry = Entry { offer: offer.clone(), unnamed: None, stored, members: None };
         if let Some(known) = index.entries.get_mut(&id) {
-            if known.offer != *offer || known.unnamed.is_some() {
+            if known.offer != *offer || known.unnamed.is_some() || stored.is_some() {
+                entry.stored = stored.or(known.stored);
                 self.write(&entry)?;
-                (known.offer, known.unnamed) = (entry.offer, None);
+                (known.offer, known.unnamed, known.stored) = (entry.offer, None, entry.stored);
             }
             return Ok(false);
         }
@@ -281,6 +291,19 @@ impl Store {
     /// Removes an entry, and the bytes that no other one needs.
     pub(crate) fn remove(&self, offer: &Offer) -> Result<(), ErrorBody> {
         self.remove_in(&mut self.index.lock(), &id_of(offer))
+    }
+
+    /// Removes a blob if `goes` says so, given when it was stored. Nobody can store it again between the two.
+    pub(crate) fn remove_if(
+        &self,
+        offer: &Offer,
+        goes: impl FnOnce(Option<Storing>) -> bool,
+    ) -> Result<(), ErrorBody> {
+        let (id, mut index) = (id_of(offer), self.index.lock());
+        match index.entries.get(&id).is_some_and(|entry| goes(entry.stored)) {
+            true => self.remove_in(&mut index, &id),
+            false => Ok(()),
+        }
     }
 
     fn remove_in(&self, index: &mut Index, id: &Id) -> Result<(), ErrorBody> {
@@ -402,11 +425,32 @@ impl Store {
 
     /// Keeps whole bytes of a space as a blob, and returns the path for programs. `None` if they are not there.
     pub(crate) fn link(&self, space: Hash, hash: Hash) -> Result<Option<PathBuf>, ErrorBody> {
+        self.link_stored(space, hash, None)
+    }
+
+    /// The same, and notes that a program has just stored them.
+    pub(crate) fn link_stored(
+        &self,
+        space: Hash,
+        hash: Hash,
+        stored: Option<Storing>,
+    ) -> Result<Option<PathBuf>, ErrorBody> {
         let audience = Audience::Space(space);
         self.drop_if_changed(&(audience.clone(), hash))?;
         let (size, true) = self.stored(&audience, hash) else { return Ok(None) };
         let (kind, name) = (Kind::Blob, String::new());
-        self.add(&Offer { hash, audience: audience.clone(), kind, name, size, total: size })?;
+        self.add_stored(
+            &Offer {
+                hash,
+                audience: audience.clone(),
+                kind,
+                name,
+                size,
+                total: size,
+                private: false,
+            },
+            stored,
+        )?;
         let (link, path) = (self.link_path(space, hash), self.path(&(audience, hash)));
         let _index = self.index.lock();
         if stamp(&link).is_some_and(|linked| Some(linked) != stamp(&path)) {

@@ -1,0 +1,14 @@
+//! What the store notes of a blob that a program of this node has stored.
+
+use serde::{Deserialize, Serialize};
+use std::time::Instant;
+
+/// When a program has last stored a blob.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Storing {
+    /// The index of the space then.
+    pub(crate) index: u64,
+    /// Unless the node has started since.
+    #[serde(skip)]
+    pub(crate) at: Option<Instant>,
+}
