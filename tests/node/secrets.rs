@@ -9,9 +9,10 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 /// How a program makes the text `T` of its secret `S`.
-const FORMS: [&str; 3] = ["T = S", "atom_string(T, S)", r#"string_concat("Bearer", S, T)"#];
+const FORMS: [&str; 3] =
+    ["T = S", "atom_string(T, S)", r#"sub_string(S, 1, _, 0, U), string_concat("Bearer", U, T)"#];
 /// Who uses it: the export itself, an agent on its node, or one on another node.
-const USERS: [&str; 3] = ["use(N, T)", "near::use(N, T)", "far::use(N, T)"];
+const USERS: [&str; 3] = ["", "near::", "far::"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum End {
@@ -29,19 +30,20 @@ const USES: [(&str, End); 14] = [
     ("broadcast(seen([T]))", End::Refused),
     ("send(app, T)", End::Refused),
     ("schedule_event(after(0), seen(T))", End::Refused),
-    ("start_activity(N, http(URL, [bearer(T)]), [])", End::Refused),
-    ("start_activity(N, atomic([T]), [])", End::Refused),
+    ("start_activity(N, http(URL, [bearer(T)]), [])", End::Done),
+    ("start_activity(N, nonvar([T]), [])", End::Done),
     ("start_activity(k(T), true, [])", End::Refused),
     ("start_workflow(N, flow(T))", End::Refused),
     ("start_workflow(N, flow(1)), signal_workflow(N, T)", End::Refused),
     ("atom_length(f(T), _)", End::Thrown),
 ];
 
+/// Each use is a predicate of its own, since a call is refused for what its clauses do.
 fn program(engine: &str, provider: &Provider, rest: &str) -> String {
     let url = format!("\"http://{}\"", provider.place);
-    let uses = USES.iter().enumerate().map(|(n, (goal, _))| {
-        format!("use(N, T) :- N mod 100 =:= {n}, {}.\n", goal.replace("URL", &url))
-    });
+    let uses = USES.iter().enumerate();
+    let uses = uses
+        .map(|(n, (goal, _))| format!("use{n}(N, T) :- {}, N = N.\n", goal.replace("URL", &url)));
     format!(
         ":- use_module(library(synod)).
          :- use_module(library(swi)).
@@ -63,7 +65,7 @@ fn found_at(world: &World) -> BTreeSet<String> {
     let printed = shown.iter().chain(&of_agents).map(|it| world.run(it.split(' ')).stdout);
     world.program("printed", &printed.collect::<String>());
     let mut grep = Command::new("grep");
-    grep.args(["-rhoa", "-D", "skip", "hush[0-9]*x"]).arg(world.path()).arg(&world.data);
+    grep.args(["-rhoa", "-D", "skip", "ushhush[0-9]*x"]).arg(world.path()).arg(&world.data);
     String::from_utf8(grep.output().unwrap().stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
@@ -71,23 +73,32 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
     let (group, provider) = (Group::of_three(), Provider::new(|_| "200 OK"));
     let mut app = r#"
         :- replicated(done/1).
-        :- exported([login(+n:integer, +key:secret(string), -echo:string)], [writes]).
-        on(event(_, _, relay)) :- string_concat("hush", "1x", S), far::verify(S, Length), assertz(done(Length)).
-        on(event(_, _, kept(By))) :- string_concat("hush", "2x", S), once_outside(By, By::verify(S, 6)), assertz(done(By)).
-        login(0, S, S) :- assertz(done(S)).
+        on(event(_, _, relay)) :- string_concat("hushhush", "1x", S), far::verify(S, Length), assertz(done(Length)).
+        on(event(_, _, kept(By))) :- string_concat("hushhush", "2x", S), once_outside(By, By::verify(S, 10)), assertz(done(By)).
+        on(activity(N, ok(Goal))) :- ( Goal = nonvar([T]) -> string_length(T, Length) ; Length = 0 ), assertz(done(N-Length)).
+        login0(_, S, S) :- assertz(done(S)).
         "#
     .to_owned();
     let mut calls = Vec::new();
     for (way, (form, user)) in FORMS.iter().flat_map(|it| USERS.map(|by| (it, by))).enumerate() {
-        let first = 100 * (way + 1);
-        app += &format!(
-            "login(N, S, S) :- N // 100 =:= {}, {form}, {user}, assertz(done(N)).\n",
-            way + 1
-        );
-        calls.extend(USES.iter().enumerate().map(|(n, it)| (first + n, (form, user, it))));
+        for (n, it) in USES.iter().enumerate() {
+            let call = 100 * (way + 1) + n;
+            app +=
+                &format!("login{call}(N, S, S) :- {form}, {user}use{n}(N, T), assertz(done(N)).\n");
+            calls.push((call, (form, user, it)));
+        }
     }
-    let callee = ":- exported([use/2, verify(+key:secret(string), -length:integer)]).
-                  verify(S, Length) :- string_length(S, Length).";
+    for n in calls.iter().map(|it| it.0).chain([0]) {
+        app += &format!(
+            ":- exported(login{n}(+n:integer, +key:secret(string), -echo:string), [writes]).\n"
+        );
+    }
+    let uses: String = (0..USES.len()).map(|n| format!("use{n}/2, ")).collect();
+    let callee = &*format!(
+        ":- exported([{uses}verify(+key:secret(string), -length:integer)]).
+         verify(S, Length) :- string_length(S, Length).
+         on(activity(_, _))."
+    );
     for (place, name, text) in [(0, "near", callee), (1, "far", callee), (0, "app", &app)] {
         let world = &group.places[place].world;
         let file = world.program(&format!("{name}.pl"), &program(engine, &provider, text));
@@ -98,7 +109,7 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
     let opened = node.post("/v1/session", &json!({"label": "me", "space": SPACE}));
     let login = |n: usize| {
         let once = json!({"session": opened["session"], "seq": n + 1, "acked": n, "proof": opened["proof"]});
-        let goal = format!("login({n}, \"hush{n}x\", Echo)");
+        let goal = format!("login{n}({n}, \"hushhush{n}x\", Echo)");
         node.ask("POST", "/v1/transact", &json!({"agent": "app", "goal": goal, "once": once}))
             .unwrap()
             .1
@@ -113,12 +124,14 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
         };
         assert_eq!(found, *end, "{case:?}: {said}");
     }
-    assert!(provider.calls("/?key=Bearerhush").len() >= USERS.len());
+    assert!(provider.calls("/?key=Bearerush").len() >= USERS.len());
+    // The handler of a result gets the secret, and the other system has got it.
+    node.wait_query("app", "done(109-12), done(108-0)");
     for event in ["relay", "kept(near)", "kept(far)", "kept(far)"] {
         group.places[0].world.run_ok(["broadcast", "--wait", "--agent", "app", event]);
     }
     for place in &group.places[..2] {
-        assert_eq!(found_at(&place.world), ["hush0x".to_owned()].into());
+        assert_eq!(found_at(&place.world), ["ushhush0x".to_owned()].into());
     }
 }
 
@@ -138,7 +151,7 @@ fn only_the_asserted_secret_is_stored_on_swi() {
 fn a_stored_answer_returns_with_its_secret_and_only_to_who_has_that() {
     let (world, provider) = (World::new(), Provider::new(|_| "200 OK"));
     let text = ":- exported(ask(+key:secret(string), -got:term), [writes]).
-                ask(S, Got) :- once_outside(k, ( use(0, S), Got = got(S) )).";
+                ask(S, Got) :- once_outside(k, ( use0(0, S), Got = got(S) )).";
     let file = world.program("app.pl", &program("scryer", &provider, text));
     let node = world.up(&[]);
     world.run_ok(["run", "--detach", &file, "--allow-http", &provider.place]);
@@ -154,13 +167,46 @@ fn a_stored_answer_returns_with_its_secret_and_only_to_who_has_that() {
 }
 
 #[test]
-fn a_password_may_be_a_word_that_the_program_stores() {
+fn a_call_with_a_secret_may_store_anything_else_and_is_repeated_with_its_answer() {
+    let text = r#":- use_module(library(synod)).
+        :- exported(join(+name:string, +key:secret(string), -echo:string), [writes]).
+        join(Name, Key, Key) :- once_outside(Key, Key = Key), broadcast(mail(Name, "Never share your password."))."#;
+    let stored = [World::new(), World::new()].map(|world| {
+        let node = world.up_with("app", text);
+        let opened = node.post("/v1/session", &json!({"label": "me"}));
+        let once =
+            json!({"session": opened["session"], "seq": 1, "acked": 0, "proof": opened["proof"]});
+        let call =
+            json!({"agent": "app", "goal": "join(\"ann\", \"password\", Echo)", "once": once});
+        for _ in 0..2 {
+            let said = node.post("/v1/transact", &call).to_string();
+            assert!(said.contains("password"), "{said}");
+        }
+        world.run_ok(["facts", "once_outside"])
+    });
+    assert!(stored[0].contains("once_outside(") && !stored[0].contains("password"), "{stored:?}");
+    assert_ne!(stored[0], stored[1], "anybody could try all passwords on a node of their own");
+}
+
+#[test]
+fn the_activities_and_outside_answers_of_a_subject_are_forgotten_with_it() {
     let world = World::new();
     let text = r#":- use_module(library(synod)).
-        :- exported(join(+key:secret(optional(string))), [writes]).
-        join(_) :- broadcast(mail(null, "Never share your password."))."#;
+        :- replicated([customer/2+subject(1), rated/1]).
+        :- agent(events([joined/2+subject(1)])).
+        :- exported(rate(+id:atom), [writes]).
+        on(event(_, _, joined(Id, Account))) :-
+            once_outside(score(Account), nonvar(Account)), start_activity(first(Id), nonvar(Account), []),
+            assertz(customer(Id, Account)).
+        on(activity(first(Id), ok(nonvar(Account)))) :- start_activity(second(Id), nonvar(Account), []).
+        on(activity(second(_), ok(nonvar([h|_])))) :- assertz(rated(once)).
+        rate(Id) :- customer(Id, Account), start_activity(later(Id), throw(Account), [backoff(600, 600)]).
+        on(activity(later(_), _))."#;
     let node = world.up_with("app", text);
-    for body in [json!({"key": "password"}), json!({})] {
-        assert_eq!(node.post("/v1/rpc/app/join", &body)["answers"], json!([{}]));
-    }
+    world.run_ok(["broadcast", "joined(c17, \"hushhush1x\")"]);
+    node.wait_query("app", "rated(once)");
+    world.run_ok(["transact", "rate(c17)"]);
+    assert!(world.run_ok(["pending", "--json"]).contains("hushhush1x"));
+    world.run_ok(["forget", "c17"]);
+    assert_eq!(found_at(&world), BTreeSet::new());
 }

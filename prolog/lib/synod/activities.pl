@@ -45,7 +45,8 @@
 %   earlier attempt. The request is then repeated for two minutes, within its `retries`, unless it has `retry_on` or the
 %   response has `Stripe-Should-Retry: false`. If the server also uses 409 for errors of its own, tell them apart by the
 %   body in your handler.
-% - If Key names a [subject](../guides/erasure.md), Work and the result are encrypted.
+% - Work and the result are encrypted if the call has a [secret input](../concepts/recording.md#secrets), or if Key or the
+%   run is about a [subject](../guides/erasure.md). `synod pending` then shows only the kind of the last error.
 start_activity(Key, Work, Options) :- host_do(start_activity(Key, Work, Options)).
 
 %% cancel_activity(+Key) is det.

@@ -21,10 +21,12 @@
 % - The handler is not batched, unless the program sets `batch(N)`.
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
 %   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds take Goal's answer,
-%   failure or error from the log, and do not need these facts. A [secret input](../concepts/recording.md#secrets) is
-%   stored as a hash.
+%   failure or error from the log, and do not need these facts. In a call with a
+%   [secret input](../concepts/recording.md#secrets), and in a run about a [subject](../guides/erasure.md), the fact has
+%   Key as a keyed hash, and Goal encrypted.
 %
-% Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal; `existence_error(answer, Key)` in
+% Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal, or
+% `permission_error(access, answer_of_other_goal, Key)` if that is encrypted; `existence_error(answer, Key)` in
 % a rebuild.
 once_outside(Key, Goal) :-
     (   ground(Key) -> true

@@ -11,6 +11,7 @@ use super::invariants::Invariants;
 use super::journal::Journal;
 use super::mirror::Mirror;
 use super::replica::Replica;
+use super::subjects::Named;
 use super::tables::Tables;
 use super::tables::purity::Purity;
 use super::watched::Watched;
@@ -69,6 +70,7 @@ pub(crate) struct Facts {
     pub(super) earlier_reads: Option<EarlierReads>,
     has_copies: bool,
     pub(super) calls: Option<Calls>,
+    named: Named,
 }
 
 impl Facts {
@@ -93,6 +95,7 @@ impl Facts {
             earlier_reads: None,
             has_copies: true,
             calls: None,
+            named: Named::default(),
         }
     }
 
@@ -110,6 +113,7 @@ impl Facts {
     /// Precedes each goal and each handler, also those that share a view.
     pub(super) fn begin_run(&mut self) {
         self.tables.begin_run(&mut self.view);
+        self.named = Named::default();
     }
 
     fn track_live_keys(&mut self) {
@@ -416,6 +420,7 @@ impl Facts {
 
     /// Adds a fact.
     pub(super) fn add(&mut self, end: End, fact: &[u8]) -> Result<(), Ball> {
+        self.named.add_of(&self.replica.subjects, fact);
         let indicator = Indicator::of(fact);
         indicator.iter().try_for_each(|of| self.invariants.check_types(of, fact))?;
         if let Some(indicator) = indicator.as_ref().filter(|of| self.watched.contains(of)) {
@@ -515,11 +520,6 @@ impl Facts {
     /// Fails if the writes since a point break one of the known invariants.
     pub(super) fn check(&mut self, since: Savepoint) -> Result<(), Ball> {
         self.invariants.check(&mut self.replica.kb, &mut self.view, since)
-    }
-
-    /// Has the view track the keys of so many handlers.
-    pub(super) fn expect_handlers(&mut self, count: usize) {
-        self.view.track_keys(4 * count);
     }
 
     pub(super) fn view(&self) -> &View {

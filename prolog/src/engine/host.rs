@@ -51,6 +51,7 @@ mod open_calls;
 mod partitions;
 mod passes;
 mod past_writes;
+mod private;
 mod problem_places;
 mod problems;
 mod program;

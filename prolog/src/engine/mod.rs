@@ -43,6 +43,7 @@ mod run;
 pub(crate) mod sandbox;
 mod scans;
 mod secrets;
+mod subjects;
 pub(crate) mod symbols;
 pub(crate) mod tables;
 mod test_actors;

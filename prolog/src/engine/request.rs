@@ -1,12 +1,12 @@
 //! The host calls. Each is parsed once into a [`Request`], whose [`Class`] says what it does. The rules for requests follow from
-//! the class: what the evaluator may ask, what the tape keeps, what an explanation must not repeat, and where secrets may go.
+//! the class: what the evaluator may ask, what the tape keeps, and what an explanation must not repeat.
 
 mod class;
 mod inner;
 mod parser;
 mod spelling;
 
-pub(crate) use class::{Callee, Class, Stored, Taped};
+pub(crate) use class::{Callee, Class, Taped};
 pub(crate) use inner::{
     AgendaRequest, ExamineRequest, ExploreRequest, StepRequest, TableRequest, WorkflowRequest,
 };
@@ -59,7 +59,7 @@ requests! {
         "udp_send" => UdpSend(to, term),
         "publish" => Publish(topic, term),
         "send" => Send(agent, term),
-        "subscribe" => Subscribe(topic),
+        "subscribe" => Subscribe(topic, from_anyone),
         "unsubscribe" => Unsubscribe(topic),
         "after" => After(micros, term),
         "every" => Every(micros, term),

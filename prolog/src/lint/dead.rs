@@ -11,16 +11,6 @@ use synod_term::Term;
 
 /// The predicates that need a caller.
 const OF_CALLER: [Key<'static>; 2] = [("caller", 1), ("caller_claim", 2)];
-/// The predicates that store their arguments in the log.
-const STORING: [&str; 7] = [
-    "broadcast",
-    "publish",
-    "schedule_event",
-    "send",
-    "signal_workflow",
-    "start_activity",
-    "start_workflow",
-];
 
 pub(super) fn check(program: &Program<'_>) -> Vec<Finding> {
     let of_library = || program.goals().filter(|(_, it)| !program.is_own(it.key()));
@@ -29,8 +19,7 @@ pub(super) fn check(program: &Program<'_>) -> Vec<Finding> {
             .or_else(|| claim(program, rule, goal))
             .or_else(|| caller_name(program, rule, goal))
             .or_else(|| unhandled_schedule(program, rule, goal))
-            .or_else(|| unordered(program, goal))
-            .or_else(|| stored_secret(program, rule, goal))?;
+            .or_else(|| unordered(program, goal))?;
         rule.source.warn(goal.at, text)
     });
     by_goal.chain(without_caller(program)).collect()
@@ -134,21 +123,6 @@ fn unordered(program: &Program<'_>, goal: &Goal<'_>) -> Option<String> {
     (program.is_replicated((name, arity)) && !places().any(is_ordered)).then(|| {
         format!("argument {first} of {name}/{arity} is not ordered: add `+ ordered({first})` to its declaration")
     })
-}
-
-fn stored_secret(program: &Program<'_>, rule: &Rule<'_>, goal: &Goal<'_>) -> Option<String> {
-    let head = rule.clause.head.as_ref().filter(|_| STORING.contains(&goal.name))?;
-    let mut signatures = program.declared.exports.iter().map(|it| &it.signature);
-    let signature = signatures.find(|it| (&*it.name, it.fields.len()) == head.key())?;
-    let secrets = signature.fields.iter().zip(&head.arguments).filter(|it| it.0.is_secret);
-    let is_stored =
-        |name: &&str| goal.arguments.iter().any(|it| it.iter().any(|it| it.text == *name));
-    let name = secrets.filter_map(|it| variable(it.1)).find(is_stored)?;
-    Some(format!(
-        "{name} is a secret input, which {} would store in the log: use it within the call, or \
-         give it to the node and write secret(Name)",
-        goal.name
-    ))
 }
 
 /// Finds the calls of handlers and workflows that need a caller, themselves or in each clause of what they call.

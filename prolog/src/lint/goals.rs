@@ -42,7 +42,7 @@ pub(super) struct Context {
 }
 
 impl<'a> Goal<'a> {
-    fn of(part: Part<'a>, how: Use, context: Context) -> Option<Self> {
+    pub(super) fn of(part: Part<'a>, how: Use, context: Context) -> Option<Self> {
         let (name, arguments) = compound(part)?;
         Some(Self { at: part.first()?.at, name, arguments, how, context })
     }
@@ -72,7 +72,7 @@ impl<'a> Goal<'a> {
     }
 
     /// Returns the arguments that a call of a library's predicate calls in turn.
-    fn called(&self) -> Vec<(Part<'a>, Context)> {
+    pub(super) fn called(&self) -> Vec<(Part<'a>, Context)> {
         let optional = Context { extra: 0, is_grammar: false, is_optional: true, ..self.context };
         let hidden = Context { is_hidden: true, ..optional };
         let certain = Context { is_optional: self.context.is_optional, ..optional };
@@ -113,7 +113,7 @@ pub(super) struct Clause<'a> {
     pub(super) tokens: Part<'a>,
     pub(super) head: Option<Goal<'a>>,
     pub(super) body: Part<'a>,
-    context: Context,
+    pub(super) context: Context,
 }
 
 impl<'a> Clause<'a> {
@@ -153,7 +153,7 @@ impl<'a> Clause<'a> {
 }
 
 /// Returns the goals of a control construct or a lambda. Each is shorter than the part.
-fn operands<'a>(part: Part<'a>, context: Context) -> Vec<(Part<'a>, Context)> {
+pub(super) fn operands<'a>(part: Part<'a>, context: Context) -> Vec<(Part<'a>, Context)> {
     let optional = Context { is_optional: true, ..context };
     for (operators, context) in [(&BRANCHES[..], optional), (&[","], context)] {
         if sides(part, operators).is_some() {

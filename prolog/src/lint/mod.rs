@@ -1,8 +1,8 @@
 //! Finds mistakes and their places in the text of a program, for any machine.
 //!
 //! Each loader reports what only its machine knows, such as syntax errors and unknown procedures, and `places` moves these
-//! reports from the clause to the culprit. The rules here run only in `synod check`, on a program that has loaded. They
-//! work on an outline of the text, because no machine but SWI-Prolog tells where a goal stands.
+//! reports from the clause to the culprit. The rules here run in `synod check`, on a program that has loaded, and
+//! engines ask `secrets` too. They work on an outline of the text, because no machine but SWI-Prolog tells where a goal stands.
 
 mod activities;
 mod dead;
@@ -11,6 +11,7 @@ mod names;
 mod outline;
 pub(crate) mod places;
 mod program;
+pub(crate) mod secrets;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -39,7 +40,9 @@ pub fn findings(files: &[(String, String)], declared: &Declared) -> Vec<Finding>
 
 /// Returns the notes about a loaded program: what can never work, in a program that may work otherwise.
 pub fn notes(files: &[(String, String)], declared: &Declared) -> Vec<Finding> {
-    dead::check(&Program::new(&Source::all(files), declared))
+    let sources = Source::all(files);
+    let program = Program::new(&sources, declared);
+    [dead::check, secrets::check].iter().flat_map(|rule| rule(&program)).collect()
 }
 
 /// Whether a text has clauses that `synod test` would run.

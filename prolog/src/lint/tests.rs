@@ -114,7 +114,7 @@ fn what_can_never_work_gets_a_note() {
         (":- workflow(w/0). w :- §caller(_).", "a workflow has no caller"),
         (":- §schedule(every(60), reprot).", "no clause handles"),
         ("p(T) :- §descending(T, item(_, T, _), []).", "+ ordered(2)"),
-        ("pay(Card) :- §start_activity(k, f([Card]), []).", "secret(Name)"),
+        ("pay(Card) :- atom_chars(A, Card), §broadcast(f([A])).", "secret(Name)"),
     ] {
         let found = notes(&file(text), &declared());
         let places: Vec<_> = found.iter().map(|it| (it.line, it.column)).collect();

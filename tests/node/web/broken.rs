@@ -6,8 +6,10 @@ use serde_json::json;
 #[test]
 fn the_errors_of_a_program_are_not_told_to_its_visitors() {
     let Door { world, node, .. } = Door::open();
-    let path = world
-        .program("shop.pl", ":- use_module(library(synod)).\n:- exported(price(-cents:integer)).\nprice(3).\n");
+    let path = world.program(
+        "shop.pl",
+        ":- use_module(library(synod)).\n:- exported(price(-cents:integer)).\nprice(3).\n",
+    );
     node.run_kept(&path, "shop", json!({}));
     node.down();
     world.program("shop.pl", "secret_rule(.\n");

@@ -24,10 +24,26 @@ pub(in crate::engine) struct Calls {
 impl Facts {
     pub(super) fn note_call(&mut self, goal: &[u8]) {
         self.tables.called(&self.replica.kb, goal);
+        self.named.add_of(&self.replica.subjects, goal);
         if let Some(calls) = self.calls.as_mut().filter(|it| !it.has_others) {
             calls.goals.insert(goal.to_vec());
             calls.has_others = calls.goals.len() > MAX_CALLS;
         }
+    }
+
+    /// Returns the encoded subjects that the run is about when it stores something under a key.
+    pub(in crate::engine) fn subjects_behind(
+        &mut self,
+        key: &Term,
+        trigger: impl FnOnce() -> Option<Vec<u8>>,
+    ) -> Vec<Vec<u8>> {
+        self.named.add_of_trigger(&self.replica.subjects, trigger);
+        self.named.behind(key)
+    }
+
+    /// Has the view track the keys of so many handlers.
+    pub(in crate::engine) fn expect_handlers(&mut self, count: usize) {
+        self.view.track_keys(4 * count);
     }
 
     /// Begins to note the keys of calls, if they are those of the space.

@@ -1,5 +1,6 @@
 //! The schedules and activities that a handler or a goal plans.
 
+use super::private::{Seal, forgotten};
 use super::program::{in_context, unbound};
 use super::{Host, cause, role, workflows, writes};
 use crate::activity::{Policy, Progress, cause_of, http_in};
@@ -7,7 +8,7 @@ use crate::engine::request::Request as R;
 use crate::engine::run::Phase;
 use crate::engine::test_agenda::is_of_workflow;
 use crate::frame::{Role, Trigger};
-use crate::terms::arguments::unknown;
+use crate::terms::arguments::{encoded, unknown};
 use crate::terms::errors::{self, Ball};
 use synod_calendar::When;
 use synod_core::agenda::{self, BY_START, Entry, ONCE, SCHEDULES};
@@ -52,9 +53,20 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
         {
             workflows::deadline_note(host, entry)?
         }
+        (Some(entry), R::StartActivity(..)) if !is_of_workflow(key) => sealed(host, entry)?.note(),
         (Some(entry), _) => entry.note(),
     };
     writes::write_facts(host, |facts| facts.note(&note))
+}
+
+/// Seals the work of an activity, if the run is private.
+fn sealed(host: &mut Host, mut entry: Entry) -> Result<Entry, Ball> {
+    let mut has_own_subjects = false;
+    host.facts.replica.subjects.each_subject(&entry.key, |_| has_own_subjects = true);
+    if let Some(Seal { ring, ids }) = Seal::of_run(host, &entry.key, has_own_subjects)? {
+        entry.work = ring.seal_work(&encoded(&entry.work)?, &ids).ok_or_else(forgotten)?;
+    }
+    Ok(entry)
 }
 
 fn schedule(host: &mut Host, rule: &Term, event: &Term) -> Result<Entry, Ball> {

@@ -113,10 +113,10 @@ impl AnswerStream {
     /// Notes what the goal has thrown.
     pub(super) fn threw(&mut self, secrets: &Secrets, mut text: String, ball: Option<&Term>) {
         let mut term = ball.and_then(|ball| ball.encode().ok());
-        if self.is_call && !secrets.is_empty() {
-            let scrubbed;
-            (text, scrubbed) = secrets.scrubbed_error(text, ball);
-            term = scrubbed.and_then(|ball| ball.encode().ok());
+        // A calling agent that has no secret input itself may record the error, or make a dead letter of it.
+        let is_exposed = self.is_call && secrets.are_present() && !secrets.are_passed();
+        if let Some(ball) = ball.filter(|_| is_exposed).and_then(errors::without_culprit) {
+            (text, term) = (ball.to_string(), ball.encode().ok());
         }
         if ball.is_some_and(|ball| {
             *ball == errors::permission("perform", "effect", Term::atom("goal"))

@@ -20,7 +20,7 @@ use super::lists::{
 use super::notes::{Note, NoteWriter};
 use super::program::Program;
 use super::taking::Taking;
-use super::{Host, Reply, explaining, invariants, versions, workflows};
+use super::{Host, Reply, explaining, invariants, private, versions, workflows};
 use crate::engine::facts::Facts;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, RunState, conflict, unexpected};
 use crate::engine::{diagnostics, exit};
@@ -96,7 +96,8 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
             && failed.as_ref().is_some_and(|it| it.starts_with("error(existence_error(procedure,")),
     );
     let printed = host.output.drain();
-    let failed = failed.map(shortened);
+    let is_private = host.batch.keys_of_trigger().is_some();
+    let failed = failed.map(if is_private { private::without_values } else { shortened });
     let fits = (printed.is_empty()
         || host.run.add_effect(Effect::Output { bytes: printed }).is_ok())
         && failed.as_ref().is_none_or(|text| host.run.reserve(text.len()));
@@ -147,7 +148,7 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
     if host.batch.outdates_rest(&host.run, host.handler.mark()) {
         return Ok(host.batch.end_batch());
     }
-    if turn == Turn::Alone {
+    if turn == Turn::Alone || host.batch.is_overdue() {
         return Ok(host.batch.cut_list());
     }
     start_handler(host);
@@ -236,6 +237,10 @@ fn fetch_batch(host: &mut Host) -> ControlFlow<Reply> {
             let has_details = host.program.wants_details();
             items.iter_mut().for_each(|it| it.set_form(has_details));
             host.batch.receive(batch, changes.time, items, is_fixed);
+            let link = &mut host.link;
+            host.watchdog.without_timer(|| {
+                host.batch.open_results(|it| private::open_result(link, it, true))
+            });
         }
         ToEngine::Locate { trigger, counts } => explaining::locate_overrun(host, trigger, counts)?,
         other => unexpected("triggers", &other),

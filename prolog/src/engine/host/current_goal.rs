@@ -52,7 +52,7 @@ impl Goals {
             stream: AnswerStream::new(id, kind, chunk),
             // An export that writes may be run again to locate its error.
             is_transaction: matches!(kind, GoalKind::Transact | GoalKind::Locate { .. }),
-            secrets: Secrets::of_caller(&context.secrets),
+            secrets: self.secrets.next(&context.secrets),
             asker: Asker::new(context.caller),
             passes: match kind {
                 GoalKind::Live => Passes::of_live_goal(context.known),
@@ -82,7 +82,6 @@ impl Goals {
     ) {
         let (name, arity) = goal.predicate().unwrap_or(("call", 1));
         self.note.name_goal(access, program, taking, is_transactional, name, arity as u32);
-        self.secrets.take_inputs(access, goal);
         if taking.is_recorded() {
             self.note.record_input(goal);
         }

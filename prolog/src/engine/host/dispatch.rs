@@ -8,7 +8,6 @@ use super::{
 };
 use crate::engine::request::Request as R;
 use crate::engine::run::Phase;
-use crate::engine::secrets::Secrets;
 use crate::engine::test_agenda::{TestAgenda, is_of_workflow};
 use crate::engine::{cbor, conversions, descriptors, exit};
 use crate::frame::{
@@ -106,7 +105,10 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
             let term = encoded_within(term, MAX_SENT_BYTES, "sent_term_bytes")?;
             writes::add_effect(host, Effect::Send { agent: chars(agent), term })?
         }
-        R::Subscribe(topic) => writes::add_effect(host, Effect::Subscribe { topic: chars(topic) })?,
+        R::Subscribe(topic, from_anyone) => {
+            let (topic, from_anyone) = (chars(topic), is_true(from_anyone));
+            writes::add_effect(host, Effect::Subscribe { topic, from_anyone })?
+        }
         R::Unsubscribe(topic) => {
             writes::add_effect(host, Effect::Unsubscribe { topic: chars(topic) })?
         }
@@ -348,10 +350,10 @@ pub(super) fn carry_out(host: &mut Host, request: R<'_>) -> Result<Reply, Ball> 
         R::TestCaller => return reply(host.goals.asker.tested()),
         R::SetTestCaller(who) => host.goals.asker.set_tested_caller(who),
         R::BeginTestCall => return Ok(host.goals.asker.begin_tested_call(&host.access)),
-        R::TestCall(goal) => host.goals.secrets.take_inputs(&host.access, goal),
+        R::TestCall(goal) => super::secret_inputs::take_inputs(host, goal),
         // The end of a client's transaction, or of a handler.
         R::TestReturn(who) => {
-            host.goals.secrets = Secrets::default();
+            host.goals.secrets = host.goals.secrets.next(&[]);
             host.goals.asker.set_tested_caller(who);
         }
         R::TestViolation => return reply(host.run.test_violation.take().unwrap_or(Term::EMPTY)),

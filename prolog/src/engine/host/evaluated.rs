@@ -141,7 +141,7 @@ fn admit(passes: &mut Passes, run: &RunState, class: Class) -> Result<(), Beyond
             (taped != Taped::Never).then_some(()).ok_or(Beyond)
         }
         // A rollback takes these back, but only within a transaction.
-        Class::Savepoint | Class::Write(_) | Class::Effect(_) => may_write(run),
+        Class::Savepoint | Class::Write | Class::Effect => may_write(run),
         // `Agent::Goal` does not come this way: see `can_keep_call`.
         Class::Call(..) | Class::Newest | Class::Exit | Class::Control | Class::Exclusive => {
             Err(Beyond)

@@ -184,6 +184,7 @@ impl Host {
     pub(super) fn take_goal(&mut self, goal: &Term) {
         let is_transactional = self.group.is_transactional();
         self.goals.take(&self.access, &self.program, &mut self.taking, is_transactional, goal);
+        secret_inputs::take_inputs(self, goal);
     }
 
     /// Returns a goal and `v(…)` with its variables, whose names it notes.

@@ -12,16 +12,20 @@ use crate::engine::renewal::RenewalPolicy;
 use crate::engine::run::{Mark, RunState};
 use crate::frame::{Effect, Failed, Place, Run, Start, Trigger};
 use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 use synod_core::kb::Position;
 use synod_core::runs::Work;
+use synod_core::subject::{KeyId, OWN_KEY};
 use synod_core::transaction::Savepoint;
 use synod_core::{agenda, causes};
 use synod_term::Term;
 
 /// The most handlers that are committed together. The node decides how many it sends.
 const MAX_LIST: usize = 4096;
+/// After how long a list ends, so that the results of slow handlers are seen, and a failover repeats little.
+const MAX_LIST_TIME: Duration = Duration::from_secs(5);
 /// How long a list of several handlers should take while others wait for it.
 const RESERVED_TIME: Duration = Duration::from_millis(100);
 /// The most handlers of a list that a machine runs whose host calls are text. They take several times as long, and a conflict
@@ -48,6 +52,8 @@ pub(super) const UNHANDLED_WORK: &str = "no clause of on/1 matches this result o
 pub(super) struct Batch {
     number: u64,
     items: Vec<Trigger>,
+    /// The keys of the results that were private, by their places.
+    keys: BTreeMap<usize, BTreeSet<KeyId>>,
     is_fixed: bool,
     /// The time of the triggers without a position, and the one that handlers of the list were told.
     time: u64,
@@ -83,6 +89,25 @@ impl Batch {
     pub(super) fn receive(&mut self, number: u64, time: u64, items: Vec<Trigger>, is_fixed: bool) {
         (self.number, self.time, self.items, self.is_fixed) = (number, time, items, is_fixed);
         self.first = 0;
+    }
+
+    /// Has `open` open the private results among the triggers, and return their keys.
+    pub(super) fn open_results(
+        &mut self,
+        mut open: impl FnMut(&mut Trigger) -> Option<BTreeSet<KeyId>>,
+    ) {
+        let items = self.items.iter_mut().enumerate();
+        self.keys = items.filter_map(|(place, it)| Some((place, open(it)?))).collect();
+    }
+
+    /// The keys that have sealed the running handler's trigger, if that is a private result.
+    pub(super) fn keys_of_trigger(&self) -> Option<&BTreeSet<KeyId>> {
+        self.keys.get(&self.place())
+    }
+
+    /// Whether that trigger follows from a secret input.
+    pub(super) fn has_secret_trigger(&self) -> bool {
+        self.keys_of_trigger().is_some_and(|ids| ids.contains(&OWN_KEY))
     }
 
     /// Sets the time of the triggers without a position.
@@ -387,6 +412,11 @@ impl Batch {
         self.since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
+    /// Whether the list has run for so long that it is to be committed. That of a replay stays whole.
+    pub(super) fn is_overdue(&self) -> bool {
+        !self.is_fixed && self.has_handlers_left() && self.elapsed() >= MAX_LIST_TIME
+    }
+
     /// Returns the triggers of a [`Reply::Triggers`].
     pub(super) fn triggers(&self, range: Range<usize>) -> &[Trigger] {
         &self.items[range]
@@ -464,6 +494,17 @@ mod tests {
     fn next_len(batch: &mut Batch) -> usize {
         batch.start_list(None, &Callers::default());
         batch.list().len()
+    }
+
+    #[test]
+    fn a_list_of_slow_handlers_is_committed_before_its_end() {
+        let mut batch = batch_of(vec![event(); 3]);
+        next_len(&mut batch);
+        batch.start_clocks();
+        batch.end_handler(Savepoint::default());
+        assert!(!batch.is_overdue());
+        batch.since = Instant::now().checked_sub(MAX_LIST_TIME);
+        assert!(batch.is_overdue());
     }
 
     #[test]

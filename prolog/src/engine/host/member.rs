@@ -104,7 +104,7 @@ pub(super) fn end_member(host: &mut Host) {
     match &result {
         MemberResult::Ended { .. } if !is_transactional => {}
         MemberResult::Ended { answers, .. } if !answers.is_empty() => {
-            host.run.add_answer(answers.first().filter(|it| host.goals.secrets.may_keep(it)));
+            host.run.add_answer(answers.first());
             host.group.note_kept(host.goals.must_commit());
         }
         _ => host.run.roll_back_all(&mut host.facts, mark),

@@ -1,53 +1,87 @@
-//! `once_outside/2`. The node stores an answer at once, as a fact, since the run may never commit. The fact has a hash
-//! in place of each secret input. The tape has how the goal has ended for this run, which a repeated run needs if the
-//! goal has failed, or if the program has retracted the fact.
+//! `once_outside/2`. The node stores an answer at once, as a fact, since the run may never commit. That of a
+//! [private](super::private) run is sealed, and has a digest for its key. The tape has how the goal has ended for this run,
+//! which a repeated run needs if the goal has failed, or if the program has retracted the fact.
 
+use super::private::{self, Seal};
 use super::secret_inputs::SECRETS_IN;
-use super::taking::{Taking, outside_key};
+use super::taking::outside_key;
 use super::tape::Value;
 use super::{Host, asking, calls};
-use crate::engine::facts::Facts;
-use crate::engine::link::Link;
-use crate::engine::secrets::{Secrets, is_concealed};
 use crate::engine::test_actors::Thing;
 use crate::frame::{Ask, Called, Wanted};
-use crate::terms::arguments::encoded;
+use crate::terms::arguments::{encoded, items};
 use crate::terms::errors::{self, Ball};
+use synod_core::kb::Pattern;
+use synod_core::subject::{OWN_KEY, private_keys};
 use synod_term::Term;
 use synod_term::spelling::normal;
 
-/// How long an agent may take to name the secret inputs of a call.
+/// How long an agent may take to say whether a call has secret inputs.
 const QUESTION_MS: u64 = 2000;
+/// What the fourth feature level has in an answer in place of a value with a secret input.
+const HASHED: (&str, usize) = ("$secret", 2);
 
 /// Begins a goal. Returns how it has ended before (`done(Goal)`, `failed` or `threw(Ball)`), or `none`.
 pub(super) fn begin(host: &mut Host, key: &Term) -> Result<Term, Ball> {
     let (goal, on_tape) = (host.taking.take_outside_goal(), outside_key(key)?);
+    let plain = normal(&encoded(key)?).to_vec();
     if host.run.recorded.is_some() {
-        let key = normal(&encoded(key)?).to_vec();
-        let known = host.run.test_answers.get(&key).cloned();
-        host.run.test_agenda.uses.change(Thing::Named(key));
+        let known = host.run.test_answers.get(&plain).cloned();
+        host.run.test_agenda.uses.change(Thing::Named(plain));
         return Ok(known.map_or(Term::atom("none"), |it| Term::structure("done", [it])));
     }
     host.handler.check_call(&host.start, &host.program, &host.run, &host.batch, true)?;
+    let mut seal = None;
     let known = match host.taking.earlier_outside(&on_tape) {
         Some(known) => known,
-        None => ask_outside(&mut host.link, &host.goals.secrets, key)
-            .inspect_err(|_| host.taking.lack_outside()),
+        None => {
+            // Now, and not when the goal has ended: a subject that is forgotten meanwhile would have a new key by then.
+            seal = Seal::of_run(host, key, false)?;
+            asking::ask(&mut host.link, Ask::Outside { key: plain, is_private: seal.is_some() })
+                .inspect_err(|_| host.taking.lack_outside())
+        }
     };
     if known == Ok(Term::atom("none")) {
         host.handler.callers.enter_outside();
-        host.taking.enter_outside(on_tape, host.facts.savepoint(), goal);
+        host.taking.enter_outside(
+            on_tape,
+            host.facts.savepoint(),
+            seal.map(|it| (it.ring, it.ids)),
+        );
         return known;
     }
     host.taking.keep(host.keeping(), on_tape, false, || Value::Reply(known.clone()));
-    let known = known?;
-    if !is_concealed(&known) {
+    opened(host, known?, key, goal)
+}
+
+/// Opens how a goal has ended before. A private answer is only for an equal goal, since the error for another would show it.
+fn opened(host: &mut Host, mut known: Term, key: &Term, goal: Option<Term>) -> Result<Term, Ball> {
+    let is_done = known.functor() == Some(("done", 1));
+    let Some(answer) = known.parts_mut().next().filter(|_| is_done) else { return Ok(known) };
+    if private_keys(answer).is_none() {
+        free_hashed(answer);
         return Ok(known);
     }
-    let given = goal.as_ref().map(Secrets::candidates_in).unwrap_or_default();
-    let of_other = || errors::permission("access", "answer_with_other_secret", key.clone());
-    let salt = normal(&stored_key(&host.goals.secrets, key)?).to_vec();
-    given.and(&host.goals.secrets).revealed(known, &salt).ok_or_else(of_other)
+    private::open(&mut host.link, answer).ok_or_else(|| {
+        errors::error(Term::structure("existence_error", [Term::atom("answer"), key.clone()]))
+    })?;
+    let stored = normal(&encoded(answer)?).to_vec();
+    if goal.is_some_and(|it| !Pattern::exact(it.normalized()).matches(&stored)) {
+        asking::ask(&mut host.link, Ask::OtherOutside)?;
+        return Err(errors::permission("access", "answer_of_other_goal", key.clone()));
+    }
+    Ok(known)
+}
+
+/// Puts a variable in place of each value that is only stored as a hash. The goal has that value itself.
+fn free_hashed(answer: &mut Term) {
+    let (mut open, mut variables) = (vec![answer], (u32::MAX / 2)..);
+    while let Some(term) = open.pop() {
+        match term.functor() == Some(HASHED) {
+            true => *term = Term::Var(variables.next().unwrap_or_default()),
+            false => open.extend(term.parts_mut()),
+        }
+    }
 }
 
 /// Keeps the answer of the goal.
@@ -56,27 +90,35 @@ pub(super) fn end(host: &mut Host, key: &Term, goal: &Term) -> Result<(), Ball> 
         host.run.test_answers.insert(normal(&encoded(key)?).to_vec(), goal.clone());
         return Ok(());
     }
-    let (key, secrets) = (
-        stored_key(&host.goals.secrets, key)?,
-        secrets_outside(&host.facts, &mut host.link, &mut host.taking, &host.goals.secrets),
-    );
-    let concealed = secrets.occur_in(goal).then(|| secrets.concealed(goal.clone(), &normal(&key)));
-    let goal = concealed.as_ref().unwrap_or(goal);
-    let stored = encoded(goal)
+    let stored = to_store(host, key, goal)
         .inspect_err(|_| drop(asking::ask(&mut host.link, Ask::FailedOutside)))
-        .and_then(|goal| {
-            asking::ask(&mut host.link, Ask::DoneOutside { key, goal: goal.to_vec() })
-        });
+        .and_then(|(done, goal)| asking::ask(&mut host.link, done).map(|_| goal));
     host.handler.callers.leave_outside();
     host.taking.leave_outside(
         &host.facts,
         host.keeping(),
         Some(&match &stored {
-            Ok(_) => Term::structure("done", [goal.clone()]),
+            Ok(goal) => Term::structure("done", [goal.clone()]),
             Err(ball) => Term::structure("threw", [ball.clone()]),
         }),
     );
     stored.map(drop)
+}
+
+/// Returns the request that stores an answer, and the goal as it is stored.
+fn to_store(host: &mut Host, key: &Term, goal: &Term) -> Result<(Ask, Term), Ball> {
+    let (mut key, mut goal) = (encoded(key)?, goal.clone());
+    let (seal, calls) = host.taking.take_of_outside();
+    let mut seal = seal.map(|(ring, ids)| Seal { ring, ids });
+    if let Some(Seal { ring, .. }) = &seal {
+        key = encoded(&ring.blinded(&key).ok_or_else(private::forgotten)?)?;
+    } else if !calls.is_empty() && has_secret_inputs(host, &calls) {
+        seal = Some(Seal::new(&mut host.link, Vec::new(), [OWN_KEY].into())?);
+    }
+    if let Some(Seal { ring, ids }) = seal {
+        goal = ring.seal_private(&encoded(&goal)?, &ids).ok_or_else(private::forgotten)?;
+    }
+    Ok((Ask::DoneOutside { key: key.to_vec(), goal: encoded(&goal)?.to_vec() }, goal))
 }
 
 /// Ends a goal without an answer. It has no ending if what it has thrown is no term for the host.
@@ -89,34 +131,8 @@ pub(super) fn fail(host: &mut Host, end: Option<&Term>) -> Result<(), Ball> {
     Ok(())
 }
 
-/// Returns the secrets of the goal that has just succeeded: those of this run, and those that its callees have taken.
-fn secrets_outside(
-    facts: &Facts,
-    link: &mut Link,
-    taking: &mut Taking,
-    secrets: &Secrets,
-) -> Secrets {
-    let own = secrets.clone();
-    let Some((goal, mut calls)) = taking.take_calls_outside() else { return own };
-    let given = Secrets::candidates_in(goal);
-    calls.retain(|it| !given.passed_in(&it.goal).is_empty());
-    if calls.is_empty() {
-        own
-    } else {
-        own.and(&secrets_of_callees(facts, link, taking, secrets, calls, &given))
-    }
-}
-
-/// Asks the agents of these calls which of the values they have taken as secret inputs. Nodes up to version 0.4.0 name
-/// none. If an agent does not answer, all values that were passed to that agent count as secret.
-fn secrets_of_callees(
-    facts: &Facts,
-    link: &mut Link,
-    taking: &mut Taking,
-    secrets: &Secrets,
-    calls: Vec<Called>,
-    values: &Secrets,
-) -> Secrets {
+/// Asks the agents of these calls whether they have taken a secret input. One that does not answer may have.
+fn has_secret_inputs(host: &mut Host, calls: &[Called]) -> bool {
     let question = |it: &Called| {
         let goal = Term::structure(SECRETS_IN, [Term::decode_spelled(&it.goal).ok()?]);
         Term::structure("$exports", [goal]).encode().ok()
@@ -124,41 +140,22 @@ fn secrets_of_callees(
     let asked =
         |it: &Called| Called { agent: it.agent.clone(), goal: question(it).unwrap_or_default() };
     let results = calls::ask_agents(
-        facts,
-        link,
-        taking,
-        secrets,
+        &host.facts,
+        &mut host.link,
+        &mut host.taking,
+        &host.goals.secrets,
         calls.iter().map(asked).collect(),
         Wanted::One,
         QUESTION_MS,
     );
-    calls.iter().zip(results).fold(Secrets::default(), |all, (call, result)| {
+    results.iter().any(|result| {
         // answer('$exports'(Secrets), [])
         let answer = result.answers.first().and_then(|it| Term::decode(it).ok());
-        all.and(&match answer.as_ref().and_then(|it| it.parts().next()?.parts().next()) {
-            Some(list) => Secrets::of(list).among(values),
-            None => Secrets::of_caller(&values.passed_in(&call.goal)),
-        })
-    })
-}
-
-fn ask_outside(link: &mut Link, secrets: &Secrets, key: &Term) -> Result<Term, Ball> {
-    let stored = normal(&stored_key(secrets, key)?).to_vec();
-    // Up to version 0.4.0, keys were stored with their secrets.
-    if secrets.occur_in(key) {
-        let earlier = asking::ask(link, Ask::Outside { key: normal(&encoded(key)?).to_vec() })?;
-        if earlier != Term::atom("none") {
-            return Ok(earlier);
+        let secrets = answer.as_ref().and_then(|it| it.parts().next()?.parts().next());
+        match secrets {
+            Some(list) => !items(list).is_empty(),
+            // Where nothing can be sealed yet, a slow agent must not cost the answer.
+            None => host.facts.level >= synod_core::level::Level::FIFTH.0,
         }
-        asking::ask(link, Ask::FailedOutside)?;
-    }
-    asking::ask(link, Ask::Outside { key: stored })
-}
-
-/// Returns a key as the space stores it.
-fn stored_key(secrets: &Secrets, key: &Term) -> Result<Vec<u8>, Ball> {
-    Ok(match secrets.occur_in(key) {
-        true => encoded(&secrets.concealed(key.clone().normalized(), &[]))?.to_vec(),
-        false => encoded(key)?.to_vec(),
     })
 }

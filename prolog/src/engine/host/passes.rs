@@ -68,8 +68,8 @@ impl Passes {
             Class::Table => self.seeks_leading_call(),
             Class::Run
             | Class::Savepoint
-            | Class::Write(_)
-            | Class::Effect(_)
+            | Class::Write
+            | Class::Effect
             | Class::Question(_)
             | Class::Call(..)
             | Class::Past

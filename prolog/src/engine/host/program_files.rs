@@ -6,9 +6,10 @@ use super::asking;
 use crate::engine::link::Link;
 use crate::engine::run::{Phase, RunState};
 use crate::frame::{Ask, MAX_FRAME, Role, SourceFile, Start};
+use crate::source::text_of;
 use crate::terms::arguments::chars;
 use crate::terms::errors::Ball;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use synod_term::Term;
 
@@ -20,6 +21,8 @@ const MAX_NOTED_BYTES: usize = MAX_FRAME / 4 * 3;
 pub(super) struct ProgramFiles {
     /// The files that have been read, for the agent's engines for goals.
     files: Vec<SourceFile>,
+    /// The paths of all that were read while the program loaded, and that the node has not given.
+    read: BTreeSet<String>,
     /// The files of the space's modules by name, or why there is none.
     modules: BTreeMap<String, Result<Term, Ball>>,
 }
@@ -62,6 +65,7 @@ impl ProgramFiles {
             return Some(file.bytes.clone());
         }
         let bytes = saved?;
+        self.read.extend(is_loading.then(|| path.to_owned()));
         let noted: usize = self.files.iter().map(|file| file.bytes.len()).sum();
         let is_agent = matches!(start.role, Role::Agent { .. });
         let is_published = Path::new(path).starts_with(&start.modules);
@@ -69,6 +73,21 @@ impl ProgramFiles {
             self.files.push(SourceFile { path: path.to_owned(), bytes: bytes.clone() });
         }
         Some(bytes)
+    }
+
+    /// Returns the paths and texts of the program's files and modules. The main file is the first.
+    pub(super) fn texts(&self, start: &Start) -> Vec<(String, String)> {
+        let given = || start.files.iter().chain(&self.files);
+        let modules = self.modules.values().flatten().map(chars);
+        let others =
+            given().map(|it| it.path.clone()).chain(self.read.iter().cloned()).chain(modules);
+        let others: BTreeSet<_> = others.filter(|path| *path != start.program).collect();
+        let with_text = |path: String| {
+            let bytes = given().find(|it| it.path == path).map(|it| it.bytes.clone());
+            let text = text_of(&bytes.or_else(|| std::fs::read(&path).ok())?);
+            Some((path, text))
+        };
+        [start.program.clone()].into_iter().chain(others).filter_map(with_text).collect()
     }
 
     /// Whether the program has loaded a module of the space.

@@ -2,7 +2,7 @@
 
 use super::taking::{described, key_of};
 use super::tape::Value;
-use super::{Host, Reply, dispatch, member, trial};
+use super::{Host, Reply, dispatch, member, secret_inputs, trial};
 use crate::engine::request::{Callee, Class, Request, Taped};
 use crate::engine::run::Phase;
 use crate::terms::arguments::items;
@@ -36,10 +36,10 @@ impl Host {
             Class::Savepoint => is_outermost && matches!(request, Request::Begin(_)),
             // The machine also asks for more in the middle of making a copy.
             Class::Read if matches!(request, Request::More(_)) => false,
-            Class::Read | Class::Write(_) => self.group.has_to_stop(),
+            Class::Read | Class::Write => self.group.has_to_stop(),
             Class::Exit => member::abandon_group(self),
             // An effect outside of a transaction stops the member when it would be sent.
-            Class::Effect(_)
+            Class::Effect
             | Class::Conversion
             | Class::Table
             | Class::Identity
@@ -61,7 +61,7 @@ impl Host {
 
     /// Does the work of [`Host::request`].
     pub(super) fn carry_out(&mut self, request: Request<'_>, class: Class) -> Result<Reply, Ball> {
-        self.goals.secrets.check_unstored(&self.start, &self.run, &request)?;
+        secret_inputs::check_unstored(&self.goals.secrets, &request)?;
         if self.workflows.steps.is_searching() && !may_search(&request, class) {
             return Err(errors::permission("call", "outside", Term::atom("search")));
         }
@@ -111,8 +111,8 @@ fn may_search(request: &Request<'_>, class: Class) -> bool {
         | Class::Identity
         | Class::Run
         | Class::Savepoint
-        | Class::Write(_)
-        | Class::Effect(_)
+        | Class::Write
+        | Class::Effect
         | Class::Past
         | Class::Newest
         | Class::Control

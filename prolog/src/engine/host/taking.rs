@@ -76,7 +76,7 @@ impl Taking {
         let is_repeated = batch.repeats_runs(start) || trigger.is_some_and(Trigger::is_past);
         *self = Self {
             tape: record.as_ref().map(Tape::of_record).unwrap_or_default(),
-            is_recorded: program.records_all() && !is_repeated,
+            is_recorded: program.records_all() && !is_repeated && !batch.has_secret_trigger(),
             is_repeated,
             ..Self::default()
         };

@@ -4,7 +4,7 @@ mod comparing;
 mod proving;
 mod steps;
 
-use super::{Host, Reply, invariants, past_writes, role};
+use super::{Host, Reply, invariants, past_writes, private, role};
 use crate::engine::exit;
 use crate::engine::explain::copy;
 use crate::engine::explain::place::{failed_call, place};
@@ -86,8 +86,8 @@ fn is_outward(class: Class) -> bool {
         | Class::Identity
         | Class::Run
         | Class::Savepoint
-        | Class::Write(_)
-        | Class::Effect(_)
+        | Class::Write
+        | Class::Effect
         | Class::Input(_)
         | Class::Past
         | Class::Newest
@@ -240,6 +240,18 @@ impl Trial {
         while !has_trigger && let Some(mut trigger) = self.triggers.pop_front() {
             trigger.set_form(host.program.wants_details());
             host.batch.set_only(trigger);
+            // A trace would show a secret, but a handler that has overrun is only located.
+            let with_secrets = matches!(self.purpose, Purpose::Overrun { .. });
+            let link = &mut host.link;
+            host.batch.open_results(|it| {
+                let is_result = matches!(
+                    it,
+                    Trigger::Activity { .. }
+                        | Trigger::Recorded { .. }
+                        | Trigger::PastHandler { .. }
+                );
+                is_result.then(|| copy::talking(|| private::open_result(link, it, with_secrets)))?
+            });
             has_trigger = copy::talking(|| past_writes::carry_over(host)).is_none();
         }
         if is_trace {

@@ -6,7 +6,6 @@
 //! | whether the evaluator may make the request, and catch its error | `host/evaluated.rs` |
 //! | whether a goal that shares its engine has to stop, and what a workflow's search may ask | `host/requests.rs` |
 //! | whether the reply is kept for a repeated run | [`Class::taped`] |
-//! | whether secret inputs are refused | [`Class::stored`] |
 //! | what the copy for an explanation must not do | `host/trial.rs` |
 //! | whether a live goal is still divided into passes | `host/passes.rs` |
 //! | whether a table is still kept | `tables/mod.rs` |
@@ -31,9 +30,9 @@ pub(crate) enum Class {
     /// It begins or ends a part of a transaction. Outside of one, it begins a transaction.
     Savepoint,
     /// It adds to what the transaction commits. Outside of one, it commits at once.
-    Write(Stored),
+    Write,
     /// The node carries it out after the commit. Outside of a transaction, the node does so at once.
-    Effect(Stored),
+    Effect,
     /// The engine replies something that another run may not get, such as the time.
     Input(Taped),
     /// The node does, and changes nothing.
@@ -50,14 +49,6 @@ pub(crate) enum Class {
     Control,
     /// The same, and other goals must not share the engine meanwhile.
     Exclusive,
-}
-
-/// What of a request reaches a log, other than as a fact that the program asserts. Secret inputs are refused there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stored {
-    Nothing,
-    /// In this space, or in the record of an agent that gets them.
-    Arguments,
 }
 
 /// How a repeated run gets the same reply.
@@ -97,34 +88,13 @@ impl Class {
             | Self::Identity
             | Self::Run
             | Self::Savepoint
-            | Self::Write(_)
-            | Self::Effect(_)
+            | Self::Write
+            | Self::Effect
             | Self::Past
             | Self::Newest
             | Self::Exit
             | Self::Control
             | Self::Exclusive => Taped::Never,
-        }
-    }
-
-    pub(crate) fn stored(self) -> Stored {
-        match self {
-            Self::Write(stored) | Self::Effect(stored) => stored,
-            // A call tells the other agent which of its arguments are secret, and the tape has only hashes of arguments.
-            Self::Call(..)
-            | Self::Conversion
-            | Self::Read
-            | Self::Table
-            | Self::Identity
-            | Self::Run
-            | Self::Savepoint
-            | Self::Input(_)
-            | Self::Question(_)
-            | Self::Past
-            | Self::Newest
-            | Self::Exit
-            | Self::Control
-            | Self::Exclusive => Stored::Nothing,
         }
     }
 }
@@ -144,15 +114,14 @@ impl Request<'_> {
             Self::Begin(_) | Self::Keep(_) | Self::Rollback(_) => Class::Savepoint,
 
             Self::Add(..) | Self::Take(_) | Self::TakeMore(_) | Self::TakeAll(_) | Self::TakeChosen(..)
-            | Self::TakeHandle(_) | Self::TakeRange(..) | Self::Attempted(_) => Class::Write(Stored::Nothing),
-            Self::Emit(_) | Self::ScheduleEvent(..) | Self::CancelEvent(_) | Self::StartActivity(..)
-            | Self::CancelActivity(_) => Class::Write(Stored::Arguments),
+            | Self::TakeHandle(_) | Self::TakeRange(..) | Self::Attempted(_)
+            | Self::Emit(_) | Self::ScheduleEvent(..) | Self::CancelEvent(_) | Self::StartActivity(..)
+            | Self::CancelActivity(_) => Class::Write,
             Self::Publish(..) | Self::Send(..) | Self::After(..) | Self::Every(..)
-            | Self::WatchGoal(_) => Class::Effect(Stored::Arguments),
-            // A datagram is for another system, as an HTTP request is, and may have to show it a password.
-            Self::DatagramSend(..) | Self::UdpSend(..) | Self::Subscribe(_) | Self::Unsubscribe(_) | Self::Cancel(_)
+            | Self::WatchGoal(_)
+            | Self::DatagramSend(..) | Self::UdpSend(..) | Self::Subscribe(..) | Self::Unsubscribe(_) | Self::Cancel(_)
             | Self::Watch(..) | Self::Unwatch(..) | Self::UnwatchGoal(_) | Self::CapabilityLater(_)
-            | Self::Log(..) => Class::Effect(Stored::Nothing),
+            | Self::Log(..) => Class::Effect,
 
             Self::Time | Self::Observed(..) => Class::Input(Taped::Reply),
             Self::Node | Self::CallerClaim(_) => Class::Input(Taped::Constant),
@@ -217,10 +186,8 @@ impl WorkflowRequest<'_> {
             | Self::BeginSearch(_) | Self::UndoSearch | Self::EndSearch => Class::Savepoint,
             // Only a rollback takes back what a transaction knows of its mail.
             Self::Stamp(_) | Self::Remember(..) | Self::Take(..) | Self::Clear(..) | Self::Purge(..)
-            | Self::KeepCause(_) => Class::Write(Stored::Nothing),
-            // The check of a start stands for the writes that follow it.
-            Self::MayStart(..) | Self::Add(..) | Self::Queue(..) | Self::Record(..) => Class::Write(Stored::Arguments),
-            Self::Warn(..) => Class::Effect(Stored::Nothing),
+            | Self::KeepCause(_) | Self::MayStart(..) | Self::Add(..) | Self::Queue(..) | Self::Record(..) => Class::Write,
+            Self::Warn(..) => Class::Effect,
             Self::IsDeclared | Self::Declare(..) | Self::Rule(..) | Self::Defined(..) | Self::Opaque(..)
             | Self::Exports(..) | Self::Meta(_) | Self::Compile(..) => Class::Control,
         }

@@ -130,8 +130,8 @@ impl Tables {
             Class::Identity
             | Class::Run
             | Class::Savepoint
-            | Class::Write(_)
-            | Class::Effect(_)
+            | Class::Write
+            | Class::Effect
             | Class::Input(_)
             | Class::Question(_)
             | Class::Call(..)

@@ -13,7 +13,7 @@ use synod_api::{
 use synod_core::agenda::{self, Entry, ONCE, SCHEDULES};
 use synod_core::apply::State;
 use synod_core::kb::Pattern;
-use synod_core::subject::SealError;
+use synod_core::subject::{OWN_KEY, SealError, private_keys};
 use synod_prolog::activity::Progress;
 use synod_space::{Reading, Space, Unavailable};
 use synod_term::{Term, shape};
@@ -60,9 +60,8 @@ pub async fn cancel(
             some.iter().filter_map(|it| current(state, it)).collect::<Vec<_>>()
         });
         let entries = look.await.ok_or_else(stopping)?;
-        let keys = space.subjects().is_used().then(|| space.subjects().get());
         let ops = entries.iter().flat_map(|(number, stored)| {
-            match Activity::open(*number, stored, keys.clone()) {
+            match Activity::open(*number, stored, space.subjects().to_open(stored)) {
                 // Its agent has got a result already.
                 _ if agenda::ended_in(stored).is_some() => {
                     Vec::from_iter(note(&agenda::taken(*number)))
@@ -222,12 +221,23 @@ fn kind_of(owner: &str) -> PendingKind {
 /// Returns an entry, with `forgotten` for its key if it is about such a subject.
 fn opened(space: &Space, stored: &Bytes) -> Option<Entry> {
     match space.subjects().open_term(stored).of(stored) {
-        Some(opened) => Entry::decode(&opened),
+        Some(opened) => {
+            Entry::decode(&opened).map(|it| Entry { work: shown(space, it.work), ..it })
+        }
         None => Some(Entry {
             key: Term::atom("forgotten"),
             work: Term::EMPTY,
             ..Entry::decode(stored)?
         }),
+    }
+}
+
+/// Returns the work of an activity, unless it follows from a secret input.
+fn shown(space: &Space, work: Term) -> Term {
+    match private_keys(&work) {
+        None => work,
+        Some(ids) if ids.contains(&OWN_KEY) => Term::atom("secret"),
+        Some(ids) => space.subjects().keys_of(ids).open_private(&work).unwrap_or(Term::EMPTY),
     }
 }
 

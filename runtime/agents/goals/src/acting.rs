@@ -2,7 +2,7 @@
 
 use crate::thrown::seal_of;
 use synod_api::Visitor;
-use synod_bulk::subjects::keys::provide_for_users;
+use synod_bulk::subjects::keys::provide;
 use synod_context::{AgentHandle, Context};
 use synod_core::level::Level;
 
@@ -11,7 +11,7 @@ pub async fn log(context: &Context, agent: &AgentHandle, visitor: Option<&Visito
     let Some(user) = visitor.filter(|it| it.is_acted()) else { return };
     // The line is sealed, so that `synod forget` erases the user's name.
     if agent.space.level() >= Level::THIRD && !agent.space.subjects().has_keys() {
-        Box::pin(provide_for_users(&context.peers, &agent.space)).await;
+        Box::pin(provide(&context.peers, &agent.space)).await;
     }
     let place = if user.scope.is_some() { " of another member" } else { "" };
     let log = agent.log.branch();

@@ -2,7 +2,7 @@
 //! before the runs began.
 
 use bytes::Bytes;
-use synod_bulk::subjects::keys::provide_for_users;
+use synod_bulk::subjects::keys::provide;
 use synod_context::Context;
 use synod_core::command::{Command, Op};
 use synod_core::level::Level;
@@ -21,7 +21,7 @@ pub(crate) async fn seal_goals(
     }
     let has_users = ops.iter().filter_map(RunNote::in_op).any(|note| RunNote::is_of_user(note));
     if has_users && !space.subjects().has_keys() {
-        Box::pin(provide_for_users(&context.peers, space)).await;
+        Box::pin(provide(&context.peers, space)).await;
     }
     if has_users || space.subjects().is_used() {
         seal(space, ops, destroyed);

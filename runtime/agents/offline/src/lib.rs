@@ -33,7 +33,9 @@ pub(crate) fn answer(
                 Ask::ReadIndex => Ok(Term::integer(index)),
                 Ask::AsOf { index } => Err(existence_error("index", Term::integer(index))),
                 Ask::Fate { .. } => Ok(Term::atom("unknown")),
-                Ask::SubjectKeys { .. } => Ok(Term::string(KeyRing::missing().to_text())),
+                Ask::SubjectKeys { .. } | Ask::PrivateKeys { .. } => {
+                    Ok(Term::string(KeyRing::missing().to_text()))
+                }
                 Ask::Exports { .. } | Ask::Imports { .. } | Ask::About { .. } => {
                     Ok(Term::list(Vec::new()))
                 }
@@ -42,7 +44,7 @@ pub(crate) fn answer(
                 }
                 Ask::Capability { .. } | Ask::OtherOutside | Ask::FailedOutside => Ok(Term::EMPTY),
                 Ask::Module { name } => module(&name),
-                Ask::Outside { key } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
+                Ask::Outside { key, .. } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
             };
             reply(result)
         }

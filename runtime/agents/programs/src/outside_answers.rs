@@ -4,10 +4,13 @@ use crate::errors::{no_outside, system_error};
 use std::fmt::Display;
 use synod_core::apply::{Goal, State};
 use synod_core::kb::Indicator;
+use synod_core::subject::KeyRing;
 use synod_term::Term;
 
-/// The functor of the facts: `once_outside(Key, Agent, Goal)`.
+/// The functor of the facts: `once_outside(Key, Agent, Goal)`. Key may be a digest, and Goal a private term.
 pub const FUNCTOR: &str = "once_outside";
+/// The most answers of one key that are looked at. It gets a further one each time that its subject is forgotten.
+const MAX_ANSWERS: usize = 256;
 
 /// The predicate of the answers. It belongs to no agent, so a rebuild neither writes nor exchanges it.
 pub fn predicate() -> Indicator {
@@ -15,22 +18,30 @@ pub fn predicate() -> Indicator {
 }
 
 /// Returns `done(Goal)` if the answer is known in a state that a replay has reached, or an error.
-pub fn known_in(state: &mut State, agent: &str, key: &[u8]) -> Result<Term, Term> {
-    let found = find_in(state, agent, key)?;
+pub fn known_in(state: &mut State, keys: &KeyRing, agent: &str, key: &[u8]) -> Result<Term, Term> {
+    let found = find_in(state, keys, agent, key)?;
     found.map(|goal| Term::structure("done", [goal])).ok_or_else(|| no_outside(key))
 }
 
-/// Returns the solved goal that is known under a key.
-pub fn find_in(state: &mut State, agent: &str, key: &[u8]) -> Result<Option<Term>, Term> {
+/// Returns the solved goal that is known under a key or under its digest, as it is stored.
+pub fn find_in(
+    state: &mut State,
+    keys: &KeyRing,
+    agent: &str,
+    key: &[u8],
+) -> Result<Option<Term>, Term> {
     let failed = |why: &dyn Display| system_error(why.to_string());
-    let key = Term::decode_spelled(key).map_err(|e| failed(&e))?;
-    let pattern = Term::structure(FUNCTOR, [key, Term::atom(agent), Term::Var(0)]);
-    let goal = Goal::new(pattern).map_err(|e| failed(&e))?;
-    let found = state.read(&goal, 1, usize::MAX).map_err(|e| failed(&e))?;
-    let Some(Ok(Term::Compound(_, args))) =
-        found.facts.first().map(|fact| Term::decode_spelled(fact))
-    else {
-        return Ok(None);
-    };
-    Ok(args.into_iter().nth(2))
+    let plain = Term::decode_spelled(key).map_err(|e| failed(&e))?;
+    for key in [plain].into_iter().chain(keys.blinded(key)) {
+        let pattern = Term::structure(FUNCTOR, [key, Term::atom(agent), Term::Var(0)]);
+        let goal = Goal::new(pattern).map_err(|e| failed(&e))?;
+        let found = state.read(&goal, MAX_ANSWERS, usize::MAX).map_err(|e| failed(&e))?;
+        let facts = found.facts.iter().filter_map(|fact| Term::decode_spelled(fact).ok());
+        let mut goals = facts.filter_map(|fact| fact.parts().nth(2).cloned());
+        // Without any keys, nothing is known to be forgotten.
+        if let Some(goal) = goals.find(|goal| keys.is_missing() || !keys.has_lost(goal)) {
+            return Ok(Some(goal));
+        }
+    }
+    Ok(None)
 }

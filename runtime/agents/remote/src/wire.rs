@@ -8,7 +8,7 @@
 //!   once   = [session, seq, acked]
 //!   limits = [is_visitor, is_for_agent, ? is_for_rebuild, ? (is_read_only, tells_reads)]
 //!            only if one is true; a node that does not know them refuses the goal
-//!   secrets = bstr                          the secret inputs in the goal, as a list; of the fifth version
+//!   secrets = bstr                          a list of the secret arguments, each arg(Name, Arity, N); of the fifth version
 //! event    = [0, text, [* [name, text, bstr / null]], [* residual], bstr / null]      an answer
 //!          / [1, bstr]                             output of the goal
 //!          / [2]                                   the goal waits; any byte requests more answers
@@ -82,7 +82,7 @@ pub struct CallRequest {
     pub is_read_only: bool,
     /// Whether a live goal has called it, which needs its sources.
     pub tells_reads: bool,
-    /// The secret inputs that the caller passes on; empty if there is none.
+    /// The arguments that are secret; empty if the caller has no secret input.
     pub secrets: Vec<u8>,
 }
 

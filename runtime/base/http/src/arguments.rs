@@ -51,12 +51,7 @@ pub(crate) fn content(term: &Term) -> Result<Vec<u8>, Term> {
 }
 
 fn escaped(term: &Term) -> Result<String, Term> {
-    Ok(escaped_text(&text(term)?))
-}
-
-/// Returns a text as a request has it in a path, a query or a form.
-pub fn escaped_text(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string()
+    Ok(utf8_percent_encode(&text(term)?, RESERVED).to_string())
 }
 
 /// Returns a list of `Name=Value` or `Name-Value` as a query.

@@ -20,7 +20,6 @@ mod tunnel;
 pub mod webhook;
 
 pub use answer::{Answer, MAX_RESPONSE_BYTES};
-pub use arguments::escaped_text;
 pub use client::Client;
 pub use document::{get_document, is_protected_url};
 pub use failure::Failure;

@@ -382,6 +382,7 @@ impl Restoring {
             key: hex(&folder::random_key()?),
             generation,
             contacts: [(member, hex(&peer))].into(),
+            vouchers: Vec::new(),
         };
         Ok((commands.iter().map(Command::encode).collect(), file))
     }

@@ -18,8 +18,10 @@ impl Level {
     pub const THIRD: Self = Self(3);
     /// Adds compressed transactions, the second version of workflows, and datagrams with a site or of IPv6.
     pub const FOURTH: Self = Self(4);
+    /// Adds private terms; `docs/reference/formats.md` has the list.
+    pub const FIFTH: Self = Self(5);
     /// The highest level that this build supports.
-    pub const SUPPORTED: Self = Self::FOURTH;
+    pub const SUPPORTED: Self = Self::FIFTH;
 
     /// Fails if this build does not support the level.
     pub fn supported(self) -> Result<Self, TooNew> {

@@ -1,7 +1,7 @@
 //! Streams that peers have opened, and JSON messages on streams.
 
 use super::service::Service;
-use super::{Net, gossip_keys, join, keys, observing, roll, snapshot, standing};
+use super::{Net, gossip_keys, join, keys, observing, roll, snapshot, standing, vouchers};
 use std::io;
 use std::sync::Arc;
 use synod_bridge::{PeerId, Stream};
@@ -31,9 +31,10 @@ pub(super) async fn serve(
         observing::STREAM => observing::serve(&net, peer, stream).await,
         gossip_keys::STREAM => gossip_keys::serve(&net, peer, stream).await,
         roll::LEAVE_STREAM => roll::serve_leave(&net, peer, stream).await,
+        vouchers::STREAM => vouchers::serve(&net, stream).await,
         keys::STREAM => keys::serve(&net, peer, stream).await,
         standing::STREAM => standing::serve(&net, peer, stream).await,
-        snapshot::STREAM => snapshot::receive(&net.routes, peer, stream).await,
+        snapshot::STREAM => snapshot::receive(&net, peer, stream).await,
         _ => match service {
             Some((service, protocol)) => {
                 service.serve(Arc::clone(&net), peer, protocol, stream).await

@@ -24,7 +24,7 @@ use synod_core::group::Place;
 use synod_core::group::observer::{Anchor, Roll, observers_key};
 use synod_core::level::Level;
 use synod_space::{Ended, Space};
-use synod_store::folder::PlaceText;
+use synod_store::folder::{PlaceText, Voucher};
 use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 
@@ -78,6 +78,9 @@ pub(super) struct Welcome {
     key: String,
     /// Members' ids in the network, by Raft id.
     members: BTreeMap<u64, String>,
+    /// Releases up to 0.5.0 give none.
+    #[serde(default)]
+    vouchers: Vec<Voucher>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -112,6 +115,8 @@ pub struct Joined {
     pub key: [u8; 32],
     /// The members' ids in the network, by Raft id.
     pub members: BTreeMap<u64, Bytes>,
+    /// What proves the admission to members that are behind.
+    pub vouchers: Vec<Voucher>,
 }
 
 /// Why a node could not join.
@@ -207,8 +212,8 @@ pub(super) fn joined(welcome: Welcome) -> Result<Joined, JoinError> {
     let key = fixed(&welcome.key).ok_or_else(wrong)?;
     let bytes = |(id, text): (u64, String)| Some((id, unhex(&text)?.into()));
     let members = welcome.members.into_iter().map(bytes).collect::<Option<_>>();
-    let Welcome { member, generation, .. } = welcome;
-    Ok(Joined { member, generation, key, members: members.ok_or_else(wrong)? })
+    let Welcome { member, generation, vouchers, .. } = welcome;
+    Ok(Joined { member, generation, key, members: members.ok_or_else(wrong)?, vouchers })
 }
 
 fn check_network(net: &Net, ticket: &Ticket) -> Result<(), JoinError> {
@@ -404,7 +409,7 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
     let (peer, membership) = (Bytes::from(peer.to_bytes()), space.membership());
     if membership.joined(&peer, &nonce).is_some() {
         // The request is repeated, since the reply was lost. The ticket may have been valid once only.
-        return welcome(&space, key, &peer, &nonce);
+        return welcome(net, &space, key, &peer, &nonce);
     }
     let open = membership.tickets().get(&ticket).filter(|it| it.until >= space.time());
     open.ok_or(NO_TICKET)?;
@@ -416,7 +421,7 @@ async fn admit(net: &Net, peer: PeerId, request: &JoinRequest) -> Result<Welcome
     let (node, after) = (request.node.clone(), space.feed().applied());
     let admit = Admit { peer: peer.clone(), node, nonce, ticket: Some(ticket), after };
     commit(&space, admit, request.level).await?;
-    welcome(&space, key, &peer, &nonce)
+    welcome(net, &space, key, &peer, &nonce)
 }
 
 /// Admits a member that has lost its log, under a new Raft id.
@@ -446,7 +451,7 @@ async fn readmit(
         let admit = Admit { peer: peer.clone(), node, nonce, ticket: None, after };
         commit(&space, admit, level).await?;
     }
-    welcome(&space, key, &peer, &nonce)
+    welcome(net, &space, key, &peer, &nonce)
 }
 
 fn check_level(space: &Space, supported: Option<u32>) -> Result<(), String> {
@@ -473,11 +478,18 @@ async fn commit(space: &Space, mut admit: Admit, supported: Option<u32>) -> Resu
     }
 }
 
-fn welcome(space: &Space, key: [u8; 32], peer: &[u8], nonce: &[u8; 16]) -> Result<Welcome, String> {
+fn welcome(
+    net: &Net,
+    space: &Space,
+    key: [u8; 32],
+    peer: &[u8],
+    nonce: &[u8; 16],
+) -> Result<Welcome, String> {
     let membership = space.membership();
     let joined = membership.joined(peer, nonce);
     let (member, _) =
         joined.ok_or("it was removed right after it was admitted: ask for another ticket")?;
     let members = membership.members().iter().map(|(&id, m)| (id, hex(&m.peer))).collect();
-    Ok(Welcome { member, generation: membership.generation(), key: hex(&key), members })
+    let vouchers = net.vouchers.issue(&space.id(), member, peer);
+    Ok(Welcome { member, generation: membership.generation(), key: hex(&key), members, vouchers })
 }

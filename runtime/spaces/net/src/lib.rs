@@ -34,6 +34,7 @@ mod snapshot;
 mod standing;
 pub mod ticket;
 pub mod verify;
+mod vouchers;
 
 use crate::signature::is_signed_by;
 use bytes::Bytes;
@@ -72,7 +73,9 @@ use synod_bridge::{
 use synod_core::group::observer::Request;
 use synod_space::{Done, Lane, Links, Offer, Space};
 use synod_store::folder::Folder;
+use synod_store::folder::Voucher;
 use tokio::sync::Notify;
+use vouchers::Vouchers;
 
 /// Where a node listens by default.
 const DEFAULT_LISTEN: [&str; 2] = ["/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"];
@@ -154,6 +157,7 @@ pub struct Net {
     /// The spaces that this node observes.
     observed: ObservedSpaces,
     gossip_keys: GossipKeys,
+    vouchers: Vouchers,
     runtime: tokio::runtime::Handle,
     duplicates: Duplicates,
     /// This node's name.
@@ -253,6 +257,7 @@ impl Net {
                 refusals: Mutex::default(),
                 runtime: tokio::runtime::Handle::current(),
                 duplicates: Duplicates::default(),
+                vouchers: Vouchers::new(identity.clone()),
                 signer: HeadSigner::new(identity.clone()),
                 is_relay: config.relay,
                 network,
@@ -311,7 +316,8 @@ impl Net {
     }
 
     /// Adds a space that this node is a member of.
-    pub fn add_space(self: &Arc<Self>, space: Space, key: [u8; 32]) {
+    pub fn add_space(self: &Arc<Self>, space: Space, key: [u8; 32], vouchers: Vec<Voucher>) {
+        self.vouchers.set_own(space.id(), vouchers);
         self.routes.add(space.clone(), key);
         self.announce();
         heads::start(self, &space, &key);
@@ -387,7 +393,9 @@ impl Net {
     fn handle_event(self: &Arc<Self>, event: Event) {
         match event {
             Event::Message { peer, bytes, .. } => {
-                if let Some(reply) = self.routes.deliver(peer, bytes.into_vec().into()) {
+                let is_vouched = |space: &Space| vouchers::is_vouched(self, space, peer);
+                if let Some(reply) = self.routes.deliver(peer, bytes.into_vec().into(), is_vouched)
+                {
                     self.send(&peer.to_bytes(), Lane::Normal, reply);
                 }
             }
@@ -399,6 +407,7 @@ impl Net {
             Event::Disconnected { peer } => {
                 tracing::info!("no longer connected with {peer}");
                 self.routes.connected(peer, false);
+                self.vouchers.forget(peer);
                 self.observed.connected(peer, false);
             }
             Event::Gossip { topic, from, bytes } => self.receive_gossip(&topic, from, &bytes),

@@ -19,19 +19,16 @@ pub(super) fn flow_of(frame: &Bytes) -> u64 {
     Frame::token(frame).map_or(0, |token| u128::from_le_bytes(token) as u64)
 }
 
-/// Whether this node follows a leader that it knows, and a peer is no member. The leader's log would bring a new member
-/// soon, whereas a removed one still has the key with which to pose as one.
-pub(super) fn is_outsider(space: &Space, peer: &[u8]) -> bool {
-    let membership = space.membership();
-    membership.of_peer(peer).is_none()
-        && space.leaderless_for().is_none()
-        && space.leader().leader.is_some_and(|id| membership.members().contains_key(&id))
-}
-
-/// Whether a frame is a message of Raft from a member whose admission this node has not applied.
-fn is_of_later_member(space: &Space, frame: &Bytes) -> bool {
-    let Ok(Frame::Raft(message)) = Frame::decode(frame) else { return false };
-    order::peek(&message).is_ok_and(|(from, _)| from > space.membership().last_id())
+/// Whether a frame counts only if its sender is a member, which the space cannot check: a message of Raft from one whose
+/// admission it has not applied, or the notice of a recovery.
+fn needs_voucher(space: &Space, frame: &Bytes) -> bool {
+    match Frame::decode(frame) {
+        Ok(Frame::Raft(message)) => {
+            order::peek(&message).is_ok_and(|(from, _)| from > space.membership().last_id())
+        }
+        Ok(Frame::Recovered { .. }) => true,
+        _ => false,
+    }
 }
 
 /// The spaces that this node is a member of, each with its members' key.
@@ -122,8 +119,13 @@ impl Routes {
     }
 
     /// Passes a frame to its space, or rejects it. Returns a reply if the sender does not know the space's newest
-    /// generation.
-    pub(super) fn deliver(&self, peer: PeerId, frame: Bytes) -> Option<Bytes> {
+    /// generation. `is_vouched` tells whether the sender is a member of a space, or has proven a later admission.
+    pub(super) fn deliver(
+        &self,
+        peer: PeerId,
+        frame: Bytes,
+        is_vouched: impl Fn(&Space) -> bool,
+    ) -> Option<Bytes> {
         let Ok(token) = Frame::token(&frame) else {
             self.refuse();
             tracing::debug!("{peer} sent a malformed frame");
@@ -132,7 +134,8 @@ impl Routes {
         match self.space_of(peer, &token) {
             Some(space) => {
                 let id = peer.to_bytes();
-                if is_outsider(&space, &id) && is_of_later_member(&space, &frame) {
+                let is_unknown = space.membership().of_peer(&id).is_none();
+                if is_unknown && needs_voucher(&space, &frame) && !is_vouched(&space) {
                     self.refuse();
                 } else {
                     space.receive(id.into(), frame);
@@ -142,18 +145,25 @@ impl Routes {
             None => {
                 self.refuse();
                 tracing::debug!("{peer} sent a frame of a space that is not on this node");
-                self.of_other_generation(peer, token)
+                self.of_other_generation(peer, token, is_vouched)
             }
         }
     }
 
     /// Handles a frame of another generation of a space. If the sender's is newer, the space here is notified. If it is
     /// older, the notice for the sender is returned, at most once per [`NOTICE_INTERVAL`].
-    fn of_other_generation(&self, peer: PeerId, token: [u8; 16]) -> Option<Bytes> {
+    fn of_other_generation(
+        &self,
+        peer: PeerId,
+        token: [u8; 16],
+        is_vouched: impl Fn(&Space) -> bool,
+    ) -> Option<Bytes> {
         let (me, id, tokens) = (self.me.to_bytes(), peer.to_bytes(), self.tokens_of(peer));
         let (space, key, theirs) = self.of_any_generation(peer, &token)?;
         let ours = space.generation();
-        self.report_generation(&space, &key, peer, theirs);
+        if theirs > ours && is_vouched(&space) {
+            self.report_generation(&space, &key, peer, theirs);
+        }
         let mut last = tokens.last_notice.lock();
         if theirs >= ours || last.is_some_and(|at| at.elapsed() < NOTICE_INTERVAL) {
             return None;

@@ -3,7 +3,7 @@
 //! The stream carries a header as JSON, the file, and a frame between members. The receiver answers with one byte when
 //! the file is complete, verified and on its disk.
 
-use super::routes::{Routes, is_outsider};
+use super::{Net, vouchers};
 use crate::framing::{receive_json, send_json, with_timeout, within, write_in_steps};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -104,13 +104,17 @@ pub(super) async fn receive_file(
 }
 
 /// Receives a snapshot and passes it to its space.
-pub(super) async fn receive(routes: &Routes, peer: PeerId, mut stream: Stream) -> io::Result<()> {
+pub(super) async fn receive(net: &Net, peer: PeerId, mut stream: Stream) -> io::Result<()> {
     let header: Header = receive_json(&mut stream).await?;
-    let space = fixed(&header.token).and_then(|token| routes.space_of(peer, &token));
-    let space = space.filter(|space| !is_outsider(space, &peer.to_bytes()));
+    let space = fixed(&header.token).and_then(|token| net.routes.space_of(peer, &token));
     let Some(space) = space.filter(|space| hex(&space.id()) == header.space) else {
         return Err(io::Error::other("it has not shown that it is a member of a space here"));
     };
+    if !vouchers::verify(net, &space, peer).await {
+        return Err(io::Error::other(
+            "it has the key of a space here, but no member vouches for it",
+        ));
+    }
     if header.frame as usize > MAX_FRAME_BYTES {
         return Err(io::Error::other("its frame is too long"));
     }

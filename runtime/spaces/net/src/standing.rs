@@ -135,7 +135,7 @@ pub(super) async fn serve(net: &Net, peer: PeerId, mut stream: Stream) -> io::Re
         return send_json(&mut stream, &None::<Standing>).await;
     };
     // Only the survivor is believed: the space can tell whether that was a member, but not who has joined it since.
-    if request.is_survivor {
+    if request.is_survivor && super::vouchers::verify(net, &space, peer).await {
         net.routes.report_generation(&space, &key, peer, theirs);
     }
     send_json(&mut stream, &net.own_standing(&space, peer).await).await

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
+use synod_core::agenda::has_private_work;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::Command;
 use synod_core::kb::{Indicator, Kb};
@@ -337,6 +338,11 @@ impl SpaceSubjects {
     /// The keys of all subjects, and which terms name these.
     pub fn get(&self) -> Arc<Subjects> {
         Arc::clone(&self.read().subjects)
+    }
+
+    /// As [`Self::get`], unless nothing can be sealed in an entry of the agenda.
+    pub fn to_open(&self, entry: &[u8]) -> Option<Arc<Subjects>> {
+        (self.is_used() || has_private_work(entry)).then(|| self.get())
     }
 
     /// Which terms name subjects.

@@ -44,7 +44,7 @@ pub use default_space::{DEFAULT_SPACE, stored_default};
 pub use last_index::{LastIndexes, last_index_file, read_last_index};
 pub use left::{LeftSpaces, how_to_read, left_ids};
 pub use left_keys::Destroyed;
-pub use member::MemberFile;
+pub use member::{MemberFile, Voucher};
 pub use observers::{ObserverFile, PlaceText};
 pub use opened::{OpenedSpaces, is_in_space_names, opened_spaces};
 pub use origin::{is_copied, mark_original};

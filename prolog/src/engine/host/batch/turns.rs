@@ -82,7 +82,7 @@ pub(super) fn evaluate_list(host: &mut Host) {
             host.batch.end_batch();
             break;
         }
-        if turn == Turn::Alone {
+        if turn == Turn::Alone || host.batch.is_overdue() {
             host.batch.cut_list();
             break;
         }

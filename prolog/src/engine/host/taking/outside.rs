@@ -6,6 +6,8 @@ use crate::engine::host::tape::{Key, Value};
 use crate::frame::Called;
 use crate::terms::arguments::encoded;
 use crate::terms::errors::Ball;
+use std::collections::BTreeSet;
+use synod_core::subject::{KeyId, KeyRing};
 use synod_core::transaction::Savepoint;
 use synod_term::{Term, shape};
 
@@ -17,13 +19,16 @@ pub(in crate::engine::host) fn outside_key(key: &Term) -> Result<Key, Ball> {
     Ok(Key::hashed("outside", [encoded(key)?]))
 }
 
+/// A ring, and the keys in it that seal.
+type Keys = (KeyRing, BTreeSet<KeyId>);
+
 /// A goal that runs.
 #[derive(Debug)]
 pub(super) struct Running {
     key: Key,
     before: Savepoint,
-    /// The goal before it has run. A later run has the same values, so those that turn out to be secret need not be stored.
-    goal: Option<Term>,
+    /// The keys that seal its answer, if that is private.
+    seal: Option<Keys>,
     /// Its calls of other agents.
     calls: Vec<Called>,
 }
@@ -92,15 +97,14 @@ impl Taking {
         &mut self,
         key: Key,
         before: Savepoint,
-        goal: Option<Term>,
+        seal: Option<Keys>,
     ) {
-        self.outside.push(Running { key, before, goal, calls: Vec::new() });
+        self.outside.push(Running { key, before, seal, calls: Vec::new() });
     }
 
-    /// Takes the calls that the innermost goal has made, if there are any, and returns the goal with them.
-    pub(in crate::engine::host) fn take_calls_outside(&mut self) -> Option<(&Term, Vec<Called>)> {
-        let Running { goal, calls, .. } =
-            self.outside.last_mut().filter(|it| !it.calls.is_empty())?;
-        Some((goal.as_ref()?, std::mem::take(calls)))
+    /// Takes the keys of the innermost goal, and the calls that it has made.
+    pub(in crate::engine::host) fn take_of_outside(&mut self) -> (Option<Keys>, Vec<Called>) {
+        let running = self.outside.last_mut();
+        running.map(|it| (it.seal.take(), std::mem::take(&mut it.calls))).unwrap_or_default()
     }
 }

@@ -1,4 +1,4 @@
-//! Creates the keys of a space: when a program first declares subjects, or when a user first writes.
+//! Creates the keys of a space: when a program first declares subjects, or when a user or a call with a secret input first writes.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -94,14 +94,17 @@ async fn give_up_lost(space: &Space) {
     }
 }
 
-/// Waits a moment until this node can seal the names of users. Their writes do not depend on that, so keys that have not
-/// come in time are not waited for again.
-pub async fn provide_for_users(peers: &Peers, space: &Space) {
+/// Waits a moment until this node has the keys of a space, and returns whether it has. The writes of users do not depend on
+/// that, so keys that have not come in time are not waited for again.
+pub async fn provide(peers: &Peers, space: &Space) -> bool {
     let (subjects, mut why) = (space.subjects(), None);
+    if subjects.has_keys() {
+        return true;
+    }
     for _ in 0..MAX_ATTEMPTS {
         why = create(peers, space, Holders::Quorum).await.err();
         if subjects.has_keys() || subjects.is_overdue.load(Relaxed) {
-            return;
+            return subjects.has_keys();
         }
         sleep(RETRY_INTERVAL).await;
     }
@@ -112,4 +115,5 @@ pub async fn provide_for_users(peers: &Peers, space: &Space) {
          {why}",
         space.name()
     );
+    false
 }

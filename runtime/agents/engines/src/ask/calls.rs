@@ -38,7 +38,7 @@ pub(crate) struct Request {
     pub(crate) timeout_ms: u64,
     /// The index of `as_of/2`, if the call is made within that.
     pub(crate) as_of: Option<u64>,
-    /// The secret inputs in the goal.
+    /// The arguments that are secret, if the caller has a secret input.
     pub(crate) secrets: Vec<u8>,
 }
 

@@ -6,6 +6,7 @@ mod gather;
 mod http;
 mod ids;
 mod imports;
+mod keys;
 pub(crate) mod outside;
 
 use calls::{Request, begin_call, open_call, open_udp_request, send_answers};
@@ -15,7 +16,6 @@ use std::time::Duration;
 use synod_context::Context;
 use synod_context::callees;
 use synod_core::apply::{MemberRole, Outcome};
-use synod_core::subject::KeyId;
 use synod_engine_client::engine::{Engine, EngineError};
 use synod_engine_client::goal::frames::{read_only_error, reply};
 use synod_programs::errors::{error_term, existence_error, not_newest, system_error};
@@ -158,12 +158,8 @@ async fn resolve(
         Ask::Fate { id } => fate(space, &id).await.ok_or_else(|| {
             error_term(Term::structure("system_error", [Term::atom("node_stopping")]))
         }),
-        Ask::SubjectKeys { ids } => {
-            let subjects = Arc::clone(space.subjects());
-            let find = move || subjects.keys_of(ids.into_iter().map(KeyId)).to_text();
-            let found = tokio::task::spawn_blocking(find).await;
-            found.map(Term::string).map_err(|e| system_error(e.to_string()))
-        }
+        Ask::SubjectKeys { ids } => keys::to_open(space, ids).await,
+        Ask::PrivateKeys { subjects } => keys::to_seal(context, space, subjects).await,
         Ask::Module { name } => {
             let (text, known) = module_text(space, &name, engine.begins_at).await?;
             engine.add_module(name.clone(), known);
@@ -172,7 +168,7 @@ async fn resolve(
         Ask::Exports { agent: of } => Ok(gather::exports(context, engine, agent, of).await),
         Ask::Imports { agent: of } => imports::all_of(context, engine, agent, of).await,
         Ask::About { what } => about(context, space, engine, &what).await,
-        Ask::Outside { key } => {
+        Ask::Outside { key, is_private } => {
             let known = outside::known(context, space, agent, &key).await;
             if known.is_err() {
                 outside::note_unanswered(context, agent);
@@ -182,7 +178,7 @@ async fn resolve(
                 (Ok(Term::Atom(_)), Some(rebuild)) => Err(rebuild.refuse(agent)),
                 (Ok(Term::Atom(_)), None) if engine.context.only_reads() => Err(read_only_error()),
                 (Ok(Term::Atom(_)), None) => {
-                    outside::begin(context, space, agent, &key, engine).await
+                    outside::begin(context, space, agent, (&key, is_private), engine).await
                 }
                 (known, _) => known,
             }
@@ -255,8 +251,8 @@ fn members_of(space: &Space, context: &Context) -> Term {
         all.push(member(&context.node, "voter"));
     }
     let mut observers =
-        context.net().map(|net| net.nodes().observers_of(&space.id())).unwrap_or_default();
-    observers.sort();
-    all.extend(observers.iter().map(|(node, ..)| member(node, "observer")));
+        context.net().map(|net| synod_net::observers_of(&net, space)).unwrap_or_default();
+    observers.sort_by(|a, b| a.node.cmp(&b.node));
+    all.extend(observers.iter().map(|it| member(&it.node, "observer")));
     Term::list(all)
 }

@@ -55,9 +55,12 @@ pub(crate) async fn begin(
     context: &Context,
     space: &Space,
     agent: &str,
-    key: &[u8],
+    (key, is_private): (&[u8], bool),
     engine: &mut Engine,
 ) -> Result<Term, Term> {
+    // The reservation has a hash of this, which anybody could compute.
+    let digest = is_private.then(|| space.subjects().get().keys.digest(key)).flatten();
+    let locked = digest.as_ref().map_or(key, |it| &it[..]);
     let given_up = async {
         while !engine.has_ended() && !context.is_stopping() {
             sleep(RETRY_INTERVAL).await;
@@ -66,7 +69,7 @@ pub(crate) async fn begin(
         engine.kill();
     };
     let lock = tokio::select! {
-        lock = context.outside_locks.take(space, agent, key, &engine.outside) => lock,
+        lock = context.outside_locks.take(space, agent, locked, &engine.outside) => lock,
         () = given_up => return Err(not_newest(space)),
     };
     if let Some(goal) = find(space, agent, key).await? {
@@ -122,7 +125,7 @@ pub(crate) async fn keep(
 }
 
 async fn find(space: &Space, agent: &str, key: &[u8]) -> Result<Option<Term>, Term> {
-    let (agent, key) = (agent.to_owned(), key.to_vec());
-    let look = space.read_state_mut(move |state| find_in(state, &agent, &key));
+    let (agent, key, subjects) = (agent.to_owned(), key.to_vec(), space.subjects().get());
+    let look = space.read_state_mut(move |state| find_in(state, &subjects.keys, &agent, &key));
     look.await.unwrap_or_else(|| Err(not_newest(space)))
 }

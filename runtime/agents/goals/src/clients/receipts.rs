@@ -5,14 +5,34 @@ use super::call::{Answered, Rpc, route_for};
 use crate::side::{kept, swapped, switch};
 use data_encoding::BASE64_NOPAD;
 use synod_api::{Code, Credential, ErrorBody, Outcome, Visitor, error};
+use synod_bulk::subjects::keys::provide;
+use synod_context::AgentHandle;
 use synod_core::command::Draft;
 use synod_core::receipt::{Kind, Receipt};
-use synod_space::{Committed, Space, commit_draft, proposal_error, unknown_outcome};
+use synod_core::subject::SealError;
+use synod_space::{Committed, Space, Unavailable, commit_draft, proposal_error, unknown_outcome};
 
 /// The answer in the receipt of an aborted call. It is no base64, as all others are.
 const ABORTED: &str = "-";
 
 impl Calls {
+    /// Returns the receipt of a call. If that has a secret input, its hash is keyed, so that nobody can test guesses with it.
+    pub(super) async fn receipt(
+        &self,
+        agent: &AgentHandle,
+        rpc: &Rpc,
+        key: &[u8],
+        goal: &[u8],
+    ) -> Result<Receipt, ErrorBody> {
+        if rpc.is_webhook() || !agent.status.routes().has_secret(Some(&rpc.name)) {
+            return Ok(receipt(rpc, key, goal, None));
+        }
+        Box::pin(provide(&self.context.peers, &agent.space)).await;
+        let salt = agent.space.subjects().in_force().keys.digest(b"receipts");
+        let salt = salt.ok_or_else(|| Unavailable::NoKeys(SealError::NoKeys.to_string()).body())?;
+        Ok(receipt(rpc, key, goal, Some(salt)))
+    }
+
     /// Returns the final outcome of the call with a key. One that is not committed gets a receipt, so that no copy of it
     /// commits that is still on its way.
     pub async fn abort_rpc(&self, rpc: Rpc) -> Result<Outcome, ErrorBody> {
@@ -27,7 +47,7 @@ impl Calls {
             return Ok(refused());
         }
         let (space, answer) = (&agent.space, ABORTED.to_owned());
-        let own = Receipt { request: 0, answer, ..receipt(&rpc, key, &[]) };
+        let own = Receipt { request: 0, answer, ..receipt(&rpc, key, &[], None) };
         let draft = Draft { version: 0, reads: Vec::new(), ops: vec![own.clone().note()] };
         match commit_draft(space, &[], draft).await {
             Committed::At(_) => Ok(refused()),
@@ -47,7 +67,7 @@ async fn stored(space: &Space, asked: &Receipt) -> Option<(Receipt, u64)> {
 }
 
 /// Keys are those of one caller, who can so neither read the answers of others nor keep their requests out.
-pub(super) fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
+fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8], salt: Option<[u8; 32]>) -> Receipt {
     let (kind, name) = match &rpc.visitor {
         Some(Visitor { credential: Credential::Acted(_), name, .. }) => ("acted", name.as_str()),
         Some(Visitor { credential: Credential::User(_), name, .. }) => ("user", name.as_str()),
@@ -66,6 +86,7 @@ pub(super) fn receipt(rpc: &Rpc, key: &[u8], goal: &[u8]) -> Receipt {
         // The key alone tells a repeat: Stripe's retries have other bodies.
         return Receipt { kind: Kind::Delivery, key, request: 0, answer: String::new() };
     }
+    hasher.update(salt.as_ref().map_or(&[], |it| &it[..]));
     // A repeat has the same inputs or, if a new version takes others, the same text.
     let halves = [
         hasher.clone().update(goal).finalize(),
@@ -111,8 +132,8 @@ pub(super) async fn replayed(
     });
     let lost = || {
         format!(
-            "the call was committed before, at index {index}; its answer was too large to keep or had \
-             a secret input, or a subject was forgotten since"
+            "the call was committed before, at index {index}; its answer was too large to keep, \
+             or a subject was forgotten since"
         )
     };
     Some(answered.ok_or_else(|| error(Code::Exists, lost())))

@@ -4,7 +4,7 @@ use super::call::Calls;
 use super::call::{Answered, Rpc, route_for};
 use super::choice::agent_for_goal;
 use super::heads::has_clause_for;
-use super::receipts::{receipt, replayed};
+use super::receipts::replayed;
 use crate::side::swapped;
 use crate::side::switch;
 use crate::thrown::Thrown;
@@ -118,13 +118,17 @@ impl Calls {
         let (writes, term) = match (checked, &rpc.key) {
             // It may have been right for the version that has committed it.
             (Err(why), Some(key)) if matches!(why.code, Code::BadRequest | Code::NotFound) => {
-                let earlier = replayed(&agent.space, Some(&receipt(&rpc, key, &[]))).await;
+                let earlier =
+                    replayed(&agent.space, Some(&self.receipt(agent, &rpc, key, &[]).await?)).await;
                 return Ok(earlier.and_then(Result::ok).ok_or(why)?);
             }
             (checked, _) => checked?,
         };
         crate::acting::log(&self.context, agent, rpc.visitor.as_ref(), &rpc.name).await;
-        let receipt = rpc.key.as_ref().filter(|_| writes).map(|key| receipt(&rpc, key, &term));
+        let receipt = match rpc.key.as_ref().filter(|_| writes) {
+            Some(key) => Some(self.receipt(agent, &rpc, key, &term).await?),
+            None => None,
+        };
         if !writes {
             catch_up(&agent.space).await?;
         } else if let Some(earlier) = replayed(&agent.space, receipt.as_ref()).await {

@@ -6,6 +6,7 @@ use crate::run_notes::seal_goals;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_agent_core::goals::Verdict;
 use synod_api::ErrorBody;
+use synod_bulk::subjects::keys::provide;
 use synod_context::{AgentHandle, Context};
 use synod_core::command::OnCommit;
 use synod_core::transaction::Draft;
@@ -45,7 +46,11 @@ pub(super) async fn commit(
     }
     swapped::give_way(agent, making.reservation, &mut draft).await;
     let senders = Senders::of(goals);
-    let answers = senders.keep(space, &mut draft, answers, making.destroyed);
+    let has_secrets = senders.want_answers() && agent.status.routes().has_secret(None);
+    if has_secrets {
+        Box::pin(provide(&context.peers, space)).await;
+    }
+    let answers = senders.keep(space, &mut draft, answers, making.destroyed, has_secrets);
     draft.ops.extend(switch::fence(context, agent, &making.program));
     for activity in goals.iter().flat_map(|goal| &goal.activity) {
         add_result(activity, &mut draft.ops, space);

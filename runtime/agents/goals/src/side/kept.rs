@@ -25,18 +25,25 @@ impl Senders {
         }
     }
 
-    /// Adds the receipts to a draft, and returns the answers that are kept under the numbers.
+    /// Whether any answer is kept.
+    pub(super) fn want_answers(&self) -> bool {
+        !self.numbers.is_empty() || self.receipts.iter().any(Option::is_some)
+    }
+
+    /// Adds the receipts to a draft, and returns the answers that are kept under the numbers. `has_secrets` if the program has a
+    /// secret input, which an answer may repeat.
     pub(super) fn keep(
         &self,
         space: &Space,
         draft: &mut Draft,
         mut answers: Vec<Option<Answer>>,
         destroyed: u64,
+        has_secrets: bool,
     ) -> Vec<Bytes> {
         if self.receipts.iter().all(Option::is_none) {
             answers.truncate(self.numbers.len());
         }
-        let mut answers = stored(space, answers, destroyed);
+        let mut answers = stored(space, answers, destroyed, has_secrets);
         for (n, receipt) in self.receipts.iter().enumerate() {
             // The sender of a webhook gets no answers.
             let is_told = receipt.as_ref().is_some_and(|it| it.kind == Kind::Call);
@@ -61,9 +68,15 @@ pub(crate) fn answer_in(space: &Space, receipt: &Receipt) -> Option<Answer> {
 
 /// Returns what a command carries of answers. `destroyed` is the number of subjects that were forgotten before the run: of
 /// a later one it may tell, and the present key would keep that readable.
-fn stored(space: &Space, answers: Vec<Option<Answer>>, destroyed: u64) -> Vec<Bytes> {
+fn stored(
+    space: &Space,
+    answers: Vec<Option<Answer>>,
+    destroyed: u64,
+    has_secrets: bool,
+) -> Vec<Bytes> {
     let subjects = space.subjects();
-    let key = subjects.is_used().then(|| subjects.answer_key());
+    let key = (has_secrets || subjects.is_used())
+        .then(|| subjects.answer_key().filter(|_| subjects.has_keys()));
     if space.level() < Level::SECOND || subjects.destroyed() != destroyed {
         return Vec::new();
     }

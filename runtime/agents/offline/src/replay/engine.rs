@@ -16,7 +16,7 @@ use synod_api::EngineKind;
 use synod_core::apply::{Change, Effect as Changed};
 use synod_core::invariant::STORED;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::subject::Subjects;
+use synod_core::subject::{KeyId, KeyRing, Subjects};
 use synod_core::transaction::Draft;
 use synod_engine_client::blocking::{EngineFailure, Process};
 use synod_engine_client::exchange::{Loading, Stop};
@@ -93,6 +93,8 @@ pub(super) struct Engine {
     /// Whether it has asked for triggers.
     is_idle: bool,
     imported: Imported,
+    /// The keys that open private results and answers.
+    keys: KeyRing,
 }
 
 /// What a program has loaded from its space.
@@ -144,6 +146,7 @@ impl Engine {
             batches: 0,
             is_idle: false,
             imported: Imported::default(),
+            keys: program.subjects.as_ref().map_or_else(KeyRing::missing, |it| it.keys.clone()),
         };
         let heads = engine.load(program, modules, kb, version)?;
         engine.filter = Filter::of_heads(agent, &heads, kind == EngineKind::Swi);
@@ -281,8 +284,12 @@ impl Engine {
                     process.send(&ToEngine::Outcome { proposal, outcome, changes })?;
                 }
                 FromEngine::Effects { run, effects } => handled.add_run(&run, effects),
-                FromEngine::Ask { ask: Ask::Outside { key } } => {
+                FromEngine::Ask { ask: Ask::Outside { key, .. } } => {
                     process.send(&reply(outside(&key)))?
+                }
+                FromEngine::Ask { ask: Ask::SubjectKeys { ids } } => {
+                    let keys = self.keys.only(ids.into_iter().map(KeyId));
+                    process.send(&reply(Ok(Term::string(keys.to_text()))))?
                 }
                 other => self.imported.answer(process, other, (modules, None), version)?,
             }

@@ -22,6 +22,7 @@ use synod_core::apply::{Change, Effect, State};
 use synod_core::command::{Command, Exchange, Origin, Transaction};
 use synod_core::invariant;
 use synod_core::kb::{Fact, Indicator, Kb};
+use synod_core::subject::KeyRing;
 pub use synod_engine_client::blocking::EngineFailure;
 use synod_programs::annotations::{filter_of, importable};
 use synod_programs::choice::engine_in;
@@ -263,6 +264,7 @@ impl Replay {
             return Ok(None);
         }
         let effects = commit.change.as_ref().map_or(&[][..], |change| &change.effects);
+        let effects = &*run::with_work_opened(effects, self.program.subjects.as_deref());
         let triggers: Vec<Trigger> = commit.runs.iter().map(|run| run.trigger.clone()).collect();
         let mut would = self.run(&triggers, commit.time)?.with_replies(effects);
         let mut was: Vec<Line> = match commit.is_of_handlers {
@@ -353,7 +355,9 @@ impl Replay {
         let (version, replica, modules) = (self.version, &self.replica, &self.modules);
         // The answer was written before the run was.
         let agent = self.history.agent().to_owned();
-        let mut outside = |key: &[u8]| known_in(&mut self.history.state, &agent, key);
+        let missing = KeyRing::missing();
+        let keys = self.program.subjects.as_ref().map_or(&missing, |it| &it.keys);
+        let mut outside = |key: &[u8]| known_in(&mut self.history.state, keys, &agent, key);
         match engine.handle((version, time), triggers.to_vec(), replica, modules, &mut outside) {
             Ok(handled) => {
                 let watches = self.history.watches.get_or_insert_default();

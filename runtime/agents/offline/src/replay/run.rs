@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use synod_agenda::workflows::compared;
 use synod_api::LineMark;
 use synod_api::json::text_of;
-use synod_core::agenda::{Entry, is_bookkeeping, time_in, workflow_in};
+use synod_core::agenda::{Entry, has_private_work, is_bookkeeping, time_in, workflow_in};
 use synod_core::apply::Effect;
 use synod_core::causes;
 use synod_core::command::Op;
@@ -13,6 +13,7 @@ use synod_core::invariant::checked_in;
 use synod_core::kb::{End, Kb, Position};
 use synod_core::replies::{Ending, Report};
 use synod_core::runs::RunNote;
+use synod_core::subject::Subjects;
 use synod_prolog::frame::{PastWrite, Trigger, What};
 use synod_prolog::trigger_term;
 use synod_term::{Term, shape};
@@ -123,6 +124,20 @@ impl Line {
     pub(super) fn sent(term: &[u8]) -> Self {
         Self(text_of(term))
     }
+}
+
+/// Opens the private work of activities, since the engine of a replay seals none.
+pub(super) fn with_work_opened(
+    effects: &[(u32, Effect)],
+    subjects: Option<&Subjects>,
+) -> Vec<(u32, Effect)> {
+    let opened = |effect: &Effect| {
+        let Effect::Noted { note } = effect else { return None };
+        let entry = has_private_work(note).then(|| Entry::decode(note))??;
+        let work = subjects?.keys.open_private(&entry.work)?;
+        Some(Effect::Noted { note: Entry { work, ..entry }.note().encode().ok()?.into() })
+    };
+    effects.iter().map(|(n, it)| (*n, opened(it).unwrap_or_else(|| it.clone()))).collect()
 }
 
 /// Returns the lines of both runs, each with its [`LineMark`].

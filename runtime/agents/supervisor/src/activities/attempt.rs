@@ -194,8 +194,13 @@ impl Attempts {
         // Any member of the space may have started it.
         let space = self.agent.space.name().to_owned();
         let rights = Rights::Own.within(Some(Scope { space, agent: None }));
-        let context =
-            GoalContext { share: Share::named("activities"), ..GoalContext::of(None, rights) };
+        // An empty list says that the goal has secrets, and not where.
+        let secrets = activity.is_secret().then(|| Term::EMPTY.encode().ok()).flatten();
+        let context = GoalContext {
+            share: Share::named("activities"),
+            secrets: secrets.unwrap_or_default(),
+            ..GoalContext::of(None, rights)
+        };
         let goal = Goal::call(work.encode().unwrap_or_default(), 1, context);
         let goal = Goal { limit: Some(1), activity: Some(Arc::clone(activity)), ..goal };
         let mut events = self.agent.solve(&self.context, goal).map_err(broken)?;
@@ -226,7 +231,7 @@ impl Attempts {
         if *quiet_until <= now {
             *quiet_until = now + LOG_INTERVAL;
             let what = match (activity.is_sealed, of_workflow(&activity.entry.key)) {
-                (true, _) => "an activity about a subject failed".to_owned(),
+                (true, _) => format!("an encrypted activity failed: {}", failed.outline()),
                 (_, Some((key, _))) => {
                     format!("an activity of the workflow {key} failed: {}", failed.text())
                 }

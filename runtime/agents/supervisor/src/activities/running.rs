@@ -8,7 +8,7 @@ use synod_agenda::writer::{RETRY_INTERVAL, Writer, sleep_towards};
 use synod_agent_core::agenda::{
     Activity, Due, Failed, MAX_TAKEN_BYTES, Slot, due_activities, may_have_begun,
 };
-use synod_core::agenda::Errand;
+use synod_core::agenda::{Errand, has_private_work};
 use synod_core::command::Op;
 use synod_engine_client::goal::activity::ops_after;
 use synod_engine_client::outside_calls::CallUnderWay;
@@ -63,7 +63,9 @@ pub(crate) async fn run(attempts: Arc<Attempts>, name: &str) {
         let Some((is_held, Due { begin, gone, next })) = look.await else { return };
         gone.iter().for_each(|slot| drop(begun.tasks.remove(slot)));
         // Without the keys, what is sealed would look as if it was forgotten.
-        let has_to_wait = !begin.is_empty() && (!is_held || space.subjects().lacks_keys());
+        let lacks_keys = space.subjects().lacks_keys()
+            || space.subjects().awaits_keys() && begin.iter().any(|it| has_private_work(&it.1));
+        let has_to_wait = !begin.is_empty() && (!is_held || lacks_keys);
         if !has_to_wait {
             begun.add(begin, is_inherited).await;
         }
@@ -86,7 +88,7 @@ pub(crate) async fn run(attempts: Arc<Attempts>, name: &str) {
 
 /// Opens an entry. The error is what removes it.
 pub(crate) fn open(space: &Space, number: i64, stored: &Bytes) -> Result<Activity, Vec<Op>> {
-    Activity::open(number, stored, space.subjects().is_used().then(|| space.subjects().get()))
+    Activity::open(number, stored, space.subjects().to_open(stored))
 }
 
 impl Begun {

@@ -10,7 +10,7 @@ use synod_core::agenda::{self, Entry, Errand};
 use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::level::Level;
-use synod_core::subject::Subjects;
+use synod_core::subject::{KeyId, OWN_KEY, Subjects, private_keys};
 use synod_engine_api::activity::{MAX_REQUESTS, Policy, Progress};
 use synod_term::{Term, shape};
 
@@ -111,6 +111,18 @@ impl Failed {
         Self::permanent(Term::atom("$not_begun"))
     }
 
+    /// Returns the kind of the reason, and the status of a response, without any value.
+    pub fn outline(&self) -> String {
+        match (self.why.predicate(), self.why.parts().next()) {
+            (Some(("response", 3)), Some(Term::Integer(status))) => format!("status {status}"),
+            (Some(("error", 2)), Some(formal)) => {
+                formal.functor().map_or("error", |it| it.0).into()
+            }
+            (Some((name @ ("timeout" | "failed"), 0)), _) => name.to_owned(),
+            (_, _) => self.why.functor().filter(|it| it.1 > 0).map_or("error", |it| it.0).into(),
+        }
+    }
+
     /// Returns the reason for people.
     pub fn text(&self) -> String {
         let mut text = self.why.encode().map_or_else(|e| e.to_string(), |why| text_of(&why));
@@ -129,8 +141,10 @@ pub struct Activity {
     pub entry: Entry,
     /// Its options.
     pub policy: Policy,
-    /// Whether it is about a subject.
+    /// Whether it is about a subject, or follows from a secret input.
     pub is_sealed: bool,
+    /// Its work as it is stored, and the keys that have sealed it, if that is private.
+    private: Option<(Term, BTreeSet<KeyId>)>,
     number: i64,
     stored: Bytes,
     progress: Progress,
@@ -148,10 +162,15 @@ impl Activity {
     pub fn open(number: i64, stored: &Bytes, keys: Option<Arc<Subjects>>) -> Result<Self, Vec<Op>> {
         let opened = keys.as_ref().map_or(Some(stored.clone()), |it| it.open(stored).of(stored));
         let read = opened.and_then(|opened| {
-            let entry = Entry::decode(&opened)?;
+            let mut entry = Entry::decode(&opened)?;
+            let mut private = None;
+            if let Some(ids) = private_keys(&entry.work) {
+                let work = keys.as_ref()?.keys.open_private(&entry.work)?;
+                private = Some((std::mem::replace(&mut entry.work, work), ids));
+            }
             let (policy, progress) = (Policy::read(&entry.rule)?, Progress::read(&entry.progress)?);
-            let (is_sealed, stored) = (opened != stored, stored.clone());
-            Some(Self { entry, policy, is_sealed, number, stored, progress, keys })
+            let (is_sealed, stored) = (opened != stored || private.is_some(), stored.clone());
+            Some(Self { entry, policy, is_sealed, private, number, stored, progress, keys })
         });
         read.ok_or_else(|| {
             // Its agent can read this if only the work was about that subject.
@@ -170,6 +189,11 @@ impl Activity {
             hasher.update(&part.encode().unwrap_or_default());
         }
         u128::from_be_bytes(hasher.finalize().as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// Whether it follows from a call with a secret input.
+    pub fn is_secret(&self) -> bool {
+        self.private.as_ref().is_some_and(|(_, ids)| ids.contains(&OWN_KEY))
     }
 
     /// Returns the errand that it is, if it is one.
@@ -216,7 +240,14 @@ impl Activity {
             true => agenda::ended(self.number, has_succeeded),
             false => agenda::taken(self.number),
         };
-        let result = self.result(if has_succeeded { "ok" } else { "error" }, value);
+        let value = match self.private.as_ref().zip(self.keys.as_ref()) {
+            Some(((_, ids), keys)) => {
+                value.encode().ok().and_then(|it| keys.keys.seal_private(&it, ids))
+            }
+            None => Some(value),
+        };
+        let result =
+            value.and_then(|it| self.result(if has_succeeded { "ok" } else { "error" }, it));
         let result = result.or_else(|| self.result("error", Term::atom("too_large")));
         [note(&first), result, note(&agenda::origin(self.origin()))].into_iter().flatten().collect()
     }
@@ -253,8 +284,12 @@ impl Activity {
         // Activities that have failed together part, since their ids differ.
         let jitter = self.id().rotate_left((failed % 128) as u32 * 13) as u64 % (pause / 2 + 1);
         let due = now + (pause - jitter).max(asked.min(MAX_RETRY_AFTER).as_micros() as u64);
-        let progress = Progress { cause: cause.clone(), failed: failed + 1, error: failure.text() };
-        let next = Entry { due, progress: progress.term(), ..self.entry.clone() };
+        let (work, error) = match &self.private {
+            Some((work, _)) => (work.clone(), failure.outline()),
+            None => (self.entry.work.clone(), failure.text()),
+        };
+        let progress = Progress { cause: cause.clone(), failed: failed + 1, error };
+        let next = Entry { due, work, progress: progress.term(), ..self.entry.clone() };
         let next = self.sealed(&next.note())?;
         // The key and the work differ if a subject in them was declared meanwhile.
         let is_kept = |n: usize| shape::argument(&next, n) == shape::argument(&self.stored, n);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_api::PendingKind;
-use synod_core::agenda::{Entry, SCHEDULES, SENDER, WORKFLOW, ended_in};
+use synod_core::agenda::{Entry, SCHEDULES, SENDER, WORKFLOW, ended_in, has_private_work};
 use synod_core::command::MAX_LETTERS;
 use synod_core::kb::Pattern;
 use synod_core::subject::Subjects;
@@ -117,6 +117,11 @@ impl Work {
             let origin = origin_of(space, stored, &entry.key.encode().ok()?, &entry).unwrap_or(0);
             (PendingKind::Schedule, Term::decode(shape::argument(&opened, 2)?).ok()?, origin)
         } else {
+            // Only its key and its cause count, so private work need not be opened.
+            let stored = match has_private_work(stored) {
+                true => &Entry { work: Term::EMPTY, ..entry }.note().encode().ok()?.into(),
+                false => stored,
+            };
             let activity = Activity::open(0, stored, keys.cloned()).ok()?;
             (PendingKind::Activity, activity.entry.key.clone().normalized(), activity.origin())
         };

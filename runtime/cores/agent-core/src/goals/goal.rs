@@ -48,7 +48,7 @@ pub struct GoalContext<R> {
     pub deadline: Option<Time>,
     /// How many calls between agents led to the goal.
     pub depth: u32,
-    /// The secret inputs that a calling agent passes on, as its engine has encoded them.
+    /// If the goal follows from a secret input: the encoded list of the arguments that are known to be secret.
     pub secrets: Vec<u8>,
     /// What is left out of a live goal.
     pub known: Option<Arc<KnownPasses>>,

@@ -19,8 +19,8 @@ mod workflows;
 pub use held::{Held, Trade, has_schedules, is_held};
 pub use index::{Agenda, Queue, Summary};
 pub use notes::{
-    Ended, Entry, ONCE, cancelled, cancelled_in, ended, ended_in, handled, is_bookkeeping,
-    owner_in, predicate, result, result_in, retried, taken, time, time_in,
+    Ended, Entry, ONCE, cancelled, cancelled_in, ended, ended_in, handled, has_private_work,
+    is_bookkeeping, owner_in, predicate, result, result_in, retried, taken, time, time_in,
 };
 pub(crate) use notes::{
     Head, Instruction, PLANNED, RESULT, is_delayed, needs_third_level, with_due_time,

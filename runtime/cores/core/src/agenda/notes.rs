@@ -1,6 +1,7 @@
 //! The notes about time and the agenda, as terms. `commands.cddl` lists them.
 
 use crate::kb::{Indicator, Position};
+use crate::subject::{PRIVATE, identity};
 use synod_term::{Term, shape};
 
 pub(crate) const PLANNED: &str = "$planned";
@@ -117,7 +118,13 @@ pub(crate) fn is_delayed(note: &[u8]) -> bool {
     delay_in(note).is_some()
 }
 
-/// Returns such a note as it counts at the time of its commit.
+/// Whether a note plans an activity whose work is private, which needs the fifth level.
+pub fn has_private_work(note: &[u8]) -> bool {
+    shape::predicate(note) == Some((PLANNED, 6))
+        && shape::argument(note, 5).and_then(shape::predicate) == Some((PRIVATE, 2))
+}
+
+/// Returns a delayed note as it counts at the time of its commit.
 pub(crate) fn with_due_time(note: &[u8], now: u64) -> Option<Vec<u8>> {
     let due = now.saturating_add(delay_in(note)?).min(i64::MAX as u64);
     let mut note = Term::decode_spelled(note).ok()?;
@@ -211,8 +218,9 @@ impl<'a> Head<'a> {
 
     /// Whether it asks for what a stored entry with its key does already.
     pub(crate) fn repeats(&self, stored: &[u8]) -> bool {
-        shape::predicate(self.rule) != Some((ONCE, 0))
-            && Head::of(stored).is_some_and(|it| (it.rule, it.work) == (self.rule, self.work))
+        let is_same =
+            |it: Head<'_>| it.rule == self.rule && identity(it.work) == identity(self.work);
+        shape::predicate(self.rule) != Some((ONCE, 0)) && Head::of(stored).is_some_and(is_same)
     }
 }
 

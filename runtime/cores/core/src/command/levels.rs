@@ -5,7 +5,7 @@ use super::invariants::{DECLARES, has_dialect, is_in_dialect};
 use super::membership::SETTINGS_REGISTRY;
 use super::transaction_codec::{is_packed, may_be_packed, may_have_note};
 use super::{Command, OnCommit, Op};
-use crate::agenda::{is_delayed, needs_third_level};
+use crate::agenda::{has_private_work, is_delayed, needs_third_level};
 use crate::kb::ORDERED;
 use crate::level::{Level, TooNew};
 use bytes::Bytes;
@@ -26,7 +26,9 @@ impl Command {
             ops.iter().any(|op| matches!(op, Op::Assert { fact, .. } if has_dialect(fact)))
         };
         let is_fourth = |op: &Op| matches!(op, Op::Note { note } if is_delayed(note));
+        let is_fifth = |op: &Op| matches!(op, Op::Note { note } if has_private_work(note));
         match self {
+            Self::Transact(it) if it.ops.iter().any(is_fifth) => Level::FIFTH,
             Self::Transact(it) if it.is_compressed || it.ops.iter().any(is_fourth) => Level::FOURTH,
             Self::Exchange(it) if it.checked.as_ref().is_some_and(|it| declares(&it.ops)) => {
                 Level::THIRD

@@ -20,6 +20,7 @@ mod answer;
 mod command;
 mod declared;
 mod file;
+mod private;
 mod ring;
 #[cfg(test)]
 mod run_tests;
@@ -32,6 +33,8 @@ mod touched;
 pub use answer::AnswerKey;
 pub(crate) use declared::is_sealed;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
+pub(crate) use private::identity;
+pub use private::{OWN_KEY, PRIVATE, may_be_private, private_keys};
 pub use ring::{KeyId, KeyRing};
 pub use runs::user_subject;
 pub use seal::SealError;

@@ -122,6 +122,11 @@ impl KeyRing {
         Self { salt: self.salt, nodes: ids.into_iter().filter_map(leaf).collect() }
     }
 
+    /// Returns the numbers of the keys in a ring from [`KeyRing::only`].
+    pub fn ids(&self) -> impl Iterator<Item = KeyId> {
+        self.nodes.keys().copied().map(KeyId)
+    }
+
     /// Adds the keys of another part of the same ring.
     pub fn extend(&mut self, other: Self) {
         self.salt = other.salt;

@@ -91,23 +91,32 @@ impl KeyRing {
     }
 
     fn seal_jointly(&self, term: &[u8], ids: &BTreeSet<KeyId>) -> Option<Term> {
+        Some(Term::structure(SEALED, [Term::string(self.joint_text(term, ids)?)]))
+    }
+
+    pub(super) fn joint_text(&self, term: &[u8], ids: &BTreeSet<KeyId>) -> Option<String> {
         let mut bytes = vec![JOINT];
         bytes.extend(u16::try_from(ids.len()).ok()?.to_be_bytes());
         bytes.extend(ids.iter().flat_map(|id| id.0.to_be_bytes()));
         let cipher = self.joint_cipher(ids.iter().copied())?;
         bytes.extend(cipher.encrypt(&Nonce::default(), term).ok()?);
-        Some(Term::structure(SEALED, [Term::string(BASE64URL_NOPAD.encode(&bytes))]))
+        Some(BASE64URL_NOPAD.encode(&bytes))
     }
 
-    fn open_jointly(&self, text: &str) -> Option<Term> {
+    pub(super) fn open_jointly(&self, text: &str) -> Option<Term> {
         let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).ok()?;
-        let (count, rest) = bytes.strip_prefix(&[JOINT])?.split_first_chunk()?;
-        let len = usize::from(u16::from_be_bytes(*count)) * size_of::<KeyId>();
-        let (ids, sealed) = rest.split_at_checked(len)?;
-        let ids = ids.as_chunks().0.iter().map(|id| KeyId(u64::from_be_bytes(*id)));
-        let opened = self.joint_cipher(ids)?.decrypt(&Nonce::default(), sealed).ok()?;
+        let (ids, sealed) = joint_keys(&bytes)?;
+        let opened = self.joint_cipher(ids.into_iter())?.decrypt(&Nonce::default(), sealed).ok()?;
         Term::decode_spelled(&opened).ok()
     }
+}
+
+/// Divides what is sealed jointly into the numbers of its keys and the cipher text.
+pub(super) fn joint_keys(bytes: &[u8]) -> Option<(BTreeSet<KeyId>, &[u8])> {
+    let (count, rest) = bytes.strip_prefix(&[JOINT])?.split_first_chunk()?;
+    let len = usize::from(u16::from_be_bytes(*count)) * size_of::<KeyId>();
+    let (ids, sealed) = rest.split_at_checked(len)?;
+    Some((ids.as_chunks().0.iter().map(|id| KeyId(u64::from_be_bytes(*id))).collect(), sealed))
 }
 
 fn text_in(term: &Term) -> Option<&str> {

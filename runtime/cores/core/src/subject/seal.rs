@@ -188,7 +188,7 @@ impl Subjects {
         }
     }
 
-    /// Opens all that is sealed in a term. The note of a run is never lost as a whole.
+    /// Opens all that is sealed in a term, except for its private parts. The note of a run is never lost as a whole.
     pub fn open(&self, term: &[u8]) -> Opened {
         if !is_sealed(term) {
             return Opened::Same;
@@ -198,7 +198,9 @@ impl Subjects {
         }
         let Ok(mut term) = Term::decode_spelled(term) else { return Opened::Same };
         let opened = rewrite(&mut term, &mut |term| {
-            let Some(sealed) = sealed_text(term) else { return Ok(()) };
+            let Some(sealed) = sealed_text(term) else {
+                return if self.keys.has_lost(term) { Err(()) } else { Ok(()) };
+            };
             match self.open_sealed(sealed) {
                 Part::Opened(form, bytes) => {
                     if let Some(opened) = argument(form, &bytes) {
@@ -259,6 +261,7 @@ impl Subjects {
         while let Some(term) = pending.pop() {
             match sealed_text(term) {
                 Some(sealed) if matches!(self.open_sealed(sealed), Part::Forgotten) => return true,
+                None if self.keys.has_lost(term) => return true,
                 None if !matches!(term, Term::List(_)) => pending.extend(term.parts()),
                 _ => {}
             }

@@ -1,5 +1,6 @@
 //! Frames from an engine to the node.
 
+use super::ask::Ask;
 use super::effect::Effect;
 use super::passes::Passes;
 use super::problem::Problem;
@@ -76,7 +77,7 @@ wire_enum! {
             timeout_ms: u64,
             /// The index of the past facts, within `as_of/2`.
             as_of: Option<u64>,
-            /// The encoded list of the secret inputs in the goal; empty if it has none.
+            /// The encoded list of the arguments that are secret; empty if the caller has no secret input.
             secrets: Vec<u8>,
         },
         /// Requests further answers of a call.
@@ -486,74 +487,6 @@ wire_enum! {
         },
         /// The goal continues, and the next frame needs no request.
         6 => Running,
-    }
-}
-
-wire_enum! {
-    /// What an engine requests from the node while it runs something.
-    pub enum Ask {
-        /// The space's newest version (a Raft read index): an integer.
-        0 => ReadIndex,
-        /// The path of a base file for an index: a string.
-        1 => AsOf {
-            /// The index.
-            index: u64,
-        },
-        /// What the node knows at present, such as `members` or `instances(Agent)`; the empty list where there is no node.
-        2 => About {
-            /// The encoded question.
-            what: Vec<u8>,
-        },
-        /// The path of a module's file in the agent's folder: a string.
-        3 => Module {
-            /// Its name.
-            name: String,
-        },
-        /// The outcome of a proposal that was reported as unknown: `committed(Index)`, `refused` or `unknown`.
-        4 => Fate {
-            /// The command's id.
-            id: String,
-        },
-        /// What an agent exports, as far as it can be asked: a list of `Name/Arity`; an empty one if it exports nothing, or
-        /// is not known.
-        6 => Exports {
-            /// The agent.
-            agent: String,
-        },
-        /// What an import of all exports of an agent brings, also while that agent is down: a list of `Name/Arity`.
-        20 => Imports {
-            /// The agent.
-            agent: String,
-        },
-        /// What is known of a goal that is to be solved outside of the space only once: `done(Goal)` or `none`.
-        7 => Outside {
-            /// The encoded term under which its answer is kept.
-            key: Vec<u8>,
-        },
-        /// To keep the answer of such a goal: `true` when it is in the space.
-        8 => DoneOutside {
-            /// The encoded term.
-            key: Vec<u8>,
-            /// The encoded goal, with its answer.
-            goal: Vec<u8>,
-        },
-        /// To note that the answer which is kept for such a goal is that of another one: `true`.
-        11 => OtherOutside,
-        /// To note that the innermost such goal has failed or thrown: `true`.
-        12 => FailedOutside,
-        /// The keys of subjects, to read the facts in a base: a string in base64url of the bytes of a
-        /// `synod_core::subject::KeyRing`. It lacks those of forgotten subjects.
-        9 => SubjectKeys {
-            /// The numbers of the keys.
-            ids: Vec<u64>,
-        },
-        /// The answer of a capability of the node to a goal; the empty list where there is no node.
-        10 => Capability {
-            /// The encoded goal.
-            goal: Vec<u8>,
-            /// The name of a file that it is about.
-            file: Option<String>,
-        },
     }
 }
 

@@ -33,6 +33,7 @@
 //!
 //! Terms, changes and drafts are byte strings here. `synod_core` defines their contents.
 
+mod ask;
 mod costs;
 mod datagram;
 mod effect;
@@ -47,6 +48,7 @@ mod to_engine;
 mod trigger;
 mod wire;
 
+pub use ask::Ask;
 pub use costs::{Arrival, Cost, Scan, Spent, Timed};
 pub use effect::Effect;
 pub use explanation::{
@@ -54,8 +56,8 @@ pub use explanation::{
 };
 pub use forked::{ForkedMember, ForkedWrite};
 pub use from_engine::{
-    Answer, Ask, Binding, Called, Declaration, End, Export, Failed, FromEngine, Loaded,
-    MemberResult, Mode, Reading, Reads, Renewal, Run, Wanted,
+    Answer, Binding, Called, Declaration, End, Export, Failed, FromEngine, Loaded, MemberResult,
+    Mode, Reading, Reads, Renewal, Run, Wanted,
 };
 pub use heard::{Cause, Heard, is_ordered_datagram, wants_details};
 pub use passes::{KnownPasses, LeadingCall, Pass, Passes};
@@ -75,6 +77,7 @@ use wire::Wire;
 /// unnoticed. Frames are never stored, and pass only between processes of one binary.
 pub const VERSION: u64 = {
     let mut rest = concat!(
+        include_str!("ask.rs"),
         include_str!("effect.rs"),
         include_str!("explanation.rs"),
         include_str!("forked.rs"),

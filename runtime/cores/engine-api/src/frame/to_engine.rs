@@ -137,7 +137,7 @@ wire_struct! {
         pub is_read_only: bool,
         /// Whether a live goal has called it, so that it tells what it reads as a live goal does.
         pub tells_reads: bool,
-        /// The secret inputs that a calling agent passes on, as it has encoded them.
+        /// If the goal follows from a secret input: the encoded list of the arguments that are known to be secret.
         pub secrets: Vec<u8>,
         /// What is left out of a live goal.
         pub known: Option<Box<KnownPasses>>,

@@ -27,10 +27,31 @@ pub fn resource(what: &str) -> Ball {
     error(Term::structure("resource_error", [Term::atom(what)]))
 }
 
+/// Returns an error without the value that has caused it, if it is one of those that the system throws.
+pub fn without_culprit(ball: &Term) -> Option<Term> {
+    let ("error", [formal, context]) = (ball.functor()?.0, super::arguments::arguments(ball))
+    else {
+        return None;
+    };
+    let kept = match (formal.functor()?.0, super::arguments::arguments(formal)) {
+        ("existence_error", [kind, _]) if *kind == Term::atom("procedure") => return None,
+        ("permission_error", [_, kind, _]) if *kind == Term::atom("secret_input") => return None,
+        ("type_error" | "domain_error" | "existence_error", [kind, _]) => vec![kind.clone()],
+        ("permission_error", [action, kind, _]) => vec![action.clone(), kind.clone()],
+        ("syntax_error" | "uninstantiation_error", [_]) => Vec::new(),
+        _ => return None,
+    };
+    let secret = || Term::atom("secret");
+    let kept = kept.into_iter().map(|it| if matches!(it, Term::Atom(_)) { it } else { secret() });
+    let formal = Term::Compound(formal.functor()?.0.into(), kept.chain([secret()]).collect());
+    let context = if context.functor() == Some(("/", 2)) { context.clone() } else { secret() };
+    Some(Term::structure("error", [formal, context]))
+}
+
 /// The error of a predicate that would put a secret input into the log. It has no value of the call.
 pub fn stored_secret(by: &str) -> Ball {
     let formal = Term::structure("permission_error", ["store", "secret_input", by].map(Term::atom));
-    let hint = "the log would keep it: use a secret input within its call, or give the value to the node and write secret(Name)";
+    let hint = "the log would keep it for all readers: use a secret input within its call or in an activity, or give the value to the node and write secret(Name)";
     Term::structure("error", [formal, Term::atom(hint)])
 }
 

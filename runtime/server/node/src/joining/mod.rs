@@ -102,6 +102,7 @@ impl Memberships {
                 key: hex(&random_key()?),
                 generation: 0,
                 contacts: Default::default(),
+                vouchers: Vec::new(),
             };
             let (folder, id) = self.spaces.folder.space(name)?;
             if !is_confirmed {
@@ -355,7 +356,7 @@ impl Memberships {
         let key = fixed(&member.key);
         let key =
             key.ok_or_else(|| error(Code::Damaged, "the space's key in member.json is invalid"))?;
-        net.add_space(space.clone(), key);
+        net.add_space(space.clone(), key, member.vouchers.clone());
         let weak = Arc::downgrade(self);
         tokio::spawn(renew_engines(move || Some(weak.upgrade()?.agents.clone()), space.clone()));
         if member.member == FOUNDER {

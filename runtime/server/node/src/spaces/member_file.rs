@@ -17,6 +17,7 @@ pub(crate) fn of_joined(joined: &Joined, nonce: &[u8; 16]) -> MemberFile {
         key: hex(&joined.key),
         generation: joined.generation,
         contacts: joined.members.iter().map(|(&id, peer)| (id, hex(peer))).collect(),
+        vouchers: joined.vouchers.clone(),
     }
 }
 

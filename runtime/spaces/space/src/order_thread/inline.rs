@@ -27,6 +27,7 @@ impl Entrance {
     }
 
     /// Handles an input at once, or queues it. Returns it if the space is closed. It never waits for a sync.
+    #[expect(clippy::result_large_err, reason = "as that of a channel, it returns the input")]
     pub(crate) fn enter(&self, input: OrderInput) -> Result<(), SendError<OrderInput>> {
         let mut seat = self.seat.try_lock();
         let idle = seat.as_mut().and_then(|it| it.as_mut()).filter(|it| it.takes_inline(&input));

@@ -227,6 +227,7 @@ mod tests {
             key: String::new(),
             generation: 0,
             contacts: Default::default(),
+            vouchers: Vec::new(),
         };
         folder.join_space("s", [7; 32], &member).unwrap();
         assert_eq!(folder.membership("s").unwrap(), Some(member));

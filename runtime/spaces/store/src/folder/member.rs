@@ -17,6 +17,19 @@ pub struct MemberFile {
     pub generation: u64,
     /// The peer ids of the members, by Raft id: first those that it received when it joined, later those in the log.
     pub contacts: BTreeMap<u64, String>,
+    /// What proves its admission to members that are behind: its own voucher, that of the signer, and so on.
+    pub vouchers: Vec<Voucher>,
+}
+
+/// The signed word of a member that a peer was admitted to its space.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Voucher {
+    /// The Raft id that the peer has got.
+    pub member: u64,
+    /// The signer's peer id, in hexadecimal.
+    pub by: String,
+    /// In hexadecimal.
+    pub signature: String,
 }
 
 /// With a checksum, since one flipped bit leaves valid JSON, and other members believe a higher generation.
@@ -28,6 +41,9 @@ struct Stored {
     generation: u64,
     #[serde(default)]
     contacts: BTreeMap<u64, String>,
+    /// The checksum leaves them out, as releases up to 0.5.0 do. They have signatures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    vouchers: Vec<Voucher>,
     /// d8bffd6 wrote none.
     #[serde(default)]
     checksum: Option<String>,
@@ -35,7 +51,7 @@ struct Stored {
 
 impl MemberFile {
     fn checksum(&self) -> String {
-        let Self { member, nonce, key, generation, contacts } = self;
+        let Self { member, nonce, key, generation, contacts, .. } = self;
         let mut text = format!("{member} {nonce} {key} {generation}");
         text.extend(contacts.iter().map(|(id, peer)| format!(" {id} {peer}")));
         blake3::hash(text.as_bytes()).to_hex()[..16].to_owned()
@@ -45,8 +61,8 @@ impl MemberFile {
 impl From<MemberFile> for Stored {
     fn from(file: MemberFile) -> Self {
         let checksum = Some(file.checksum());
-        let MemberFile { member, nonce, key, generation, contacts } = file;
-        Self { member, nonce, key, generation, contacts, checksum }
+        let MemberFile { member, nonce, key, generation, contacts, vouchers } = file;
+        Self { member, nonce, key, generation, contacts, vouchers, checksum }
     }
 }
 
@@ -54,8 +70,8 @@ impl TryFrom<Stored> for MemberFile {
     type Error = &'static str;
 
     fn try_from(stored: Stored) -> Result<Self, Self::Error> {
-        let Stored { member, nonce, key, generation, contacts, checksum } = stored;
-        let file = Self { member, nonce, key, generation, contacts };
+        let Stored { member, nonce, key, generation, contacts, vouchers, checksum } = stored;
+        let file = Self { member, nonce, key, generation, contacts, vouchers };
         match checksum.is_none_or(|checksum| checksum == file.checksum()) {
             true => Ok(file),
             false => Err("its checksum does not match"),

@@ -38,6 +38,7 @@ fn a_space_that_is_begun_anew_is_the_one_or_the_other_after_a_crash() {
         key: String::new(),
         generation: 0,
         contacts: BTreeMap::new(),
+        vouchers: Vec::new(),
     };
     let (space, id) = folder.space("s").unwrap();
     folder.become_member("s", &member(2)).unwrap();
@@ -76,6 +77,7 @@ fn what_cannot_be_begun_anew_leaves_nothing() {
         key: String::new(),
         generation: 0,
         contacts: BTreeMap::new(),
+        vouchers: Vec::new(),
     };
     assert!(folder.begin_anew("s", id, &member).is_err());
     assert!(space.exists());
@@ -96,7 +98,7 @@ fn a_folder_of_another_version_is_refused_by_name() {
 fn a_damaged_file_is_named_with_its_remedy() {
     let files = [
         ("node.json", "the name that the node had"),
-        ("version", "write 7 into it"),
+        ("version", "write 8 into it"),
         ("spaces/local/genesis.json", "restore a backup"),
     ];
     for (file, remedy) in files {

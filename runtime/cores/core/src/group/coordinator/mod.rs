@@ -373,7 +373,7 @@ impl<T, A> Coordinator<T, A> {
             {
                 return self.actions.push_back(Action::Refused("its sender was removed"));
             }
-            // The sender need not be a known member: its token proves that it has the space's key.
+            // The sender need not be a known member: the node has checked the vouchers of a later one.
             Frame::Recovered { generation } => return self.superseded(cx, generation),
             frame => frame,
         };

@@ -1,0 +1,117 @@
+//! Seals and opens what Synod stores of a run for its own use: the work of its activities, and its answers of
+//! `once_outside/2`. That is private if the run follows from a secret input, or is about subjects. The handler of a private
+//! result is private in the same way.
+
+use super::{Host, asking};
+use crate::engine::exit;
+use crate::engine::link::Link;
+use crate::frame::{Ask, Trigger};
+use crate::terms::arguments::chars;
+use crate::terms::errors::{self, Ball};
+use std::collections::BTreeSet;
+use synod_core::level::Level;
+use synod_core::subject::{KeyId, KeyRing, OWN_KEY, may_be_private, private_keys};
+use synod_term::Term;
+
+/// The keys that seal one term.
+#[derive(Debug)]
+pub(super) struct Seal {
+    /// It also has the key of digests.
+    pub(super) ring: KeyRing,
+    pub(super) ids: BTreeSet<KeyId>,
+}
+
+impl Seal {
+    /// Asks the node for the keys of some encoded subjects. `ids` are further ones.
+    pub(super) fn new(
+        link: &mut Link,
+        subjects: Vec<Vec<u8>>,
+        mut ids: BTreeSet<KeyId>,
+    ) -> Result<Self, Ball> {
+        let text = chars(&asking::ask(link, Ask::PrivateKeys { subjects })?);
+        let mut ring = KeyRing::from_text(&text).ok_or_else(|| errors::system("malformed keys"))?;
+        let further: BTreeSet<_> = ids.iter().copied().filter(|id| *id != OWN_KEY).collect();
+        ids.extend(ring.ids().filter(|id| *id != OWN_KEY));
+        if !further.is_empty() {
+            ring.extend(asking::subject_keys(link, further)?);
+        }
+        Ok(Self { ring, ids })
+    }
+
+    /// Returns what seals something that the run stores under a key. `None` if that is not private. `has_own_subjects` if the
+    /// space seals it by the subjects of that key anyway.
+    pub(super) fn of_run(
+        host: &mut Host,
+        key: &Term,
+        has_own_subjects: bool,
+    ) -> Result<Option<Self>, Ball> {
+        // A test and a replay store nothing.
+        if host.run.recorded.is_some() || host.batch.is_fixed() {
+            return Ok(None);
+        }
+        let mut ids = host.batch.keys_of_trigger().cloned().unwrap_or_default();
+        ids.extend(host.goals.secrets.are_present().then_some(OWN_KEY));
+        // Members of an older release could not open it, and the handlers of subjects must go on until they are upgraded.
+        let is_about_subjects = !has_own_subjects && host.facts.level >= Level::FIFTH.0;
+        let subjects = match is_about_subjects {
+            true => host.facts.subjects_behind(key, || {
+                host.batch.handled_trigger().and_then(crate::trigger_term)
+            }),
+            false => Vec::new(),
+        };
+        let is_private = !ids.is_empty() || !subjects.is_empty();
+        is_private.then(|| Self::new(&mut host.link, subjects, ids)).transpose()
+    }
+}
+
+/// The error if a key of a seal is missing.
+pub(super) fn forgotten() -> Ball {
+    errors::system("what the run stores cannot be encrypted, since its subject has been forgotten")
+}
+
+/// Opens a private term, which is replaced. Returns its keys, or `None` if one of them is missing.
+pub(super) fn open(link: &mut Link, term: &mut Term) -> Option<BTreeSet<KeyId>> {
+    let ids = private_keys(term)?;
+    *term = asking::subject_keys(link, ids.clone()).ok()?.open_private(term)?;
+    Some(ids)
+}
+
+/// Opens the result in a trigger, if that is private, and returns its keys. One that follows from a secret input stays closed
+/// unless `with_secrets`.
+pub(super) fn open_result(
+    link: &mut Link,
+    trigger: &mut Trigger,
+    with_secrets: bool,
+) -> Option<BTreeSet<KeyId>> {
+    let (bytes, is_whole) = match trigger {
+        Trigger::Activity { result, .. } => (result, false),
+        Trigger::Recorded { term, .. } | Trigger::PastHandler { term, .. } => (term, true),
+        _ => return None,
+    };
+    let mut term = may_be_private(bytes).then(|| Term::decode_spelled(bytes))?.ok()?;
+    let result = if is_whole { term.parts_mut().nth(1)? } else { &mut term };
+    let ids =
+        private_keys(result.parts().next()?).filter(|it| with_secrets || !it.contains(&OWN_KEY))?;
+    if open(link, result.parts_mut().next()?).is_none() {
+        if ids.iter().all(|id| *id == OWN_KEY) {
+            exit::fail(
+                exit::SETUP,
+                "the result of an activity is encrypted, and the keys of the space are missing",
+            );
+        }
+        *result = Term::structure("error", [Term::atom("forgotten")]);
+    }
+    *bytes = term.encode().ok()?;
+    Some(ids)
+}
+
+/// Returns why the handler of a private result has failed, without the values. A dead letter keeps that text.
+pub(super) fn without_values(mut text: String) -> String {
+    let mut brackets = text.match_indices('(').map(|it| it.0);
+    let end =
+        brackets.nth(usize::from(text.starts_with("error("))).or_else(|| text.find(['"', '\'']));
+    if let Some(end) = end {
+        text.replace_range(end.., " …: the values are left out, since the result is encrypted");
+    }
+    text
+}
