@@ -239,7 +239,7 @@ fn an_observer_uses_up_a_ticket_and_once_removed_needs_a_new_one() {
     owner.start().post("/v1/spaces", &json!({ "name": SPACE }));
     auditor.start();
     let is_refused = |place: &Place, ticket: &str| observe(place, ticket).1["code"] == "join";
-    let listed = || owner.members()["observers"].as_array().unwrap().len();
+    let listed = || owner.members()["observers"].as_array().map_or(0, Vec::len);
     let once = ticket(&owner, json!({ "uses": 1 }));
     for _ in 0..2 {
         assert_eq!(observe(&auditor, &once).0, 200, "the command can be repeated");

@@ -102,7 +102,9 @@ fn only_the_asserted_secret_is_stored(engine: &str) {
     for (place, name, text) in [(0, "near", callee), (1, "far", callee), (0, "app", &app)] {
         let world = &group.places[place].world;
         let file = world.program(&format!("{name}.pl"), &program(engine, &provider, text));
-        world.run_ok(["run", "--detach", &file, "--allow-http", &provider.place]);
+        // A call's time includes the start of the engine that it calls, which is slow on a busy machine.
+        let options = ["--allow-http", &provider.place, "--max-time", "120s"];
+        world.run_ok(["run", "--detach", &file].into_iter().chain(options));
     }
     let node = group.places[0].node();
     // The space keeps the answers of a session.
@@ -195,6 +197,10 @@ fn the_activities_and_outside_answers_of_a_subject_are_forgotten_with_it() {
         :- replicated([customer/2+subject(1), rated/1]).
         :- agent(events([joined/2+subject(1)])).
         :- exported(rate(+id:atom), [writes]).
+        :- exported(sign_up(+id:atom, +account:string), [writes]).
+        sign_up(Id, Account) :-
+            once_outside(check(Id), nonvar(Account)), start_activity(later(Id), throw(Account), [backoff(600, 600)]),
+            assertz(customer(Id, Account)).
         on(event(_, _, joined(Id, Account))) :-
             once_outside(score(Account), nonvar(Account)), start_activity(first(Id), nonvar(Account), []),
             assertz(customer(Id, Account)).
@@ -208,5 +214,9 @@ fn the_activities_and_outside_answers_of_a_subject_are_forgotten_with_it() {
     world.run_ok(["transact", "rate(c17)"]);
     assert!(world.run_ok(["pending", "--json"]).contains("hushhush1x"));
     world.run_ok(["forget", "c17"]);
+    // The subject's first fact comes last.
+    world.run_ok(["transact", "sign_up(c18, \"hushhush2x\")"]);
+    assert!(world.run_ok(["pending", "--json"]).contains("hushhush2x"));
+    world.run_ok(["forget", "c18"]);
     assert_eq!(found_at(&world), BTreeSet::new());
 }

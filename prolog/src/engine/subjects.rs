@@ -61,3 +61,18 @@ impl Named {
         subjects.iter().rev().take(MAX_SEALING).cloned().collect()
     }
 }
+
+/// Returns the encoded arguments of a key that a call may yet make a subject. Numbers are left out: a customer 17 must not take
+/// the answer about order 17 along.
+pub(super) fn possible_subjects(key: &Term) -> Vec<Vec<u8>> {
+    let mut open: Vec<&Term> = key.parts().collect();
+    open.extend(open.is_empty().then_some(key));
+    let mut found = Vec::new();
+    while let Some(term) = open.pop().filter(|_| found.len() < MAX_SEALING) {
+        open.extend(term.parts());
+        if matches!(term, Term::Atom(_) | Term::String(_) | Term::Compound(..)) {
+            found.extend(term.clone().normalized().encode().ok());
+        }
+    }
+    found
+}

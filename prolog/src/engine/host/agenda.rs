@@ -63,7 +63,8 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
 fn sealed(host: &mut Host, mut entry: Entry) -> Result<Entry, Ball> {
     let mut has_own_subjects = false;
     host.facts.replica.subjects.each_subject(&entry.key, |_| has_own_subjects = true);
-    if let Some(Seal { ring, ids }) = Seal::of_run(host, &entry.key, has_own_subjects)? {
+    if let Some(Seal { ring, ids }) = Seal::of_run(host, &entry.key, has_own_subjects, Vec::new())?
+    {
         entry.work = ring.seal_work(&encoded(&entry.work)?, &ids).ok_or_else(forgotten)?;
     }
     Ok(entry)

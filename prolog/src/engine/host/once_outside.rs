@@ -7,6 +7,8 @@ use super::secret_inputs::SECRETS_IN;
 use super::taking::outside_key;
 use super::tape::Value;
 use super::{Host, asking, calls};
+use crate::engine::run::Phase;
+use crate::engine::subjects::possible_subjects;
 use crate::engine::test_actors::Thing;
 use crate::frame::{Ask, Called, Wanted};
 use crate::terms::arguments::{encoded, items};
@@ -36,7 +38,8 @@ pub(super) fn begin(host: &mut Host, key: &Term) -> Result<Term, Ball> {
         Some(known) => known,
         None => {
             // Now, and not when the goal has ended: a subject that is forgotten meanwhile would have a new key by then.
-            seal = Seal::of_run(host, key, false)?;
+            let later = later_subjects(host, key);
+            seal = Seal::of_run(host, key, false, later)?;
             asking::ask(&mut host.link, Ask::Outside { key: plain, is_private: seal.is_some() })
                 .inspect_err(|_| host.taking.lack_outside())
         }
@@ -52,6 +55,12 @@ pub(super) fn begin(host: &mut Host, key: &Term) -> Result<Term, Ball> {
     }
     host.taking.keep(host.keeping(), on_tape, false, || Value::Reply(known.clone()));
     opened(host, known?, key, goal)
+}
+
+/// Returns the subjects that a call may write after its answer is stored. The event of a handler has named them before.
+fn later_subjects(host: &Host, key: &Term) -> Vec<Vec<u8>> {
+    let may_follow = host.run.phase != Phase::Handler && !host.facts.replica.subjects.is_empty();
+    if may_follow { possible_subjects(key) } else { Vec::new() }
 }
 
 /// Opens how a goal has ended before. A private answer is only for an equal goal, since the error for another would show it.

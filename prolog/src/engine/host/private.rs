@@ -39,11 +39,12 @@ impl Seal {
     }
 
     /// Returns what seals something that the run stores under a key. `None` if that is not private. `has_own_subjects` if the
-    /// space seals it by the subjects of that key anyway.
+    /// space seals it by the subjects of that key anyway. `later` are encoded subjects that the run may yet write.
     pub(super) fn of_run(
         host: &mut Host,
         key: &Term,
         has_own_subjects: bool,
+        later: Vec<Vec<u8>>,
     ) -> Result<Option<Self>, Ball> {
         // A test and a replay store nothing.
         if host.run.recorded.is_some() || host.batch.is_fixed() {
@@ -54,9 +55,10 @@ impl Seal {
         // Members of an older release could not open it, and the handlers of subjects must go on until they are upgraded.
         let is_about_subjects = !has_own_subjects && host.facts.level >= Level::FIFTH.0;
         let subjects = match is_about_subjects {
-            true => host.facts.subjects_behind(key, || {
-                host.batch.handled_trigger().and_then(crate::trigger_term)
-            }),
+            true => {
+                let trigger = || host.batch.handled_trigger().and_then(crate::trigger_term);
+                [host.facts.subjects_behind(key, trigger), later].concat()
+            }
             false => Vec::new(),
         };
         let is_private = !ids.is_empty() || !subjects.is_empty();

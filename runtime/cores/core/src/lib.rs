@@ -21,6 +21,7 @@ pub mod migration;
 pub mod module_text;
 pub mod order;
 pub mod plain_text;
+mod private_term;
 pub mod readers;
 pub mod readiness;
 pub mod receipt;

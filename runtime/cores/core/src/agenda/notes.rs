@@ -1,7 +1,7 @@
 //! The notes about time and the agenda, as terms. `commands.cddl` lists them.
 
 use crate::kb::{Indicator, Position};
-use crate::subject::{PRIVATE, identity};
+use crate::private_term::{identity, is_private};
 use synod_term::{Term, shape};
 
 pub(crate) const PLANNED: &str = "$planned";
@@ -120,8 +120,7 @@ pub(crate) fn is_delayed(note: &[u8]) -> bool {
 
 /// Whether a note plans an activity whose work is private, which needs the fifth level.
 pub fn has_private_work(note: &[u8]) -> bool {
-    shape::predicate(note) == Some((PLANNED, 6))
-        && shape::argument(note, 5).and_then(shape::predicate) == Some((PRIVATE, 2))
+    shape::predicate(note) == Some((PLANNED, 6)) && shape::argument(note, 5).is_some_and(is_private)
 }
 
 /// Returns a delayed note as it counts at the time of its commit.

@@ -16,6 +16,7 @@
 //! A subject is its normal form. A spelled argument is `$sealed(Text, Spelled, "")`, whose own normal form is `$sealed(Text)`.
 //! Where sealed arguments are never compared, Text has the spelling and Spelled is empty.
 
+mod activities;
 mod answer;
 mod command;
 mod declared;
@@ -33,8 +34,7 @@ mod touched;
 pub use answer::AnswerKey;
 pub(crate) use declared::is_sealed;
 pub use declared::{DECLARED, Declared, FORGOTTEN, KEYS, forgotten, number_in};
-pub(crate) use private::identity;
-pub use private::{OWN_KEY, PRIVATE, may_be_private, private_keys};
+pub use private::{OWN_KEY, may_be_private, private_keys};
 pub use ring::{KeyId, KeyRing};
 pub use runs::user_subject;
 pub use seal::SealError;

@@ -4,17 +4,15 @@
 //! Other sealed terms are opened for every reader of the space. A private one stays closed until the code that needs it
 //! opens it, so it is shown to nobody, and whoever opens it learns by which keys to seal what follows from it.
 //!
-//! Its form is `'$sealed_private'(Digest, Text)`. Text is [sealed jointly](super::runs). Digest is empty, or tells whether
-//! two terms are equal that different keys have sealed.
+//! The text in [its form](crate::private_term) is [sealed jointly](super::runs).
 
 use super::ring::{KeyId, KeyRing};
 use super::runs::joint_keys;
+use crate::private_term::PRIVATE;
 use data_encoding::BASE64URL_NOPAD;
 use std::collections::BTreeSet;
-use synod_term::{Term, shape, spelling};
+use synod_term::{Term, spelling};
 
-/// The functor of a private term. It begins with that of other sealed terms, so the cheap test for these finds it.
-pub const PRIVATE: &str = "$sealed_private";
 /// The key of the space itself, which seals what follows from secret inputs, and keys all digests.
 pub const OWN_KEY: KeyId = KeyId(0);
 /// The bytes of a digest in a term.
@@ -68,12 +66,6 @@ pub fn may_be_private(term: &[u8]) -> bool {
     term.windows(PRIVATE.len()).any(|part| part == PRIVATE.as_bytes())
 }
 
-/// Returns what is equal in two encoded terms if they stand for the same work.
-pub(crate) fn identity(work: &[u8]) -> &[u8] {
-    let is_private = shape::predicate(work) == Some((PRIVATE, 2));
-    shape::argument(work, 1).filter(|_| is_private).unwrap_or(work)
-}
-
 /// The parts are atoms, since the engines have different ideas of an empty string.
 fn private(digest: String, text: String) -> Term {
     Term::structure(PRIVATE, [Term::atom(digest), Term::atom(text)])
@@ -90,6 +82,7 @@ fn text_in(term: &Term) -> Option<&str> {
 mod tests {
     use super::super::tests::{holds, subjects, term};
     use super::*;
+    use crate::private_term::identity;
     use crate::subject::Opened;
 
     #[test]

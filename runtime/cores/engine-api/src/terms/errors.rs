@@ -29,11 +29,11 @@ pub fn resource(what: &str) -> Ball {
 
 /// Returns an error without the value that has caused it, if it is one of those that the system throws.
 pub fn without_culprit(ball: &Term) -> Option<Term> {
-    let ("error", [formal, context]) = (ball.functor()?.0, super::arguments::arguments(ball))
-    else {
+    let Term::Compound(name, parts) = ball else { return None };
+    let ("error", [Term::Compound(class, details), context]) = (&**name, &parts[..]) else {
         return None;
     };
-    let kept = match (formal.functor()?.0, super::arguments::arguments(formal)) {
+    let kept = match (&**class, &details[..]) {
         ("existence_error", [kind, _]) if *kind == Term::atom("procedure") => return None,
         ("permission_error", [_, kind, _]) if *kind == Term::atom("secret_input") => return None,
         ("type_error" | "domain_error" | "existence_error", [kind, _]) => vec![kind.clone()],
@@ -43,7 +43,7 @@ pub fn without_culprit(ball: &Term) -> Option<Term> {
     };
     let secret = || Term::atom("secret");
     let kept = kept.into_iter().map(|it| if matches!(it, Term::Atom(_)) { it } else { secret() });
-    let formal = Term::Compound(formal.functor()?.0.into(), kept.chain([secret()]).collect());
+    let formal = Term::Compound(class.clone(), kept.chain([secret()]).collect());
     let context = if context.functor() == Some(("/", 2)) { context.clone() } else { secret() };
     Some(Term::structure("error", [formal, context]))
 }
