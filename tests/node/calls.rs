@@ -174,7 +174,8 @@ fn constraints_come_back_to_a_caller_without_their_libraries() {
     let caller = ":- use_module(library(synod)).\n:- replicated(got/2).\nin(own, own).\n\
                   first(P, X) :- G =.. [P, X], server::G, member(X, [1, 2]), !.\n\
                   on(event(_, _, ask(P))) :- first(P, X), in(own, _), assertz(got(P, X)).\n";
-    node.run_agent(&world.program("caller.pl", caller), "caller", json!({}));
+    // The caller loads clpz within its goal, which takes long on a busy machine.
+    node.run_agent(&world.program("caller.pl", caller), "caller", json!({"max_time_ms": 60_000}));
     for name in ["d", "w", "z"] {
         let goal = format!("first({name}, X), in(own, own)");
         assert_eq!(world.run_ok(["query", "--agent", "caller", &goal]), "X = 2.\n", "{name}");

@@ -32,7 +32,7 @@ fn folder_exports_and_backups_keep_their_versions_until_one_of_the_spaces_rises(
         node.broadcast("tick");
         check_versions(4, 3, 1);
         world.run_ok(words);
-        check_versions(7, 4, 2);
+        check_versions(8, 4, 2);
         assert!(world.run_ok(["log", "show", "--all", "--space", words[2]]).contains("level"));
         node.down();
     }

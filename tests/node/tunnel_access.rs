@@ -63,4 +63,10 @@ fn only_holders_of_the_key_or_members_of_the_ordered_space_take_part() {
     assert!(!synod(&hosts, 1, &format!("{ADD} --order market")).contains("--key"));
     assert_eq!([0, 1].map(|n| hosts.tunnel(n)["space"].clone()), ["market", "market"]);
     assert_stranger_is_out(&hosts);
+
+    // Closing an open tunnel prints a command for hosts that have it already.
+    let closed = synod(&hosts, 2, "tunnel change t --remove --open");
+    let command = closed.split_once("  synod ").unwrap().1.trim();
+    synod(&hosts, 1, command);
+    assert!(synod(&hosts, 1, "tunnel key t").contains(command.rsplit(' ').next().unwrap()));
 }

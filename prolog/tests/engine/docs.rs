@@ -150,7 +150,7 @@ fn the_examples_of_library_synod_are_true() {
 
 fn the_programs_of_library_synod_start() {
     let programs = programs(synod_prolog::library::SYNOD);
-    assert_eq!(programs.len(), 18, "{programs:?}");
+    assert_eq!(programs.len(), 19, "{programs:?}");
     for program in programs {
         let program = format!("{PROGRAM}{program}");
         assert_eq!(warnings(&program), [], "{program}");

@@ -453,6 +453,8 @@ untyped(583920).
             [GoalKind::Query, GoalKind::Transact, GoalKind::Terms, GoalKind::Why { max_steps: 9 }]
         {
             for goal in ["typed(K, T)", "typed(K, T), K > 0"] {
+                // The read index, which a transaction requests.
+                node.replies = [Ok(Term::integer(node.state.index()))].into();
                 let (answers, end) = node.answers(goal, kind.clone());
                 let is_refused = error_of(&end).contains("the input key of typed");
                 assert!(answers.is_empty() && is_refused, "{role} {kind:?} {goal}: {end:?}");

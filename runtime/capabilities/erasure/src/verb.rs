@@ -3,7 +3,7 @@
 use clap::Args;
 use synod_api::{AgentBehind, ForgetRequest, Forgotten, Unsealed};
 use synod_cli::client::block_on;
-use synod_cli::{Failure, Global, Verb, Verdict, say};
+use synod_cli::{Failure, Global, Verb, Verdict, say, units};
 
 pub(super) const FORGET: Verb = Verb {
     path: &["forget"],
@@ -29,7 +29,7 @@ struct Forget {
     /// Subject or user to erase, such as `erika` or `person(erika)`
     subject: String,
     /// Destroy the key even if this node knows nothing of the subject, for data in backups or other members' logs
-    #[arg(long)]
+    #[arg(long, env = "SYNOD_FORGET_FORCE", hide_env = true, value_parser = units::switch())]
     force: bool,
     /// Space to use [default: see `synod space default`]
     #[arg(long, env = "SYNOD_SPACE", value_name = "NAME", hide_env = true)]
@@ -90,8 +90,15 @@ fn remains(forgotten: &Forgotten) -> Vec<String> {
     for space in &forgotten.other_spaces {
         lines.push(format!("the space {space} has the same keys, by way of a backup: forget it there, too, with --space {space}"));
     }
-    if !forgotten.others.is_empty() {
-        let others = forgotten.others.join(", ");
+    let (planned, others): (Vec<&str>, Vec<&str>) =
+        forgotten.others.iter().map(String::as_str).partition(|it| *it == "$planned/6");
+    if !planned.is_empty() {
+        let text = "it still stands in a schedule or in the key of an activity, which `synod pending` lists; these are sealed \
+                    only after `:- agent(events([NAME/ARITY+subject(N)]))`";
+        lines.push(text.to_owned());
+    }
+    if !others.is_empty() {
+        let others = others.join(", ");
         lines.push(format!("it still stands in {others}, which names no subjects"));
     }
     for (agent, positions) in &forgotten.other_letters {

@@ -380,7 +380,15 @@ impl Add {
                     out.line(format_args!("tunnel {} serves {}{into}", info.name, lans.join(", ")))?
                 }
             }
-            if let Some(command) = key_verb::command(&info).filter(|_| may_get_key) {
+            // After a change, the other hosts have the tunnel already.
+            let command = match how {
+                None => key_verb::command(&info),
+                Some(_) => info
+                    .key
+                    .as_ref()
+                    .map(|key| format!("synod tunnel change {} --key {key}", info.name)),
+            };
+            if let Some(command) = command.filter(|_| may_get_key) {
                 out.line(format_args!("run this on each other host, and keep its key secret:"))?;
                 out.line(format_args!("  {command}"))?;
             }
