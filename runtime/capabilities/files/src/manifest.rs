@@ -38,7 +38,7 @@ struct Manifest {
     /// Absent for a whole folder, whose hash is so the same in all releases.
     #[serde(default, skip_serializing_if = "LeftOut::is_empty")]
     left_out: LeftOut,
-    /// Apart from the members, among which older nodes refuse a folder that is not empty.
+    /// A list of its own, since `members` names a folder only if that folder is empty.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     private_folders: PrivateFolders,
 }
