@@ -220,3 +220,38 @@ fn the_activities_and_outside_answers_of_a_subject_are_forgotten_with_it() {
     world.run_ok(["forget", "c18"]);
     assert_eq!(found_at(&world), BTreeSet::new());
 }
+
+#[test]
+fn what_a_run_stores_before_it_makes_up_a_subject_is_forgotten_with_that_alone() {
+    for engine in ["scryer"].into_iter().chain(has_swi("secrets").then_some("swi")) {
+        let world = World::new();
+        let text = r#":- use_module(library(synod)).
+            :- replicated(customer/2+subject(1)).
+            :- exported(enrol(+order:integer, +account:string, -id:integer), [writes]).
+            :- exported(checked(+order:integer, -account:string), [writes]).
+            enrol(Order, Account, Id) :-
+                once_outside(check(Order), Account = Account),
+                start_activity(mail(Order), throw(Account), [backoff(600, 600)]),
+                Id is 3 - Order, assertz(customer(Id, Account)).
+            checked(Order, Account) :- once_outside(check(Order), Account = Stored), ( var(Stored) -> Account = "gone" ; true ).
+            on(event(_, _, visit(Id))) :-
+                start_activity(mail(0), throw("of the visitor"), [backoff(600, 600)]), assertz(customer(Id, "")).
+            on(activity(mail(_), _))."#;
+        let _node = world.up(&[]);
+        world.run_ok(["run", "--detach", "--engine", engine, &world.program("app.pl", text)]);
+        // Customer 2 has order 1, and customer 1 has order 2.
+        world.run_ok(["transact", "enrol(1, \"of the second\", _)"]);
+        world.run_ok(["transact", "enrol(2, \"of the first\", _)"]);
+        world.run_ok(["broadcast", "--wait", "visit(1)"]);
+        world.run_ok(["forget", "1"]);
+        let checked = |order| world.run_ok(["transact", &format!("checked({order}, A)")]);
+        assert_eq!(checked(1), "A = \"of the second\".\n", "{engine}");
+        assert_eq!(checked(2), "A = \"gone\".\n", "{engine}");
+        let pending = world.run_ok(["pending", "--json"]);
+        assert!(!pending.contains("of the visitor"), "{pending}");
+        assert!(
+            pending.contains("of the second") && !pending.contains("of the first"),
+            "{pending}"
+        );
+    }
+}

@@ -22,7 +22,7 @@
 % - Answers are stored as facts `once_outside(Key, Agent, Goal)`, separately for each instance of `agent(each)`. Declare
 %   `once_outside/3` as replicated to retract old ones. With `record(all)`, replays and rebuilds take Goal's answer,
 %   failure or error from the log, and do not need these facts. In a call with a
-%   [secret input](../concepts/recording.md#secrets), and in a run about a [subject](../guides/erasure.md), the fact has
+%   [secret input](../concepts/recording.md#secrets), and in a program with [subjects](../guides/erasure.md), the fact has
 %   Key as a keyed hash, and Goal encrypted.
 %
 % Errors: `domain_error(answer_of(Known), Goal)` if Key was used for a different goal, or

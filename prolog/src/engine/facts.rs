@@ -70,7 +70,7 @@ pub(crate) struct Facts {
     pub(super) earlier_reads: Option<EarlierReads>,
     has_copies: bool,
     pub(super) calls: Option<Calls>,
-    named: Named,
+    pub(super) named: Named,
 }
 
 impl Facts {

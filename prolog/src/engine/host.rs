@@ -41,6 +41,7 @@ mod ids;
 mod imports;
 mod interface;
 mod invariants;
+mod later_subjects;
 mod lists;
 mod loading;
 mod locating;
@@ -171,6 +172,7 @@ pub(crate) struct Host {
     open_calls: OpenCalls,
     seeds: Seeds,
     ids: Ids,
+    stored: later_subjects::Stored,
 
     // Explanations and tests.
     locating: Locating,
@@ -257,6 +259,7 @@ impl Host {
             open_calls: OpenCalls::default(),
             seeds: Seeds::default(),
             ids: Ids::default(),
+            stored: Default::default(),
             locating: Locating::default(),
             proof_parts: Parts::default(),
             trial: None,

@@ -2,6 +2,8 @@
 //! order give it the same clause orders.
 
 use crate::frame::ForkedWrite;
+use bytes::Bytes;
+use std::collections::BTreeMap;
 use synod_core::transaction::{Draft, Savepoint};
 
 /// The writes of this fork, or the reads of the engine's forks.
@@ -30,6 +32,16 @@ impl Journal {
             && let Some(first) = writes.iter().rposition(|(before, _)| *before == to)
         {
             writes.truncate(first);
+        }
+    }
+
+    pub(super) fn replace_notes(&mut self, notes: &BTreeMap<Bytes, Bytes>) {
+        for (_, write) in self.writes.iter_mut().flatten() {
+            if let ForkedWrite::Note { note } = write
+                && let Some(new) = notes.get(&note[..])
+            {
+                *note = new.to_vec();
+            }
         }
     }
 

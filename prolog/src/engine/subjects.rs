@@ -1,6 +1,6 @@
 //! The subjects that the running handler or goal has named: in its trigger, or in a fact that it has looked up, written or retracted.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use synod_core::kb::Indicator;
 use synod_core::subject::Declared;
 use synod_term::{Term, shape, spelling};
@@ -12,7 +12,7 @@ const MAX_SEALING: usize = 64;
 /// Encoded subjects.
 #[derive(Debug, Default)]
 pub(super) struct Named {
-    all: BTreeSet<Vec<u8>>,
+    places: BTreeMap<Vec<u8>, usize>,
     in_order: Vec<Vec<u8>>,
     /// Whether those of the trigger are among them.
     has_trigger: bool,
@@ -43,26 +43,46 @@ impl Named {
 
     fn add(&mut self, subject: &[u8]) {
         let subject = spelling::normal(subject);
-        if !self.all.contains(&*subject) {
-            self.all.insert(subject.to_vec());
+        if !self.places.contains_key(&*subject) {
+            self.places.insert(subject.to_vec(), self.in_order.len());
             self.in_order.push(subject.into_owned());
         }
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.in_order.len()
+    }
+
     /// Returns those that something with this key is about: the ones in the key, or else the last ones.
     pub(super) fn behind(&self, key: &Term) -> Vec<Vec<u8>> {
-        let (mut open, mut found) = (vec![key], Vec::new());
-        while let Some(term) = open.pop().filter(|_| !self.all.is_empty()) {
-            open.extend(term.parts());
-            found
-                .extend(term.clone().normalized().encode().ok().filter(|it| self.all.contains(it)));
-        }
+        let found = self.in_key(key);
         let subjects = if found.is_empty() { &self.in_order } else { &found };
         subjects.iter().rev().take(MAX_SEALING).cloned().collect()
     }
+
+    /// The same among those after the first `known`: the ones in the key, or else the next ones. Also returns whether the key
+    /// has any.
+    pub(super) fn since(&self, known: usize, key: &Term) -> (Vec<Vec<u8>>, bool) {
+        let found = if known < self.count() { self.in_key(key) } else { Vec::new() };
+        if found.is_empty() {
+            return (self.in_order.iter().skip(known).take(MAX_SEALING).cloned().collect(), false);
+        }
+        let later = found.into_iter().filter(|it| self.places[it] >= known);
+        (later.take(MAX_SEALING).collect(), true)
+    }
+
+    fn in_key(&self, key: &Term) -> Vec<Vec<u8>> {
+        let (mut open, mut found) = (vec![key], Vec::new());
+        while let Some(term) = open.pop().filter(|_| !self.places.is_empty()) {
+            open.extend(term.parts());
+            let encoded = term.clone().normalized().encode().ok();
+            found.extend(encoded.filter(|it| self.places.contains_key(it)));
+        }
+        found
+    }
 }
 
-/// Returns the encoded arguments of a key that a call may yet make a subject. Numbers are left out: a customer 17 must not take
+/// Returns the encoded arguments of a key that may be subjects, whether or not the run reads their facts. Numbers are left out: a customer 17 must not take
 /// the answer about order 17 along.
 pub(super) fn possible_subjects(key: &Term) -> Vec<Vec<u8>> {
     let mut open: Vec<&Term> = key.parts().collect();

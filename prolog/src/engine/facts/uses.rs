@@ -3,9 +3,9 @@
 use super::Facts;
 use crate::engine::request::TableRequest;
 use crate::engine::test_actors::Thing;
-use crate::terms::errors::Ball;
+use crate::terms::errors::{self, Ball};
 use bytes::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_core::kb::Indicator;
 use synod_core::kb::key::{self, Keyer};
 use synod_core::transaction::{Reading, Savepoint};
@@ -39,6 +39,18 @@ impl Facts {
     ) -> Vec<Vec<u8>> {
         self.named.add_of_trigger(&self.replica.subjects, trigger);
         self.named.behind(key)
+    }
+
+    /// Replaces notes that the run has written, at its end.
+    pub(in crate::engine) fn replace_notes(
+        &mut self,
+        notes: &BTreeMap<Bytes, Bytes>,
+    ) -> Result<(), Ball> {
+        if notes.is_empty() {
+            return Ok(());
+        }
+        self.journal.replace_notes(notes);
+        self.view.replace_notes(notes).map_err(errors::unwritable)
     }
 
     /// Has the view track the keys of so many handlers.

@@ -1,6 +1,7 @@
 //! The schedules and activities that a handler or a goal plans.
 
-use super::private::{Seal, forgotten};
+use super::later_subjects::Activity;
+use super::private::{Seal, Sealed, forgotten, may_name_subjects};
 use super::program::{in_context, unbound};
 use super::{Host, cause, role, workflows, writes};
 use crate::activity::{Policy, Progress, cause_of, http_in};
@@ -61,11 +62,20 @@ pub(super) fn plan(host: &mut Host, request: &R<'_>) -> Result<(), Ball> {
 
 /// Seals the work of an activity, if the run is private.
 fn sealed(host: &mut Host, mut entry: Entry) -> Result<Entry, Ball> {
-    let mut has_own_subjects = false;
-    host.facts.replica.subjects.each_subject(&entry.key, |_| has_own_subjects = true);
-    if let Some(Seal { ring, ids }) = Seal::of_run(host, &entry.key, has_own_subjects, Vec::new())?
-    {
-        entry.work = ring.seal_work(&encoded(&entry.work)?, &ids).ok_or_else(forgotten)?;
+    let mut what = Sealed::Activity;
+    host.facts.replica.subjects.each_subject(&entry.key, |_| what = Sealed::DeclaredActivity);
+    let plain = (what == Sealed::Activity && may_name_subjects(host)).then(|| entry.clone());
+    let seal = Seal::of_run(host, &entry.key, what)?;
+    if let Some(Seal { ring, ids }) = &seal {
+        entry.work = ring.seal_work(&encoded(&entry.work)?, ids).ok_or_else(forgotten)?;
+    }
+    if let Some(plain) = plain {
+        host.stored.add_activity(Activity {
+            entry: plain,
+            note: encoded(&entry.clone().note())?,
+            sealed_by: seal.map(|it| it.ids).unwrap_or_default(),
+            named: host.facts.named.count(),
+        });
     }
     Ok(entry)
 }

@@ -20,7 +20,7 @@ use super::lists::{
 use super::notes::{Note, NoteWriter};
 use super::program::Program;
 use super::taking::Taking;
-use super::{Host, Reply, explaining, invariants, private, versions, workflows};
+use super::{Host, Reply, explaining, invariants, later_subjects, private, versions, workflows};
 use crate::engine::facts::Facts;
 use crate::engine::run::{CONFLICT_TIMEOUT, Mark, Phase, Proposed, RunState, conflict, unexpected};
 use crate::engine::{diagnostics, exit};
@@ -88,6 +88,7 @@ pub(super) fn handler_ended(host: &mut Host, failed: Option<String>) -> Result<R
             ![UNHANDLED_GAP, UNHANDLED_LETTER, UNHANDLED_ERROR, UNHANDLED_WORK].contains(&it)
         });
     let failed = host.run.settle_refusal(&mut host.facts, &host.batch, &mut host.handler, failed);
+    let failed = failed.or(later_subjects::settle(host).err().map(|ball| ball.to_string()));
     end_forked_call(host, failed.as_ref());
     let failed = failed.or_else(|| violation(host).map(|ball| ball.to_string()));
     // A new version of a module may have dropped it.
@@ -281,6 +282,7 @@ fn start_run(host: &mut Host) {
     host.handler.begin(host.run.mark(&host.facts));
     host.facts.watched.begin_handler();
     host.facts.begin_run();
+    host.stored = Default::default();
     host.workflows.steps.forget(&mut host.facts, &mut host.run);
     host.watchdog.start_timer();
 }

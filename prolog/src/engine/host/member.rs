@@ -4,7 +4,7 @@
 use super::costs::Ended;
 use super::fork_state::done_since;
 use super::group::{Group, MAX_MEMBER_BYTES, Running, size_of_result};
-use super::{Host, invariants, notes, role, versions};
+use super::{Host, invariants, later_subjects, notes, role, versions};
 use crate::engine::exit;
 use crate::engine::facts::Facts;
 use crate::engine::link::Link;
@@ -23,6 +23,7 @@ pub(super) fn begin_member(host: &mut Host, member: &Member) {
         host.facts.begin();
     }
     host.facts.begin_run();
+    host.stored = Default::default();
     host.workflows.steps.forget(&mut host.facts, &mut host.run);
     host.watchdog.start_timer();
     if host.group.is_shared() {
@@ -52,6 +53,7 @@ pub(super) fn keep_member(host: &mut Host, answer: Answer) -> Result<(), Ball> {
     host.run.check_unrefused()?;
     let since = host.group.mark().map(|it| it.savepoint);
     invariants::check_invariants(host, since.unwrap_or_default())?;
+    later_subjects::settle(host)?;
     host.group.collect(Some(answer), End::Done);
     host.goals.stream.set_running(false);
     Ok(())
@@ -74,6 +76,8 @@ fn leave_member_transaction(facts: &mut Facts, run: &mut RunState) {
 
 /// Adds the running member's result to the round. Only a transaction with an answer leaves writes there.
 pub(super) fn end_member(host: &mut Host) {
+    // A goal without an answer leaves its answers of once_outside/2 too. It has ended, so nobody could be told of an error.
+    drop(later_subjects::settle(host));
     let Some(mut running) = host.group.take_running() else { return };
     host.watchdog.end_member();
     let (mark, began, is_read_only) = (running.mark, running.began, running.is_read_only);

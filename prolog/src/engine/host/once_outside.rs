@@ -2,13 +2,11 @@
 //! [private](super::private) run is sealed, and has a digest for its key. The tape has how the goal has ended for this run,
 //! which a repeated run needs if the goal has failed, or if the program has retracted the fact.
 
-use super::private::{self, Seal};
+use super::private::{self, Seal, Sealed};
 use super::secret_inputs::SECRETS_IN;
 use super::taking::outside_key;
 use super::tape::Value;
 use super::{Host, asking, calls};
-use crate::engine::run::Phase;
-use crate::engine::subjects::possible_subjects;
 use crate::engine::test_actors::Thing;
 use crate::frame::{Ask, Called, Wanted};
 use crate::terms::arguments::{encoded, items};
@@ -38,13 +36,15 @@ pub(super) fn begin(host: &mut Host, key: &Term) -> Result<Term, Ball> {
         Some(known) => known,
         None => {
             // Now, and not when the goal has ended: a subject that is forgotten meanwhile would have a new key by then.
-            let later = later_subjects(host, key);
-            seal = Seal::of_run(host, key, false, later)?;
+            seal = Seal::of_run(host, key, Sealed::Answer)?;
             asking::ask(&mut host.link, Ask::Outside { key: plain, is_private: seal.is_some() })
                 .inspect_err(|_| host.taking.lack_outside())
         }
     };
     if known == Ok(Term::atom("none")) {
+        if let Some(seal) = seal.as_ref().filter(|_| private::may_name_subjects(host)) {
+            host.stored.add_answer(key, seal.ids.clone(), Some(host.facts.named.count()));
+        }
         host.handler.callers.enter_outside();
         host.taking.enter_outside(
             on_tape,
@@ -57,12 +57,6 @@ pub(super) fn begin(host: &mut Host, key: &Term) -> Result<Term, Ball> {
     opened(host, known?, key, goal)
 }
 
-/// Returns the subjects that a call may write after its answer is stored. The event of a handler has named them before.
-fn later_subjects(host: &Host, key: &Term) -> Vec<Vec<u8>> {
-    let may_follow = host.run.phase != Phase::Handler && !host.facts.replica.subjects.is_empty();
-    if may_follow { possible_subjects(key) } else { Vec::new() }
-}
-
 /// Opens how a goal has ended before. A private answer is only for an equal goal, since the error for another would show it.
 fn opened(host: &mut Host, mut known: Term, key: &Term, goal: Option<Term>) -> Result<Term, Ball> {
     let is_done = known.functor() == Some(("done", 1));
@@ -71,13 +65,16 @@ fn opened(host: &mut Host, mut known: Term, key: &Term, goal: Option<Term>) -> R
         free_hashed(answer);
         return Ok(known);
     }
-    private::open(&mut host.link, answer).ok_or_else(|| {
+    let ids = private::open(&mut host.link, answer).ok_or_else(|| {
         errors::error(Term::structure("existence_error", [Term::atom("answer"), key.clone()]))
     })?;
     let stored = normal(&encoded(answer)?).to_vec();
     if goal.is_some_and(|it| !Pattern::exact(it.normalized()).matches(&stored)) {
         asking::ask(&mut host.link, Ask::OtherOutside)?;
         return Err(errors::permission("access", "answer_of_other_goal", key.clone()));
+    }
+    if private::may_name_subjects(host) && host.start.alias.is_none() {
+        host.stored.add_answer(key, ids, None);
     }
     Ok(known)
 }
@@ -122,7 +119,7 @@ fn to_store(host: &mut Host, key: &Term, goal: &Term) -> Result<(Ask, Term), Bal
     if let Some(Seal { ring, .. }) = &seal {
         key = encoded(&ring.blinded(&key).ok_or_else(private::forgotten)?)?;
     } else if !calls.is_empty() && has_secret_inputs(host, &calls) {
-        seal = Some(Seal::new(&mut host.link, Vec::new(), [OWN_KEY].into())?);
+        seal = Some(Seal::new(&mut host.link, Vec::new(), None, [OWN_KEY].into())?);
     }
     if let Some(Seal { ring, ids }) = seal {
         goal = ring.seal_private(&encoded(&goal)?, &ids).ok_or_else(private::forgotten)?;

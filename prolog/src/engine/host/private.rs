@@ -5,8 +5,10 @@
 use super::{Host, asking};
 use crate::engine::exit;
 use crate::engine::link::Link;
+use crate::engine::run::Phase;
+use crate::engine::subjects::possible_subjects;
 use crate::frame::{Ask, Trigger};
-use crate::terms::arguments::chars;
+use crate::terms::arguments::{chars, encoded};
 use crate::terms::errors::{self, Ball};
 use std::collections::BTreeSet;
 use synod_core::level::Level;
@@ -22,13 +24,14 @@ pub(super) struct Seal {
 }
 
 impl Seal {
-    /// Asks the node for the keys of some encoded subjects. `ids` are further ones.
+    /// Asks the node for the keys of some encoded subjects, and for the own key of the answer with an encoded key. `ids` are further ones.
     pub(super) fn new(
         link: &mut Link,
         subjects: Vec<Vec<u8>>,
+        answer: Option<Vec<u8>>,
         mut ids: BTreeSet<KeyId>,
     ) -> Result<Self, Ball> {
-        let text = chars(&asking::ask(link, Ask::PrivateKeys { subjects })?);
+        let text = chars(&asking::ask(link, Ask::PrivateKeys { subjects, answer })?);
         let mut ring = KeyRing::from_text(&text).ok_or_else(|| errors::system("malformed keys"))?;
         let further: BTreeSet<_> = ids.iter().copied().filter(|id| *id != OWN_KEY).collect();
         ids.extend(ring.ids().filter(|id| *id != OWN_KEY));
@@ -38,32 +41,51 @@ impl Seal {
         Ok(Self { ring, ids })
     }
 
-    /// Returns what seals something that the run stores under a key. `None` if that is not private. `has_own_subjects` if the
-    /// space seals it by the subjects of that key anyway. `later` are encoded subjects that the run may yet write.
-    pub(super) fn of_run(
-        host: &mut Host,
-        key: &Term,
-        has_own_subjects: bool,
-        later: Vec<Vec<u8>>,
-    ) -> Result<Option<Self>, Ball> {
+    /// Returns what seals something that the run stores under a key. `None` if that is not private.
+    pub(super) fn of_run(host: &mut Host, key: &Term, what: Sealed) -> Result<Option<Self>, Ball> {
         // A test and a replay store nothing.
         if host.run.recorded.is_some() || host.batch.is_fixed() {
             return Ok(None);
         }
         let mut ids = host.batch.keys_of_trigger().cloned().unwrap_or_default();
         ids.extend(host.goals.secrets.are_present().then_some(OWN_KEY));
+        let (mut subjects, mut answer) = (Vec::new(), None);
         // Members of an older release could not open it, and the handlers of subjects must go on until they are upgraded.
-        let is_about_subjects = !has_own_subjects && host.facts.level >= Level::FIFTH.0;
-        let subjects = match is_about_subjects {
-            true => {
-                let trigger = || host.batch.handled_trigger().and_then(crate::trigger_term);
-                [host.facts.subjects_behind(key, trigger), later].concat()
+        if what != Sealed::DeclaredActivity && host.facts.level >= Level::FIFTH.0 {
+            let trigger = || host.batch.handled_trigger().and_then(crate::trigger_term);
+            subjects = host.facts.subjects_behind(key, trigger);
+            // The event of a handler has named its subjects.
+            let is_call = host.run.phase != Phase::Handler;
+            if what == Sealed::Answer && is_call && !host.facts.replica.subjects.is_empty() {
+                subjects.extend(possible_subjects(key));
             }
-            false => Vec::new(),
-        };
-        let is_private = !ids.is_empty() || !subjects.is_empty();
-        is_private.then(|| Self::new(&mut host.link, subjects, ids)).transpose()
+            if what == Sealed::Answer && may_name_subjects(host) {
+                answer = Some(encoded(key)?.to_vec());
+            }
+        }
+        let is_private = !ids.is_empty() || !subjects.is_empty() || answer.is_some();
+        is_private.then(|| Self::new(&mut host.link, subjects, answer, ids)).transpose()
     }
+}
+
+/// What a run stores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sealed {
+    Activity,
+    /// One that the space seals by the declared subjects of its key anyway.
+    DeclaredActivity,
+    /// One of `once_outside/2`.
+    Answer,
+}
+
+/// Whether the run stores things, and has facts by which it may name a subject.
+pub(super) fn may_name_subjects(host: &Host) -> bool {
+    let replica = &host.facts.replica;
+    host.facts.level >= Level::FIFTH.0
+        && host.run.recorded.is_none()
+        && !host.batch.is_fixed()
+        && !replica.subjects.is_empty()
+        && replica.predicates().any(|of| replica.subjects.arguments(of).is_some())
 }
 
 /// The error if a key of a seal is missing.

@@ -2,7 +2,7 @@
 
 use super::answer_stream::AnswerStream;
 use super::asking::{self, subject_keys};
-use super::{Host, Reply, invariants, notes, versions};
+use super::{Host, Reply, invariants, later_subjects, notes, versions};
 use crate::engine::facts::Facts;
 use crate::engine::link::Link;
 use crate::engine::run::{Phase, Proposed, RunState, conflict};
@@ -96,7 +96,8 @@ pub(super) fn send_effects(
 
 /// Proposes what a goal writes by a transaction of its own, unless that breaks an invariant.
 pub(super) fn propose_checked(host: &mut Host) -> Proposed {
-    if let Err(ball) = invariants::check_invariants(host, Savepoint::default()) {
+    let checked = invariants::check_invariants(host, Savepoint::default());
+    if let Err(ball) = checked.and_then(|_| later_subjects::settle(host)) {
         host.facts.rollback(Savepoint::default());
         host.run.end_conflicts();
         return Proposed::Refused(ball);

@@ -42,7 +42,10 @@ pub(crate) fn answer(
                 Ask::Capability { file: Some(file), .. } => {
                     Err(existence_error("source_sink", Term::string(file)))
                 }
-                Ask::Capability { .. } | Ask::OtherOutside | Ask::FailedOutside => Ok(Term::EMPTY),
+                Ask::Capability { .. }
+                | Ask::OtherOutside
+                | Ask::TieOutside { .. }
+                | Ask::FailedOutside => Ok(Term::EMPTY),
                 Ask::Module { name } => module(&name),
                 Ask::Outside { key, .. } | Ask::DoneOutside { key, .. } => Err(no_outside(&key)),
             };

@@ -4,8 +4,9 @@ use crate::errors::{no_outside, system_error};
 use std::fmt::Display;
 use synod_core::apply::{Goal, State};
 use synod_core::kb::Indicator;
-use synod_core::subject::KeyRing;
+use synod_core::subject::{KeyId, KeyRing, TIED, Tie};
 use synod_term::Term;
+use synod_term::spelling::normal;
 
 /// The functor of the facts: `once_outside(Key, Agent, Goal)`. Key may be a digest, and Goal a private term.
 pub const FUNCTOR: &str = "once_outside";
@@ -44,4 +45,21 @@ pub fn find_in(
         }
     }
     Ok(None)
+}
+
+/// Returns the number that stands in [ties](Tie) for an agent's answer with an encoded key.
+pub fn answer_in_ties(keys: &KeyRing, (agent, key): (&str, &[u8])) -> KeyId {
+    let mut name = Term::atom(agent).encode().unwrap_or_default();
+    name.extend_from_slice(&normal(key));
+    let digest = keys.digest(&name).unwrap_or_default();
+    KeyId(digest.first_chunk().copied().map_or(0, u64::from_le_bytes))
+}
+
+/// Returns the subjects that an answer is tied to.
+pub fn tied_to(state: &mut State, answer: KeyId) -> Result<Vec<KeyId>, Term> {
+    let failed = |why: &dyn Display| system_error(why.to_string());
+    let pattern = Term::structure(TIED, [Term::integer(answer.0), Term::Var(0)]);
+    let goal = Goal::new(pattern).map_err(|e| failed(&e))?;
+    let found = state.read(&goal, MAX_ANSWERS, usize::MAX).map_err(|e| failed(&e))?;
+    Ok(found.facts.iter().filter_map(|it| Tie::decode(it)).map(|it| it.subject).collect())
 }

@@ -2,7 +2,7 @@
 
 use super::blobs::Blobs;
 use super::letters::Letters;
-use super::presence::{first_key, has_private, is_forgotten_in_log, is_present};
+use super::presence::{has_private, is_forgotten_in_log, is_present};
 use super::unsealed::{Plain, is_blank_before, is_of_erasure};
 use super::users;
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use synod_core::apply::State;
 use synod_core::command::Op;
 use synod_core::invariant::exemption;
 use synod_core::kb::{End, Indicator};
-use synod_core::subject::{DECLARED, KeyId, Subjects, forgotten};
+use synod_core::subject::{DECLARED, KeyId, Subjects, TIED, Tie, forgotten};
 use synod_core::transaction::Draft;
 use synod_history::was_forgotten;
 use synod_programs::is_of_rebuild;
@@ -97,7 +97,7 @@ pub(crate) async fn forget(
     let (mut ids, mut spent) = (Vec::new(), Vec::new());
     for (subject, is_written) in as_subject.into_iter().chain(as_user) {
         match !force && !is_written && is_forgotten_in_log(space, &subjects.keys, subject).await? {
-            true => spent.push(first_key(&subjects.keys, subject)),
+            true => spent.push(subjects.keys.first_id_of(subject)),
             false => ids.push(subjects.keys.id_of(subject)),
         }
     }
@@ -307,6 +307,8 @@ struct Traces {
     /// As it was written before the space sealed it.
     plain: Vec<u8>,
     predicates: Vec<(Indicator, Vec<u32>)>,
+    /// As its ties name it.
+    first_key: KeyId,
 }
 
 impl Traces {
@@ -315,10 +317,11 @@ impl Traces {
             |term: &Term| term.encode().map_err(|e| error(Code::BadRequest, e.to_string()));
         let predicates = subjects.declared.all().map(|(of, args)| (of.clone(), args.to_vec()));
         let (sealed, plain) = (encoded(sealed)?, encoded(subject)?);
-        Ok(Self { sealed, plain, predicates: predicates.collect() })
+        let first_key = subjects.keys.first_id_of(&plain);
+        Ok(Self { sealed, plain, predicates: predicates.collect(), first_key })
     }
 
-    /// Retracts all facts of the subject, and has these keys destroyed. Returns the last index.
+    /// Retracts all facts of the subject, and has these keys destroyed, and those of the answers that are tied to it. Returns the last index.
     async fn retract(
         &self,
         space: &Space,
@@ -340,8 +343,13 @@ impl Traces {
             let retract =
                 |it: &Found| Op::Retract { predicate: it.predicate.clone(), order: it.order };
             let mut ops: Vec<Op> = found.iter().map(retract).collect();
-            for id in destroy.iter().filter(|_| is_last) {
-                let fact = forgotten(*id).encode();
+            let subjects = space.subjects().get();
+            let ties = found.iter().filter_map(|it| Tie::decode(&it.bytes));
+            let answers = ties.map(|it| subjects.keys.id_of_answer(it.answer));
+            let ids: BTreeSet<_> =
+                answers.chain(destroy.iter().copied().filter(|_| is_last)).collect();
+            for id in ids {
+                let fact = forgotten(id).encode();
                 let fact = fact.map_err(|e| error(Code::Internal, e.to_string()))?.into();
                 ops.push(Op::Assert { end: End::Last, fact });
             }
@@ -352,7 +360,9 @@ impl Traces {
             let draft = Draft { version, reads: Vec::new(), ops };
             match commit_draft(space, &[], draft).await {
                 Committed::At(index) => {
-                    for Found { predicate, .. } in found {
+                    for Found { predicate, .. } in
+                        found.iter().filter(|it| &*it.predicate.name != TIED)
+                    {
                         *retracted.entry(predicate.to_string()).or_default() += 1;
                     }
                     // The next look must see this.
@@ -381,10 +391,14 @@ impl Traces {
 
     fn find(&self, state: &State) -> Vec<Found> {
         let mut found = Vec::new();
-        for (predicate, arguments) in &self.predicates {
+        let ties = (Indicator::new(TIED, 2), Vec::new());
+        for (predicate, arguments) in self.predicates.iter().chain([&ties]) {
             let facts =
                 state.kb().predicate(predicate).into_iter().flat_map(|of| of.facts_after(None));
             let of_subject = facts.filter(|(_, fact)| {
+                if *predicate == ties.0 {
+                    return Tie::decode(&fact.bytes).is_some_and(|it| it.subject == self.first_key);
+                }
                 arguments.iter().any(|n| {
                     argument_alone(&fact.bytes, *n as usize)
                         .is_some_and(|arg| *arg == *self.sealed || *arg == *self.plain)

@@ -55,11 +55,6 @@ fn is_sealed_by(term: &Term, key: KeyId) -> bool {
     false
 }
 
-/// Returns the number of the first key that a subject has had.
-pub(crate) fn first_key(keys: &KeyRing, subject: &[u8]) -> KeyId {
-    keys.only([]).id_of(subject)
-}
-
 /// Whether a subject was forgotten, and this node's log has all that was written since.
 pub(crate) async fn is_forgotten_in_log(
     space: &Space,
@@ -69,7 +64,7 @@ pub(crate) async fn is_forgotten_in_log(
     if !was_forgotten(keys, subject) {
         return Ok(false);
     }
-    let KeyId(first) = first_key(keys, subject);
+    let KeyId(first) = keys.first_id_of(subject);
     let look = space.read_state(move |state| {
         let mut facts = state.kb().predicate(&Indicator::new(FORGOTTEN, 1))?.facts_after(None);
         facts.find(|(_, fact)| number_in(&fact.bytes) == Some(first)).map(|(_, fact)| fact.id.index)

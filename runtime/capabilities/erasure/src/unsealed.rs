@@ -6,7 +6,7 @@ use synod_api::Unsealed;
 use synod_core::blobs::ERASED;
 use synod_core::command::{Command, KeptAnswer, Op, Origin};
 use synod_core::kb::Indicator;
-use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS};
+use synod_core::subject::{DECLARED, Declared, FORGOTTEN, KEYS, TIED};
 use synod_store::past::{At, Past, PastError};
 use synod_term::{Term, shape, spelling};
 
@@ -159,7 +159,7 @@ impl Plain {
 
 /// Whether the facts of a name are those by which the space keeps and forgets its subjects.
 pub(crate) fn is_of_erasure(name: &str) -> bool {
-    matches!(name, DECLARED | ERASED | FORGOTTEN | KEYS)
+    matches!(name, DECLARED | ERASED | FORGOTTEN | KEYS | TIED)
 }
 
 /// Whether the log has no term of a program or client before an index. An error if it is not whole. Blocks.

@@ -7,7 +7,7 @@ use crate::kb::{End, Indicator};
 use crate::migration::MARKS;
 use crate::receipt::Kind;
 use crate::runs::NEXT_ID;
-use crate::subject::{DECLARED, FORGOTTEN, KEYS};
+use crate::subject::{DECLARED, FORGOTTEN, KEYS, TIED};
 use bytes::Bytes;
 use synod_term::shape;
 
@@ -55,7 +55,7 @@ pub fn may_propose(command: &Bytes) -> bool {
 
 /// Whether nodes keep their own records in the predicates of a name. No program may declare those.
 pub fn is_of_nodes(name: &str) -> bool {
-    name.starts_with(OF_THE_SPACE) || [DECLARED, FORGOTTEN, NEXT_ID].contains(&name)
+    name.starts_with(OF_THE_SPACE) || [DECLARED, FORGOTTEN, NEXT_ID, TIED].contains(&name)
 }
 
 fn may_do(op: &Op) -> bool {
@@ -63,8 +63,8 @@ fn may_do(op: &Op) -> bool {
         Op::Emit { .. } => true,
         Op::Assert { end, fact } => Indicator::of(fact).is_some_and(|of| match &*of.name {
             TEXTS => *end == End::Last && is_placed_text(fact),
-            // It may only add these. Without them, personal data would be written in the clear again.
-            DECLARED => true,
+            // It may only add these. Without them, personal data would stay readable.
+            DECLARED | TIED => true,
             _ => may_change(&of),
         }),
         Op::Retract { predicate, .. } => may_change(predicate),
@@ -96,7 +96,7 @@ mod tests {
     use synod_term::Term;
 
     /// Each predicate, and whether a restricted member may assert and retract its facts.
-    const PREDICATES: [(&str, bool, bool); 22] = [
+    const PREDICATES: [(&str, bool, bool); 23] = [
         ("$next_id", true, true),
         ("price", true, true),
         ("rebuild:till:price", true, true),
@@ -111,6 +111,7 @@ mod tests {
         ("$net", true, true),
         ("$net_key", true, true),
         ("$subject", true, false),
+        ("$tied", true, false),
         ("$forgotten", false, false),
         ("$synod_erased", false, false),
         ("$synod_receipt", false, false),

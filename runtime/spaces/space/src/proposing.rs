@@ -105,7 +105,7 @@ impl Proposer {
         // The keys are those of this index or of a later one.
         let applied = self.feed.applied();
         let Ok(command) = Command::decode(&bytes) else { return Ok(bytes) };
-        match self.subjects.seal(command, applied, self.levels.level()) {
+        match self.subjects.seal(command, applied) {
             Ok(sealed) => Ok(sealed.map_or(bytes, encode_fitted)),
             Err(why @ SealError::NoKeys) => Err(Unavailable::NoKeys(why.to_string()).into()),
             Err(SealError::Term(_)) => Err(NotProposed::TooLarge),

@@ -17,7 +17,6 @@ use synod_core::agenda::has_private_work;
 use synod_core::apply::{Change, Effect, State};
 use synod_core::command::Command;
 use synod_core::kb::{Indicator, Kb};
-use synod_core::level::Level;
 use synod_core::runs::RunNote;
 use synod_core::subject::{
     AnswerKey, DECLARED, Declared, FORGOTTEN, KEYS, KeyId, KeyRing, Opened, SealError, Subjects,
@@ -295,23 +294,11 @@ impl SpaceSubjects {
     ///
     /// # Errors
     /// If it says something of a subject and cannot be sealed.
-    pub fn seal(
-        &self,
-        mut command: Command,
-        applied: u64,
-        level: Level,
-    ) -> Result<Option<Command>, SealError> {
+    pub fn seal(&self, command: Command, applied: u64) -> Result<Option<Command>, SealError> {
         if !self.is_used() {
             return Ok(None);
         }
-        let inner = self.read();
-        let sealed = inner.subjects.seal_command(&command, applied)?;
-        let mut is_changed = sealed.is_some();
-        command = sealed.unwrap_or(command);
-        if let (Command::Transact(transaction), true) = (&mut command, level >= Level::FIFTH) {
-            is_changed |= inner.subjects.seal_activities(transaction)?;
-        }
-        Ok(is_changed.then_some(command))
+        self.read().subjects.seal_command(&command, applied)
     }
 
     /// Returns the numbers of the keys of all subjects that terms name.

@@ -7,7 +7,7 @@ use crate::engine::host::fallback::Fallback;
 use crate::engine::host::lists::is_for_host;
 use crate::engine::host::notes::NoteWriter;
 use crate::engine::host::open_calls::print;
-use crate::engine::host::{Host, Reply, past_writes, role, workflows};
+use crate::engine::host::{Host, Reply, later_subjects, past_writes, role, workflows};
 use crate::engine::run::Phase;
 use crate::terms::arguments::arguments;
 use synod_core::agenda::WORKFLOW;
@@ -47,7 +47,9 @@ pub(super) fn evaluate_list(host: &mut Host) {
             Ok(Handled::Threw) => Some(Fallback::Error),
             Ok(Handled::Failed) => Some(Fallback::Failure),
             Ok(Handled::Skipped) => host.batch.why_unhandled().map(|_| Fallback::Failure),
-            Ok(Handled::Succeeded) => violation(host).map(|_| Fallback::Error),
+            Ok(Handled::Succeeded) => violation(host)
+                .or_else(|| later_subjects::settle(host).err())
+                .map(|_| Fallback::Error),
         };
         if let Some(why) = fallback {
             host.fallbacks.blame(why);

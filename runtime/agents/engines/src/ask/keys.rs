@@ -7,6 +7,7 @@ use synod_context::Context;
 use synod_core::level::Level;
 use synod_core::subject::{KeyId, OWN_KEY, SealError};
 use synod_programs::errors::system_error;
+use synod_programs::outside_answers::answer_in_ties;
 use synod_space::Space;
 use synod_term::Term;
 use tokio::task::spawn_blocking;
@@ -27,11 +28,12 @@ pub(super) async fn to_open(space: &Space, ids: Vec<u64>) -> Result<Term, Term> 
     found.await.map(Term::string).map_err(|e| system_error(e.to_string()))
 }
 
-/// Returns the key of the space and those of these subjects. A space that has no keys gets them.
+/// Returns the key of the space, those of these subjects, and the own key of an agent's answer. A space that has no keys gets them.
 pub(super) async fn to_seal(
     context: &Context,
     space: &Space,
     subjects: Vec<Vec<u8>>,
+    answer: Option<(&str, &[u8])>,
 ) -> Result<Term, Term> {
     let refused =
         |why: String| system_error(format!("what the run stores cannot be encrypted: {why}"));
@@ -43,6 +45,7 @@ pub(super) async fn to_seal(
         return Err(refused(SealError::NoKeys.to_string()));
     }
     let all = space.subjects().get();
-    let ids = subjects.iter().map(|it| all.keys.id_of(it)).chain([OWN_KEY]);
+    let own = answer.map(|it| all.keys.id_of_answer(answer_in_ties(&all.keys, it)));
+    let ids = subjects.iter().map(|it| all.keys.id_of(it)).chain(own).chain([OWN_KEY]);
     Ok(Term::string(all.keys.only(ids).to_text()))
 }

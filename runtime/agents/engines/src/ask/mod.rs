@@ -159,7 +159,19 @@ async fn resolve(
             error_term(Term::structure("system_error", [Term::atom("node_stopping")]))
         }),
         Ask::SubjectKeys { ids } => keys::to_open(space, ids).await,
-        Ask::PrivateKeys { subjects } => keys::to_seal(context, space, subjects).await,
+        Ask::PrivateKeys { subjects, answer } => {
+            keys::to_seal(context, space, subjects, answer.as_deref().map(|key| (agent, key))).await
+        }
+        Ask::TieOutside { key, sealed_by, subjects, is_only_if_untied } => {
+            let ties = outside::missing_ties(
+                space,
+                (agent, &key),
+                &sealed_by,
+                &subjects,
+                is_only_if_untied,
+            );
+            outside::add_facts(context, space, &ties.await?, None).await
+        }
         Ask::Module { name } => {
             let (text, known) = module_text(space, &name, engine.begins_at).await?;
             engine.add_module(name.clone(), known);

@@ -5,11 +5,12 @@ use std::time::Duration;
 use synod_context::Context;
 use synod_core::command::{OnCommit, Op};
 use synod_core::kb::End;
+use synod_core::subject::Tie;
 use synod_core::transaction::Draft;
 use synod_engine_client::engine::Engine;
 use synod_engine_client::engine::outside_lock::OutsideLock;
 use synod_programs::errors::{no_outside, not_newest, resource_error_term, system_error};
-use synod_programs::outside_answers::{FUNCTOR, find_in};
+use synod_programs::outside_answers::{FUNCTOR, answer_in_ties, find_in, tied_to};
 use synod_space::{Committed, NotProposed, Space, Unavailable, commit_or_find};
 use synod_term::Term;
 use tokio::time::{Instant, sleep};
@@ -99,11 +100,45 @@ pub(crate) async fn keep(
     let decoded =
         |bytes: &[u8]| Term::decode_spelled(bytes).map_err(|e| system_error(e.to_string()));
     let fact = Term::structure(FUNCTOR, [decoded(key)?, Term::atom(agent), decoded(goal)?]);
-    let fact = fact.encode().map_err(|e| resource_error_term(&e.to_string()))?;
+    add_facts(context, space, &[fact], lock).await
+}
+
+/// Returns the facts that have an agent's answer forgotten with each of some subjects, unless it is so already.
+pub(crate) async fn missing_ties(
+    space: &Space,
+    answer: (&str, &[u8]),
+    sealed_by: &[u64],
+    subjects: &[Vec<u8>],
+    is_only_if_untied: bool,
+) -> Result<Vec<Term>, Term> {
+    let keys = &space.subjects().get().keys;
+    let answer = answer_in_ties(keys, answer);
+    let tied = space.read_state_mut(move |state| tied_to(state, answer)).await;
+    let tied = tied.unwrap_or_else(|| Err(not_newest(space)))?;
+    if !sealed_by.contains(&keys.id_of_answer(answer).0) || is_only_if_untied && !tied.is_empty() {
+        return Ok(Vec::new());
+    }
+    let open = subjects.iter().filter(|it| !sealed_by.contains(&keys.id_of(it).0));
+    let open = open.map(|it| keys.first_id_of(it)).filter(|it| !tied.contains(it));
+    Ok(open.map(|subject| Tie { answer, subject }.fact()).collect())
+}
+
+/// Commits facts by themselves. A second copy of one must do no harm.
+pub(crate) async fn add_facts(
+    context: &Context,
+    space: &Space,
+    facts: &[Term],
+    lock: Option<OutsideLock>,
+) -> Result<Term, Term> {
+    let assert = |it: &Term| it.encode().map(|it| Op::Assert { end: End::Last, fact: it.into() });
+    let ops: Result<Vec<Op>, _> = facts.iter().map(assert).collect();
+    let ops = ops.map_err(|e| resource_error_term(&e.to_string()))?;
+    if ops.is_empty() {
+        return Ok(Term::atom("true"));
+    }
     let since = Instant::now();
     loop {
-        let op = Op::Assert { end: End::Last, fact: fact.clone().into() };
-        let draft = Draft { version: space.feed().applied(), reads: Vec::new(), ops: vec![op] };
+        let draft = Draft { version: space.feed().applied(), reads: Vec::new(), ops: ops.clone() };
         let ends = lock.as_ref().and_then(OutsideLock::reservation);
         let on_commit = OnCommit { ends, ..OnCommit::NONE };
         match commit_or_find(space, &[], draft, on_commit).await.unwrap_or_else(Committed::At) {
@@ -114,7 +149,6 @@ pub(crate) async fn keep(
             {
                 return Err(resource_error_term(&why));
             }
-            // A second fact of the same answer does no harm.
             Committed::Conflict(_) | Committed::NotProposed(_) | Committed::Unknown(_) => {}
         }
         if since.elapsed() > KEEP_TIMEOUT || context.is_stopping() {

@@ -16,7 +16,6 @@
 //! A subject is its normal form. A spelled argument is `$sealed(Text, Spelled, "")`, whose own normal form is `$sealed(Text)`.
 //! Where sealed arguments are never compared, Text has the spelling and Spelled is empty.
 
-mod activities;
 mod answer;
 mod command;
 mod declared;
@@ -29,6 +28,7 @@ mod runs;
 mod seal;
 #[cfg(test)]
 mod tests;
+mod ties;
 mod touched;
 
 pub use answer::AnswerKey;
@@ -39,3 +39,4 @@ pub use ring::{KeyId, KeyRing};
 pub use runs::user_subject;
 pub use seal::SealError;
 pub use seal::{Opened, Subjects, find_keys};
+pub use ties::{TIED, Tie};

@@ -248,6 +248,22 @@ impl View {
         Ok(())
     }
 
+    /// Replaces each note that is a key of `notes`. Points after the first such note can no longer be rolled back to.
+    ///
+    /// # Errors
+    /// If the transaction gets too large.
+    pub fn replace_notes(&mut self, notes: &BTreeMap<Bytes, Bytes>) -> Result<(), WriteError> {
+        for at in 0..self.steps.len() {
+            if let Step::Noted(old) = &self.steps[at]
+                && let Some(new) = notes.get(old)
+            {
+                self.charge(new.len().saturating_sub(old.len()))?;
+                self.steps[at] = Step::Noted(new.clone());
+            }
+        }
+        Ok(())
+    }
+
     /// Whether a note of so many bytes fits into the transaction.
     pub fn has_room_for(&self, bytes: usize) -> bool {
         self.bytes + OP_BYTES + bytes <= MAX_TRANSACTION_BYTES

@@ -66,6 +66,19 @@ wire_enum! {
         21 => PrivateKeys {
             /// The encoded subjects.
             subjects: Vec<Vec<u8>>,
+            /// The encoded key of an answer of `once_outside/2` that needs a key of its own.
+            answer: Option<Vec<u8>>,
+        },
+        /// To have that key of an answer destroyed with any of some subjects: `true` when the space knows of this.
+        22 => TieOutside {
+            /// The encoded term under which the answer is kept.
+            key: Vec<u8>,
+            /// The numbers of the keys that seal it.
+            sealed_by: Vec<u64>,
+            /// The encoded subjects.
+            subjects: Vec<Vec<u8>>,
+            /// Whether to leave an answer alone that is tied to some subject.
+            is_only_if_untied: bool,
         },
         /// The answer of a capability of the node to a goal; the empty list where there is no node.
         10 => Capability {
